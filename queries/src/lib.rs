@@ -35,16 +35,17 @@ pub mod projection {
     #[expect(deprecated, reason = "the type stays public")]
     pub use rotabase_projection::LegEdit;
     pub use rotabase_projection::{
-        AirplaneLegs, AirplaneRow, AirplaneViolation, AirportMinimum, AirportMinimums, AirportRow,
-        AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation, Count, DesignatorLegs,
-        DesignatorViolation, Ends, Estimates, FoldCaches, Folded, GroundTimeViolation, HiddenLeg,
-        HistoryChange, IdempotencyKey, KeyUse, LegCommits, LegIdChanges, LegOwner, LegRow,
-        MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
-        OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
-        PastError, Period, ProjectionOptions, ProjectionStatus, Projections, Ready, Report,
-        RequiredBy, Retention, Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot,
-        Stepped, TimeZones, TooManyWaiters, Touched, Verdict, ViolationListener, Violations,
-        WaitGuard, check_continuity, check_ground_time, child_part, delete_projections,
+        AirplaneLegs, AirplaneMaintenance, AirplaneRow, AirplaneViolation, AirportMinimum,
+        AirportMinimums, AirportRow, AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation,
+        Count, DesignatorLegs, DesignatorViolation, Ends, Estimates, FoldCaches, Folded,
+        GroundTimeViolation, HiddenLeg, HistoryChange, IdempotencyKey, KeyUse, LegCommits,
+        LegIdChanges, LegOwner, LegRow, MaintenanceProblem, MaintenanceViolation,
+        NEW_VIOLATIONS_MAX, NewLegIds, OnFailure, OtherEnds, PACKED_BYTES_DEFAULT,
+        PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION, PastError, Period,
+        ProjectionOptions, ProjectionStatus, Projections, Ready, Report, RequiredBy, Retention,
+        Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot, Stepped, TimeZones,
+        TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
+        charging_growth, check_continuity, check_ground_time, child_part, delete_projections,
         key_lock_aggregate, packed, part_of, past_directory, recompute, recompute_with, verify,
         verify_rows,
     };

@@ -15,6 +15,7 @@ use super::overlay::Pending;
 use super::parallel::threads_for;
 use super::rows::{Direction, Range, ReadRows, Result, Visitor, WriteRows};
 use super::sorted_changes::SortedChanges;
+use super::store::Store;
 
 /// The maximum capacity, in changes, that a cleared batch retains.
 const RETAINED_CAPACITY: Threshold = Threshold::new(4096, 4);
@@ -27,6 +28,9 @@ const SHORT_BYTES_MAX: usize = 31;
 enum BufferKind {
     /// A sorted map, for tables that the fold scans by range.
     Ordered,
+    /// A sorted map that can be written before the batch ends, for tables in which one event can change any number of
+    /// rows.
+    Spillable,
     /// A hash map, for tables that the fold reads by key.
     ByKey,
     /// An append-only list, for tables that the fold does not read.
@@ -51,6 +55,7 @@ fn table_buffer_kind(table: u8) -> BufferKind {
         | table::FILING_HISTORY
         | table::FORMER_DESIGNATORS
         | table::PAST_ASSIGNMENTS => BufferKind::AppendOnly,
+        table::GROUND_TIME | table::AIRPLANE | table::STEPS => BufferKind::Spillable,
         _ => BufferKind::Ordered,
     }
 }
@@ -122,6 +127,7 @@ impl Bytes {
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     ordered: Pending,
+    spillable: Pending,
     by_key: FxHashMap<ShortKey, BufferedRow>,
     // Key and value of each change, in insertion order.
     append_only: Vec<(ByteRange, Option<ByteRange>)>,
@@ -170,6 +176,7 @@ impl Batch {
             return;
         }
         self.ordered.clear();
+        self.spillable.clear();
         self.by_key.clear();
         self.append_only.clear();
         self.bytes.0.clear();
@@ -205,9 +212,10 @@ impl Batch {
 
     /// Returns the final change of each row, in key order, excluding presorted changes.
     fn sorted(&self) -> Vec<RowChange<'_>> {
-        let changes = self.by_key.len() + self.append_only.len();
+        let changes = self.spillable.len() + self.by_key.len() + self.append_only.len();
         let mut all = Vec::with_capacity(self.ordered.len() + changes);
-        all.extend(self.ordered.iter().map(|(key, value)| RowChange::new(key, value)));
+        let ordered = self.ordered.iter().chain(self.spillable.iter());
+        all.extend(ordered.map(|(key, value)| RowChange::new(key, value)));
         let value = |place: Option<ByteRange>| place.map(|place| self.bytes.at(place));
         let by_key = self.by_key.iter().filter(|(_, known)| known.changed);
         all.extend(by_key.map(|(key, known)| RowChange::new(key.bytes(), value(known.value))));
@@ -229,6 +237,7 @@ impl Batch {
     pub(super) fn put(&mut self, key: Key, value: &[u8]) {
         match buffer_kind(&key) {
             BufferKind::Ordered => self.ordered.put(key, value),
+            BufferKind::Spillable => self.spillable.put(key, value),
             BufferKind::ByKey => self.put_by_key(ShortKey::new(&key), value),
             BufferKind::AppendOnly => {
                 let change = (self.bytes.push(&key), Some(self.bytes.push(value)));
@@ -253,6 +262,7 @@ impl Batch {
     pub(super) fn delete(&mut self, key: Key) {
         match buffer_kind(&key) {
             BufferKind::Ordered => self.ordered.delete(key),
+            BufferKind::Spillable => self.spillable.delete(key),
             BufferKind::ByKey => {
                 self.by_key.insert(ShortKey::new(&key), BufferedRow { value: None, changed: true });
             }
@@ -307,15 +317,26 @@ fn combine(singles: &[RowChange<'_>], mut runs: Vec<SortedChanges>) -> SortedCha
     combined
 }
 
-/// Returns whether every table that the range touches is buffered in the sorted map.
-fn is_ordered(range: &Range) -> bool {
+/// Returns whether every table that the range touches has this kind of buffer.
+fn has_kind(range: &Range, kind: BufferKind) -> bool {
     let Some(from) = range.from.first() else { return false };
     let to = match range.to.as_deref() {
         Some([next]) => next.saturating_sub(1),
         Some([last, ..]) => *last,
         Some([]) | None => u8::MAX,
     };
-    (*from..=to).all(|table| table_buffer_kind(table) == BufferKind::Ordered)
+    (*from..=to).all(|table| table_buffer_kind(table) == kind)
+}
+
+/// The early writing of a batch's violations.
+#[derive(Debug)]
+pub(crate) struct Spill {
+    /// The store beneath the batch.
+    pub(crate) store: Store,
+    /// The memory of the spillable changes at which they are written, in bytes.
+    pub(crate) bytes_max: usize,
+    /// Whether a part of the current batch is in the store.
+    pub(crate) has_written: bool,
 }
 
 /// A view of stored rows with the changes of a [`Batch`] applied on top.
@@ -325,11 +346,12 @@ pub(crate) struct Batched<B> {
     pub(crate) base: B,
     /// The buffered changes.
     pub(crate) batch: Batch,
+    pub(crate) spill: Option<Spill>,
 }
 
 impl<B: ReadRows> Batched<B> {
     pub(crate) fn new(base: B) -> Self {
-        Self { base, batch: Batch::default() }
+        Self { base, batch: Batch::default(), spill: None }
     }
 }
 
@@ -338,6 +360,7 @@ impl<B: ReadRows> ReadRows for Batched<B> {
         let batch = &self.batch;
         let changed = match buffer_kind(key) {
             BufferKind::Ordered => return batch.ordered.get_above(&self.base, key, read),
+            BufferKind::Spillable => return batch.spillable.get_above(&self.base, key, read),
             BufferKind::ByKey => batch.by_key.get(&ShortKey::new(key)).map(|known| known.value),
             BufferKind::AppendOnly => {
                 let mut changes = batch.append_only.iter();
@@ -351,8 +374,11 @@ impl<B: ReadRows> ReadRows for Batched<B> {
     }
 
     fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
-        if is_ordered(range) {
+        if has_kind(range, BufferKind::Ordered) {
             return self.batch.ordered.visit_above(&self.base, range, direction, visitor);
+        }
+        if has_kind(range, BufferKind::Spillable) {
+            return self.batch.spillable.visit_above(&self.base, range, direction, visitor);
         }
         self.batch.within(range).visit_above(&self.base, range, direction, visitor)
     }
@@ -365,6 +391,18 @@ impl<B: ReadRows> WriteRows for Batched<B> {
 
     fn delete(&mut self, key: Key) {
         self.batch.delete(key);
+    }
+
+    fn limit_memory(&mut self) -> Result<()> {
+        let bytes = self.batch.spillable.bytes();
+        let Some(spill) = self.spill.as_mut().filter(|it| bytes > it.bytes_max) else {
+            return Ok(());
+        };
+        let spillable = std::mem::take(&mut self.batch.spillable);
+        let mut part = Batch { spillable, ..Batch::default() };
+        part.put(Store::partial_batch_key(), &1_u64.to_be_bytes());
+        spill.has_written = true;
+        spill.store.write_tables(part.take_tables())
     }
 
     fn read_ahead(&mut self, mut keys: Vec<Key>) -> Result<()> {
@@ -386,11 +424,12 @@ mod tests {
     use std::ops::ControlFlow;
 
     use proptest::prelude::*;
+    use rotabase_engine::db::{DbOptions, StoreError};
 
     use super::super::rows::MemoryRows;
     use super::*;
 
-    /// Returns a key in one of four tables, which cover all three kinds of buffering.
+    /// Returns a key in one of four tables, which cover three kinds of buffering.
     fn key(number: u8) -> Key {
         let tables = [table::RIVALS, table::LEGS, table::DEPARTURES, table::ROTATION_LEGS];
         Key::table(tables[usize::from(number % 4)]).bytes(&[number / 4])
@@ -404,6 +443,19 @@ mod tests {
         })
         .unwrap();
         read
+    }
+
+    #[test]
+    fn a_store_with_a_partial_batch_does_not_open() {
+        let directory = tempfile::tempdir().unwrap();
+        let open = || Store::open(directory.path(), 1, &DbOptions::default());
+        let store = open().unwrap();
+        let spill = Some(Spill { store: store.clone(), bytes_max: 0, has_written: false });
+        let mut batched = Batched { spill, ..Batched::new(store) };
+        batched.put(Key::table(table::GROUND_TIME), b"row");
+        batched.limit_memory().unwrap();
+        drop(batched);
+        assert!(matches!(open(), Err(StoreError::Incompatible(_))));
     }
 
     proptest! {

@@ -7,13 +7,30 @@ use std::ops::ControlFlow;
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_engine::schedule::{Leg, LegId, PeriodId, RotationId, UtcTime};
 
 use super::history::read::records;
 use super::history::state::until;
 use super::history::{HistoryChange, Row, Subject};
+use super::key::REGISTRATION_BYTES;
+use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
+use super::row::Fields;
 use super::rows::{Direction, ReadRows as _, Result};
 use super::snapshot::Snapshot;
+
+impl MaintenanceViolation {
+    /// Decodes a violation as projections of version 10 stored it.
+    #[deprecated(note = "query the view `maintenance_violations` in SQL")]
+    pub fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
+        let (mut key, mut value) = (Fields(&key[1..]), Fields(value));
+        let (registration, id) = (key.code(REGISTRATION_BYTES)?, PeriodId(key.uuid()?));
+        let (rotation, departure) = (RotationId(value.uuid()?), UtcTime(value.int8()?));
+        let (elsewhere, (time, airport)) = (value.optional_code(3)?, value.period()?);
+        let problem = elsewhere.map_or(MaintenanceProblem::Overlap, MaintenanceProblem::Location);
+        let period = Period { registration, id, time, airport };
+        Ok(Self { period, rotation, leg: LegId(key.uuid()?), departure, problem })
+    }
+}
 
 /// A value that a leg had from some point in time.
 #[deprecated(note = "query the table `events` in SQL")]

@@ -88,12 +88,9 @@ impl Finding {
     pub const COLUMNS: [&str; 6] =
         ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
 
-    /// Returns the key range of the stored violations of all kinds.
+    /// Returns the key range of the violations that have a row each, which excludes those of maintenance.
     pub fn stored() -> Range {
-        Range {
-            from: Key::table(table::CONTINUITY),
-            to: Key::table(table::MAINTENANCE).successor(),
-        }
+        Range { from: Key::table(table::CONTINUITY), to: Some(Key::table(table::MAINTENANCE)) }
     }
 
     /// Returns the value of the column `kind`.
@@ -140,6 +137,7 @@ impl Finding {
         Ok(json)
     }
 
+    /// Decodes a row in the range [`Self::stored`].
     pub fn decode(key: &[u8], value: &[u8]) -> rows::Result<Self> {
         match key.first() {
             Some(&table::CONTINUITY) => {
@@ -150,9 +148,6 @@ impl Finding {
             }
             Some(&table::DESIGNATOR) => DesignatorViolation::decode(key).map(Self::Designator),
             Some(&table::AIRPLANE) => AirplaneViolation::decode(key, value).map(Self::Airplane),
-            Some(&table::MAINTENANCE) => {
-                MaintenanceViolation::decode(key, value).map(Self::Maintenance)
-            }
             Some(_) | None => Err(corrupted("invalid violation key")),
         }
     }

@@ -23,12 +23,12 @@ use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
 use super::archive_wait::ArchiveWait;
-use super::batch::Batched;
+use super::batch::{Batched, Spill};
 use super::finding::Finding;
 use super::fold::Fold;
 use super::history::{HistoryWriter, Retention};
 use super::key::Key;
-use super::new_violations::{NEW_VIOLATIONS_MAX, new_violations};
+use super::new_violations::{NEW_VIOLATIONS_MAX, NewViolations};
 use super::partial_transactions::PartialTransactions;
 use super::resumed_transactions::ResumedTransactions;
 use super::rows::{Result, WriteRows};
@@ -41,6 +41,9 @@ use super::waiting_entries::WaitingEntries;
 /// the key space, so every batch reads about as much of the tables regardless of its size. Fewer batches are therefore
 /// faster.
 const BATCH_BYTES_MAX: Threshold = Threshold::new(480 << 20, 1024);
+
+/// The memory of a batch's ground time and airplane violations at which they are written early, in bytes.
+const SPILL_BYTES_MAX: usize = 96 << 20;
 
 /// The estimated memory of a decoded event and its row changes, in bytes, excluding the payload.
 const EVENT_BYTES: usize = 384;
@@ -146,7 +149,13 @@ impl Follower {
         let (open, held) = (PartialTransactions::read(&store)?, WaitingEntries::read(&store)?);
         let resumed = ResumedTransactions::read(&store, &open, &positions)?;
         let scale = store.scale();
-        let fold = Fold::remembering(Batched::new(store)).with_scale(scale);
+        let spill = Spill {
+            store: store.clone(),
+            bytes_max: scale.of(SPILL_BYTES_MAX),
+            has_written: false,
+        };
+        let rows = Batched { spill: Some(spill), ..Batched::new(store) };
+        let fold = Fold::remembering(rows).with_scale(scale);
         let decided = vec![Timestamp(0); usize::from(feed.shards())];
         Ok(Self {
             feed,
@@ -354,6 +363,13 @@ impl Follower {
         Self { batch_bytes_max, ..self }
     }
 
+    /// Overrides the size at which violations are written early.
+    #[cfg(test)]
+    pub(crate) fn with_spill_bytes(mut self, bytes_max: usize) -> Self {
+        self.fold.rows.spill = self.fold.rows.spill.map(|spill| Spill { bytes_max, ..spill });
+        self
+    }
+
     /// Overrides the minimum number of events for the bulk fold.
     #[cfg(test)]
     pub(crate) fn with_bulk_threshold(self, bulk_events_min: usize) -> Self {
@@ -533,6 +549,7 @@ impl Follower {
     }
 
     fn commit(&mut self) -> Result<()> {
+        let before = self.watching.then(|| self.snapshot());
         self.fold_gathered()?;
         self.note_positions();
         self.fold.settle()?;
@@ -541,13 +558,22 @@ impl Follower {
         self.history_writer.end_batch(&mut self.fold.rows, now, self.open.is_empty());
         self.fold.rows.put(Key::newest(), &self.newest.0.to_be_bytes());
         self.open.store(&mut self.fold.rows);
-        let Batched { base, batch } = &mut self.fold.rows;
-        let tables = batch.take_tables();
-        if self.watching {
-            let room = BUFFERED_VIOLATIONS_MAX.saturating_sub(self.appeared.len());
-            self.appeared.extend(new_violations(base, &tables)?.into_iter().take(room));
+        let Batched { base, batch, spill } = &mut self.fold.rows;
+        let has_spilled = spill.as_mut().is_some_and(|it| std::mem::take(&mut it.has_written));
+        if has_spilled {
+            batch.delete(Store::partial_batch_key());
         }
+        let tables = batch.take_tables();
+        let new = before.map(|it| NewViolations::begin(it, &tables, has_spilled)).transpose()?;
         base.write_tables(tables)?;
+        if has_spilled {
+            // Until the end of the batch is durable, a crash costs a rebuild.
+            base.flush()?;
+        }
+        if let Some(new) = new {
+            let capacity = BUFFERED_VIOLATIONS_MAX.saturating_sub(self.appeared.len());
+            self.appeared.extend(new.finish(base, capacity)?);
+        }
         self.folded.batches += 1;
         Ok(())
     }

@@ -14,7 +14,7 @@
 //!
 //! | table | key | value |
 //! | --- | --- | --- |
-//! | `01` meta | one byte: `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may have expired | the named value |
+//! | `01` meta | one byte: `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may have expired, `06` batch is partly written | the named value |
 //! | `02` positions | shard `u16` big-endian | applied log index, `u64` |
 //! | `03` counts | relation, one byte | number of rows, `u64` |
 //! | `04` versions | aggregate id in the domain's encoding | latest version, `u64` |
@@ -38,7 +38,7 @@
 //! | `31` ground time violations | rotation, departure, leg, registration or zeros, `01` for a step | next leg, airport, ground time, required, required by |
 //! | `32` designator violations | designator, leg | — |
 //! | `33` airplane violations | rotation, registration, first leg of another rotation or zeros | first leg |
-//! | `34` maintenance violations | registration, period, leg | rotation, departure, problem; start, end and airport of the period |
+//! | `34` maintenance violations | registration, period | start, end and airport of the period, number of violations; for a single one: rotation, leg, departure, problem |
 //! | `38` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |

@@ -37,6 +37,7 @@ mod archive_wait;
 mod background;
 mod batch;
 mod changes;
+mod checked_overlay;
 pub mod column;
 mod commits;
 mod deprecated;
@@ -45,6 +46,7 @@ mod fold_pacing;
 pub(crate) mod follower;
 mod leg_ids;
 mod lookup;
+mod maintenance_rows;
 pub mod memory_pool;
 mod neighbours;
 mod new_violations;
@@ -88,6 +90,8 @@ pub mod count;
 #[doc(hidden)]
 pub mod finding;
 #[doc(hidden)]
+pub mod finding_scan;
+#[doc(hidden)]
 pub mod flights;
 #[doc(hidden)]
 pub mod fold;
@@ -120,6 +124,7 @@ pub mod waiting_entries;
 
 pub use assignment::{AssignedRotation, Ends, OtherEnds};
 pub use changes::{CHANGES_MAX, Changes, Since, child_part, part_of};
+pub use checked_overlay::{GrowthCheck, charging_growth};
 pub use children::AirportMinimums;
 pub use commits::Commits;
 pub use count::{Count, Estimates};
@@ -131,6 +136,7 @@ pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
 pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
 pub use lookup::DesignatorLegs;
 pub use maintenance::{AirplaneLegs, MaintenanceProblem, MaintenanceViolation, Period};
+pub use maintenance_rows::AirplaneMaintenance;
 pub use new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};
 pub use packed_cache::PACKED_BYTES_DEFAULT;
 pub use past::{PAST_BYTES_DEFAULT, PAST_STORES_MAX, PastError};

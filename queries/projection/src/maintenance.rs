@@ -1,4 +1,4 @@
-//! Maintenance violations: their type and encoding, and the pure function that checks a period against the legs of its
+//! Maintenance violations: their type, and the pure function that checks a period against the legs of its
 //! airplane.
 
 use std::ops::ControlFlow;
@@ -12,7 +12,7 @@ use rotabase_engine::sort::SharedSort as _;
 use super::assignment::{AssignedRotation, Ends};
 use super::children::{self, decode_period};
 use super::key::{Key, REGISTRATION_BYTES};
-use super::row::{Fields, RotationLeg, corrupted};
+use super::row::{Fields, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
 
 /// The fields of a maintenance period that violations depend on.
@@ -96,32 +96,14 @@ pub struct MaintenanceViolation {
 }
 
 impl MaintenanceViolation {
-    pub(crate) fn key(&self) -> Key {
-        Key::maintenance_of(self.period.registration).uuid(self.period.id.0).uuid(self.leg.0)
-    }
-
-    pub(crate) fn encode(&self) -> Key {
-        let elsewhere = match self.problem {
-            MaintenanceProblem::Overlap => [0; 3],
-            MaintenanceProblem::Location(airport) => airport.stored(),
-        };
-        let key = Key::default().uuid(self.rotation.0).int8(self.departure.0).bytes(&elsewhere);
-        key.period(self.period.time, self.period.airport)
-    }
-
-    /// Decodes a stored violation.
-    pub fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
-        let (mut key, mut value) = (Fields(&key[1..]), Fields(value));
-        let (registration, id) = (key.code(REGISTRATION_BYTES)?, PeriodId(key.uuid()?));
-        let (rotation, departure) = (RotationId(value.uuid()?), UtcTime(value.int8()?));
-        let elsewhere = value.optional_code(3)?;
-        let (time, airport) = value.period()?;
-        if elsewhere.is_some() && airport.is_none() {
-            return Err(corrupted("a period without an airport has a wrong location"));
+    fn of(period: &Period, leg: &RotationLeg, problem: MaintenanceProblem) -> Self {
+        Self {
+            period: *period,
+            rotation: leg.rotation,
+            leg: leg.id,
+            departure: leg.departure,
+            problem,
         }
-        let problem = elsewhere.map_or(MaintenanceProblem::Overlap, MaintenanceProblem::Location);
-        let period = Period { registration, id, time, airport };
-        Ok(Self { period, rotation, leg: LegId(key.uuid()?), departure, problem })
     }
 }
 
@@ -187,23 +169,30 @@ impl AirplaneLegs {
         self.legs.partition_point(|leg| leg.departure < time)
     }
 
-    /// Returns the violations of a period.
-    pub fn check(&self, period: &Period) -> Vec<MaintenanceViolation> {
-        let violation = |leg: &RotationLeg, problem| MaintenanceViolation {
-            period: *period,
-            rotation: leg.rotation,
-            leg: leg.id,
-            departure: leg.departure,
-            problem,
-        };
+    /// Returns the legs that `other` lacks, or has at other times.
+    pub(crate) fn without(&self, other: &Self) -> Self {
+        let order = |leg: &RotationLeg| (leg.departure, leg.id, leg.arrival);
+        let differs =
+            |leg: &&RotationLeg| other.legs.binary_search_by_key(&order(leg), order).is_err();
+        Self::new(self.legs.iter().filter(differs).copied().collect())
+    }
+
+    /// Returns a violation for each leg that overlaps a period.
+    pub(crate) fn overlaps(&self, period: &Period) -> Vec<MaintenanceViolation> {
         let earlier = &self.legs[..self.departing_before(period.ends())];
         let earliest = UtcTime(period.starts().0.saturating_sub(self.longest));
         // A saturated `longest` understates the length of a leg with infinite times.
         let skipped = if self.longest == i64::MAX { 0 } else { self.departing_before(earliest) };
         let overlapping = earlier[skipped..].iter().filter(|leg| period.starts() < leg.arrival);
-        let mut found: Vec<_> =
-            overlapping.map(|leg| violation(leg, MaintenanceProblem::Overlap)).collect();
-        let position = match earlier.last() {
+        overlapping
+            .map(|leg| MaintenanceViolation::of(period, leg, MaintenanceProblem::Overlap))
+            .collect()
+    }
+
+    /// Returns the violations of a period.
+    pub fn check(&self, period: &Period) -> Vec<MaintenanceViolation> {
+        let mut found = self.overlaps(period);
+        let position = match self.legs[..self.departing_before(period.ends())].last() {
             Some(last) => Some((last, last.arrival_airport)),
             None => self.legs.first().map(|first| (first, first.departure_airport)),
         };
@@ -211,7 +200,11 @@ impl AirplaneLegs {
             (period.airport, position, found.is_empty())
             && airport != wanted
         {
-            found.push(violation(leg, MaintenanceProblem::Location(airport)));
+            found.push(MaintenanceViolation::of(
+                period,
+                leg,
+                MaintenanceProblem::Location(airport),
+            ));
         }
         found
     }

@@ -132,6 +132,11 @@ pub struct Reservation {
 }
 
 impl Reservation {
+    /// Returns an empty share of the node's pool, for memory that does not count toward the statement's budget.
+    pub(crate) fn pool_share(&self) -> PoolShare {
+        PoolShare::new(&self.budget.pool)
+    }
+
     /// Creates an empty reservation.
     pub fn new(budget: &Arc<Budget>) -> Self {
         Self { budget: Arc::clone(budget), bytes: 0 }

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::ControlFlow;
 
 use super::finding::Finding;
-use super::key::table;
-use super::rows::{ReadRows, Result};
+use super::key::{Key, table};
+use super::maintenance_rows::AirplaneMaintenance;
+use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 use super::sorted_changes::SortedChanges;
 
@@ -26,24 +28,82 @@ pub trait ViolationListener: fmt::Debug + Send + Sync {
     fn appeared(&self, violations: Vec<String>, left_out: usize);
 }
 
-/// Returns the violations that the changes in `tables` add to `base`.
-pub(super) fn new_violations<B: ReadRows>(
-    base: &B,
-    tables: &[SortedChanges],
-) -> Result<Vec<Finding>> {
-    let (mut before, mut after) = (BTreeSet::new(), Vec::new());
-    let violations =
-        tables.iter().filter(|it| (table::CONTINUITY..=table::MAINTENANCE).contains(&it.table()));
-    for (key, value) in violations.flat_map(SortedChanges::iter) {
-        if let Some(was) = base.get(key, |value| Finding::decode(key, value))? {
-            before.insert(was.subject());
+/// The tables of violations that a batch may have written early.
+const SPILLED_TABLES: [u8; 2] = [table::GROUND_TIME, table::AIRPLANE];
+
+/// The search for the violations that one batch adds. It begins before the batch is written, and finishes afterwards.
+#[derive(Debug)]
+pub(super) struct NewViolations {
+    before: Snapshot,
+    found: Vec<Finding>,
+    /// The keys of the changed rows of maintenance violations.
+    periods: Vec<Key>,
+    has_spilled: bool,
+}
+
+impl NewViolations {
+    /// Finds the violations that the changes in `tables` show by themselves.
+    pub(super) fn begin(
+        before: Snapshot,
+        tables: &[SortedChanges],
+        has_spilled: bool,
+    ) -> Result<Self> {
+        let (mut known, mut found) = (BTreeSet::new(), Vec::new());
+        let complete = tables.iter().filter(|it| {
+            (table::CONTINUITY..table::MAINTENANCE).contains(&it.table())
+                && !(has_spilled && SPILLED_TABLES.contains(&it.table()))
+        });
+        for (key, value) in complete.flat_map(SortedChanges::iter) {
+            if let Some(was) = before.get(key, |value| Finding::decode(key, value))? {
+                known.insert(was.subject());
+            }
+            if let Some(value) = value {
+                found.push(Finding::decode(key, value)?);
+            }
         }
-        if let Some(value) = value {
-            after.push(Finding::decode(key, value)?);
-        }
+        found.retain(|finding| !known.contains(&finding.subject()));
+        let periods = tables.iter().filter(|it| it.table() == table::MAINTENANCE);
+        let periods =
+            periods.flat_map(SortedChanges::iter).map(|(key, _)| Key::from(key)).collect();
+        Ok(Self { before, found, periods, has_spilled })
     }
-    after.retain(|finding| !before.contains(&finding.subject()));
-    Ok(after)
+
+    /// Returns up to `found_max` new violations. `after` contains the batch.
+    pub(super) fn finish(self, after: &impl ReadRows, found_max: usize) -> Result<Vec<Finding>> {
+        let Self { before, mut found, periods, has_spilled } = self;
+        found.truncate(found_max);
+        for table in SPILLED_TABLES.into_iter().filter(|_| has_spilled) {
+            let all = Range::prefix(Key::table(table));
+            after.visit(&all, Direction::Forward, &mut |key, value| {
+                if found.len() == found_max {
+                    return Ok(ControlFlow::Break(()));
+                }
+                let finding = Finding::decode(key, value)?;
+                if !contains(&before, key, &finding)? {
+                    found.push(finding);
+                }
+                Ok(ControlFlow::Continue(()))
+            })?;
+        }
+        for airplane in AirplaneMaintenance::read_changed(&before, after, &periods) {
+            let (was, is) = airplane?;
+            found.extend(is.without(&was).take(found_max - found.len()).map(Finding::Maintenance));
+        }
+        Ok(found)
+    }
+}
+
+/// Returns whether a snapshot has a ground time or airplane violation that a later one stores under `key`.
+fn contains(snapshot: &Snapshot, key: &[u8], finding: &Finding) -> Result<bool> {
+    let mut prefix = Key::from(key);
+    // The key of a ground time violation changes with the departure of its leg.
+    if let Finding::GroundTime(it) = finding
+        && let Some(row) = snapshot.leg(it.leg)?
+    {
+        prefix = Key::ground_time(it.rotation, row.leg.block.departure(), it.leg, it.registration);
+    }
+    let stored = snapshot.first(&Range::prefix(prefix), Direction::Forward, Finding::decode)?;
+    Ok(stored.is_some_and(|it| it.subject() == finding.subject()))
 }
 
 /// Notifies a listener of new violations, using `snapshot` to render them.
@@ -63,27 +123,20 @@ pub(super) fn notify_listener(
 
 #[cfg(test)]
 mod tests {
-    use std::ops::ControlFlow;
-
     use proptest::prelude::*;
     use rotabase_engine::db::DbOptions;
     use rotabase_engine::feed::Feed as _;
     use rotabase_model::{MemoryFeed, Model, actions};
 
     use super::super::finding::Subject;
+    use super::super::finding_scan::FindingScan;
     use super::super::follower::Follower;
-    use super::super::rows::Direction;
     use super::super::store::Store;
+    use super::super::verify::check;
     use super::*;
 
     fn subjects(rows: &impl ReadRows) -> BTreeSet<Subject> {
-        let mut subjects = BTreeSet::new();
-        rows.visit(&Finding::stored(), Direction::Forward, &mut |key, value| {
-            subjects.insert(Finding::decode(key, value)?.subject());
-            Ok(ControlFlow::Continue(()))
-        })
-        .unwrap();
-        subjects
+        FindingScan::all().read(rows, usize::MAX).unwrap().iter().map(Finding::subject).collect()
     }
 
     proptest! {
@@ -94,12 +147,13 @@ mod tests {
             actions in actions(20..90),
             batch in 1usize..6,
             together in prop_oneof![Just(1), Just(usize::MAX)],
+            spill_bytes in prop_oneof![Just(0), Just(usize::MAX)],
         ) {
             let directory = tempfile::tempdir().unwrap();
             let feed = MemoryFeed::new(3, 100);
             let store = Store::open(directory.path(), feed.shards(), &DbOptions::default()).unwrap();
             let follower = Follower::open(store, feed.as_feed(), super::super::history::Retention::default()).unwrap();
-            let mut follower = follower.with_bulk_threshold(together);
+            let mut follower = follower.with_bulk_threshold(together).with_spill_bytes(spill_bytes);
             follower.watch(true);
             for happened in Model::of(&actions).happened.chunks(batch) {
                 let before = subjects(follower.store());
@@ -111,6 +165,9 @@ mod tests {
                 prop_assert_eq!(payloads.len(), appeared.len());
                 prop_assert_eq!(payloads, after.difference(&before).copied().collect());
             }
+            prop_assert_eq!(check(follower.store()).unwrap().findings, Vec::<String>::new());
+            drop(follower);
+            Store::open(directory.path(), feed.shards(), &DbOptions::default()).unwrap();
         }
     }
 }

@@ -654,7 +654,7 @@ fn open_newest(root: &Path, shards: u16, options: &DbOptions) -> Result<Store> {
         match Store::open(&path, shards, options) {
             Ok(store) if store.is_complete()? => return Ok(store),
             Ok(store) => newest = newest.or(Some(store)),
-            // Remove a store with another shard count or format version. It is unusable.
+            // Remove a store with another shard count or format version, or with a partial batch. It is unusable.
             Err(StoreError::Incompatible(_)) => remove(&path)?,
             Err(error) => return Err(error),
         }

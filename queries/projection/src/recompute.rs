@@ -9,10 +9,13 @@ use rotabase_engine::schedule::{
     RotationId, UtcTime,
 };
 
-use super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX};
+use super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, assignments_of};
 use super::children::{AirportMinimums, decode_rule};
+use super::count::Count;
 use super::key::{Key, table};
+use super::lookup::rotation_legs;
 use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
+use super::maintenance_rows::{AirplaneMaintenance, ViolatedPeriod};
 use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::violation::{
@@ -123,7 +126,7 @@ pub fn recompute_with(
             .maintenance
             .extend(periods.iter().flat_map(|period| check_period(period, &legs)));
     }
-    violations.maintenance.sort_by_key(MaintenanceViolation::key);
+    violations.maintenance.sort_by_key(|it| (it.period.registration, it.period.id, it.leg));
     violations.airplane.sort();
     violations.continuity = found.continuity.into_values().collect();
     violations.ground_time = found.ground_time.into_values().collect();
@@ -225,7 +228,7 @@ fn check_period(period: &Period, legs: &[&RotationLeg]) -> Vec<MaintenanceViolat
         .collect()
 }
 
-/// Computes all violations from the stored rows.
+/// Computes the violations from the stored rows, except those of maintenance.
 pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
     let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
@@ -234,19 +237,47 @@ pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
     let legs = all(rows, table::LEGS, LegRow::decode)?;
     let rule =
         |key: &[u8], value: &[u8]| Ok((Fields(&key[1..]).code(3)?, decode_rule(key, value)?));
-    let (rules, periods) =
-        (all(rows, table::RULES, rule)?, all(rows, table::PERIODS, Period::decode)?);
-    Ok(recompute_with(&airports, &airplanes, &assigned, &legs, (&rules, &periods)))
+    let rules = all(rows, table::RULES, rule)?;
+    Ok(recompute_with(&airports, &airplanes, &assigned, &legs, (&rules, &[])))
 }
 
-/// Reads all stored, incrementally maintained violations.
+/// Returns whether the stored maintenance violations and their counts equal the recomputed ones. It compares one period
+/// at a time, because all violations together may not fit in memory.
+pub(crate) fn maintenance_agrees(rows: &impl ReadRows) -> Result<bool> {
+    let mut counts = Vec::new();
+    let periods = all(rows, table::PERIODS, Period::decode)?;
+    for periods in periods.chunk_by(|a, b| a.registration == b.registration) {
+        let (registration, mut legs) = (periods[0].registration, Vec::new());
+        for assigned in assignments_of(rows, registration)? {
+            legs.extend(rotation_legs(rows, assigned.rotation)?);
+        }
+        legs.sort_by_key(|leg| leg.id);
+        let legs: Vec<&RotationLeg> = legs.iter().collect();
+        let mut own = Range::prefix(Key::maintenance_of(registration));
+        let stored = AirplaneMaintenance::read_next(rows, &mut own, Direction::Forward)?;
+        let stored = stored.into_iter().flat_map(AirplaneMaintenance::into_violations);
+        let expected = periods.iter().flat_map(|period| {
+            let found = check_period(period, &legs);
+            counts.extend(i64::try_from(found.len()).ok().filter(|count| *count > 0));
+            found
+        });
+        if !stored.eq(expected) {
+            return Ok(false);
+        }
+    }
+    let stored = all(rows, table::MAINTENANCE, ViolatedPeriod::decode)?;
+    let total = Count::MaintenanceViolations.read(rows)?.cast_signed();
+    Ok(total == counts.iter().sum::<i64>() && stored.iter().map(ViolatedPeriod::count).eq(counts))
+}
+
+/// Reads the incrementally maintained violations, except those of maintenance.
 pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
     Ok(Violations {
         continuity: all(rows, table::CONTINUITY, ContinuityViolation::decode)?,
         ground_time: all(rows, table::GROUND_TIME, GroundTimeViolation::decode)?,
         designator: all(rows, table::DESIGNATOR, |key, _| DesignatorViolation::decode(key))?,
         airplane: all(rows, table::AIRPLANE, AirplaneViolation::decode)?,
-        maintenance: all(rows, table::MAINTENANCE, MaintenanceViolation::decode)?,
+        maintenance: Vec::new(),
     })
 }
 

@@ -160,6 +160,12 @@ pub(crate) trait WriteRows: ReadRows {
     /// Removes the row at `key`, if there is one.
     fn delete(&mut self, key: Key);
 
+    /// Spills the buffered changes, or fails, if they need too much memory. The fold calls this wherever the number of
+    /// changes is not proportional to the number of events.
+    fn limit_memory(&mut self) -> Result<()> {
+        Ok(())
+    }
+
     /// Prefetches the rows at `keys`, if the implementation can do so faster than individual reads.
     fn read_ahead(&mut self, _keys: Vec<Key>) -> Result<()> {
         Ok(())

@@ -9,6 +9,7 @@ use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Leg, LegId, RotationId};
 use rotabase_values::error::Result;
 
+use super::checked_overlay::{CheckedOverlay, charging_growth};
 use super::commits::{Commits, version_key};
 use super::count::Count;
 use super::fold::{Fold, claims_of};
@@ -52,11 +53,16 @@ impl Snapshot {
         limits: &Limits,
     ) -> Result<Self> {
         let owners: Vec<_> = states.iter().filter_map(owner).collect();
-        let mut fold = Fold::new(Overlay::new(self.clone()));
-        fold.restore_all(states, &|_| limits.check().is_ok())?;
+        let mut memory = limits.reservation().pool_share();
+        let charge = |bytes| limits.check().and_then(|()| memory.resize(bytes));
+        let mut pending = charging_growth(charge, |check| {
+            let mut fold = Fold::new(CheckedOverlay::new(Overlay::new(self.clone()), check));
+            if fold.restore_all(states, &|_| limits.check().is_ok())? {
+                fold.settle()?;
+            }
+            Ok(fold.rows.overlay.pending)
+        })?;
         limits.check()?;
-        fold.settle()?;
-        let mut pending = fold.rows.pending;
         if !self.is(plan) {
             pending = self.differences(plan, &commits.changes_to(self.plan())?, &pending)?;
         }

@@ -10,7 +10,7 @@ use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Event};
 
 use super::absent::Absent;
-use super::fold::Fold;
+use super::checked_overlay::GrowthCheck;
 use super::fold::caches::FoldCaches;
 use super::key::Key;
 use super::overlay::{Overlay, Pending};
@@ -143,14 +143,25 @@ impl Snapshot {
     /// Like [`Self::with_more`], but does not reread the rows in `caches`. They must be empty, or come from the call
     /// that returned this snapshot.
     pub fn with_more_cached(
-        mut self,
+        self,
         timestamp: Timestamp,
         events: &[(AggregateId, Version, Event)],
         caches: &mut FoldCaches,
     ) -> Result<Self> {
+        self.with_more_checked(timestamp, events, caches, &mut |_| true)
+    }
+
+    /// Like [`Self::with_more_cached`], but fails once `check` returns false.
+    pub fn with_more_checked(
+        mut self,
+        timestamp: Timestamp,
+        events: &[(AggregateId, Version, Event)],
+        caches: &mut FoldCaches,
+        check: GrowthCheck<'_>,
+    ) -> Result<Self> {
         let SnapshotInner { base, pending, .. } = Arc::make_mut(&mut self.0);
         let rows = Overlay { base: base.clone(), pending: std::mem::take(pending) };
-        *pending = fold_uncommitted(rows, timestamp, events, caches)?.pending;
+        *pending = fold_uncommitted(rows, timestamp, events, caches, check)?.pending;
         Ok(self)
     }
 
@@ -214,12 +225,10 @@ impl Snapshot {
         stopped: &dyn Fn() -> bool,
     ) -> Result<Option<Self>, PastError> {
         let Some(feed) = self.feed() else { return Ok(None) };
-        let mut fold = Fold::new(Overlay::new(self.0.base.clone()));
-        if !restore(&mut fold, self, &**feed, at, stopped)? {
+        let Some(pending) = restore(self.0.base.clone(), self, &**feed, at, stopped)? else {
             return Ok(None);
-        }
-        let state =
-            SnapshotInner { pending: fold.rows.pending, as_of: Some(at), ..(*self.0).clone() };
+        };
+        let state = SnapshotInner { pending, as_of: Some(at), ..(*self.0).clone() };
         Ok(Some(Self(Arc::new(state))))
     }
 

@@ -32,7 +32,7 @@ use super::zone_table::{ZoneTable, Zones, read_zones};
 
 /// The format version of the projections. It covers both the rows that events produce and their encoding. A store of
 /// another version is not read; a new store is built next to it.
-pub const PROJECTION_VERSION: u32 = 10;
+pub const PROJECTION_VERSION: u32 = 11;
 
 const FAMILY: &str = "rows";
 
@@ -49,6 +49,7 @@ mod meta {
     pub(super) const COMPLETE: u8 = 0x02;
     pub(super) const SHARDS: u8 = 0x03;
     // 0x04 is the newest timestamp (`Key::newest`), and 0x05 the retention boundary (`super::history`).
+    pub(super) const PARTIAL_BATCH: u8 = 0x06;
 }
 
 /// A cloneable handle to an open projection store.
@@ -138,7 +139,18 @@ impl Store {
                     .to_owned(),
             ));
         }
+        if store.meta(meta::PARTIAL_BATCH)?.is_some() {
+            return Err(StoreError::Incompatible(
+                "cannot read projections that contain only a part of their last batch".to_owned(),
+            ));
+        }
         Ok(store)
+    }
+
+    /// Returns the key of a row that exists while a batch is partly written. After a crash, a store with this row does not
+    /// open, and is rebuilt from the log.
+    pub(crate) fn partial_batch_key() -> Key {
+        meta_key(meta::PARTIAL_BATCH)
     }
 
     /// Writes changes atomically. They are durable only after a flush.

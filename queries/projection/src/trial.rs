@@ -7,8 +7,10 @@ use rotabase_engine::schedule::{AggregateId, Event};
 
 use super::finding::Finding;
 use super::fold::caches::FoldCaches;
+use super::key::{Key, table};
+use super::maintenance_rows::AirplaneMaintenance;
 use super::overlay::Overlay;
-use super::rows::{ReadRows as _, Result};
+use super::rows::{Range, ReadRows as _, Result};
 use super::snapshot::Snapshot;
 use super::uncommitted::fold_uncommitted;
 use super::verdict::Identity;
@@ -25,8 +27,42 @@ pub struct Trial {
 impl Snapshot {
     /// Applies events as [`Snapshot::with`] does, and returns only their effect on violations.
     pub fn trial(&self, events: &[(AggregateId, Version, Event)]) -> Result<Trial> {
+        let (mut added, mut ended) = (Vec::new(), Vec::new());
+        let mut trial = self.trial_with(events, &mut |before, after| {
+            added.extend(after.without(before).map(Finding::Maintenance));
+            ended.extend(before.without(after).map(|it| Identity::of(&Finding::Maintenance(it))));
+        })?;
+        trial.added.extend(added);
+        trial.ended.extend(ended);
+        Ok(trial)
+    }
+
+    /// Returns the numbers of violations that [`Self::trial`] would list as added and as ended.
+    pub fn trial_counts(&self, events: &[(AggregateId, Version, Event)]) -> Result<(usize, usize)> {
+        let (mut added, mut ended) = (0, 0);
+        let trial = self.trial_with(events, &mut |before, after| {
+            added += after.without(before).count();
+            ended += before.without(after).count();
+        })?;
+        Ok((added + trial.added.len(), ended + trial.ended.len()))
+    }
+
+    /// Passes each affected airplane's maintenance violations before and after the events to `compare`, and returns the
+    /// effect on the other kinds.
+    fn trial_with(
+        &self,
+        events: &[(AggregateId, Version, Event)],
+        compare: &mut dyn FnMut(&AirplaneMaintenance, &AirplaneMaintenance),
+    ) -> Result<Trial> {
         let (rows, caches) = (Overlay::new(self.clone()), &mut FoldCaches::default());
-        let changes = fold_uncommitted(rows, self.newest(), events, caches)?.pending;
+        let rows = fold_uncommitted(rows, self.newest(), events, caches, &mut |_| true)?;
+        let changes = &rows.pending;
+        let periods = Range::prefix(Key::table(table::MAINTENANCE));
+        let periods: Vec<Key> = changes.range(&periods).map(|(key, _)| key.clone()).collect();
+        for airplane in AirplaneMaintenance::read_changed(self, &rows, &periods) {
+            let (before, after) = airplane?;
+            compare(&before, &after);
+        }
         let (mut added, mut ended) = (Vec::new(), BTreeSet::new());
         for (key, value) in changes.range(&Finding::stored()) {
             let was = self.get(key, |value| Finding::decode(key, value))?;

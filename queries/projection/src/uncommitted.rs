@@ -8,12 +8,13 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event};
 
+use super::checked_overlay::{CheckedOverlay, GrowthCheck};
 use super::commits::{Commits, version_key};
 use super::fold::Fold;
 use super::fold::caches::FoldCaches;
 use super::key::Key;
 use super::overlay::{Overlay, Replaced};
-use super::rows::{Result, WriteRows};
+use super::rows::{ReadRows, Result, WriteRows};
 use super::snapshot::Snapshot;
 
 /// An uncommitted event with its aggregate and version.
@@ -42,13 +43,14 @@ impl LegCommits {
 }
 
 /// Applies uncommitted events to `rows`, and returns the rows.
-pub(super) fn fold_uncommitted<R: WriteRows>(
-    rows: R,
+pub(super) fn fold_uncommitted<B: ReadRows>(
+    rows: Overlay<B>,
     timestamp: Timestamp,
     events: &[Uncommitted],
     caches: &mut FoldCaches,
-) -> Result<R> {
-    let mut fold = Fold::resume(rows, std::mem::take(caches));
+    check: GrowthCheck<'_>,
+) -> Result<Overlay<B>> {
+    let mut fold = Fold::resume(CheckedOverlay::new(rows, check), std::mem::take(caches));
     for of_aggregate in events.chunk_by(|a, b| a.0 == b.0) {
         for (id, _, event) in of_aggregate {
             fold.apply(id, timestamp, event)?;
@@ -59,19 +61,30 @@ pub(super) fn fold_uncommitted<R: WriteRows>(
     }
     let (rows, updated) = fold.suspend()?;
     *caches = updated;
-    Ok(rows)
+    Ok(rows.overlay)
 }
 
 impl Snapshot {
     /// Like [`Self::with_more_cached`], but also returns the argument for [`Self::reverted`].
     pub fn with_more_reversibly(
-        mut self,
+        self,
         timestamp: Timestamp,
         events: &[Uncommitted],
         caches: &mut FoldCaches,
     ) -> Result<(Self, Reversal)> {
+        self.with_more_reversibly_checked(timestamp, events, caches, &mut |_| true)
+    }
+
+    /// Like [`Self::with_more_reversibly`], but fails once `check` returns false.
+    pub fn with_more_reversibly_checked(
+        mut self,
+        timestamp: Timestamp,
+        events: &[Uncommitted],
+        caches: &mut FoldCaches,
+        check: GrowthCheck<'_>,
+    ) -> Result<(Self, Reversal)> {
         let Overlay { base, pending } =
-            fold_uncommitted(Overlay::new(self), timestamp, events, caches)?;
+            fold_uncommitted(Overlay::new(self), timestamp, events, caches, check)?;
         self = base;
         let replaced = self.pending_mut().merge(&pending);
         Ok((self, Reversal(replaced)))

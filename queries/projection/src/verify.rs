@@ -14,7 +14,7 @@ use super::history;
 use super::key::{Key, is_step, table};
 use super::leg_ids::HiddenLeg;
 use super::lookup::rotation_legs;
-use super::recompute::{all, maintained, recomputed};
+use super::recompute::{all, maintained, maintenance_agrees, recomputed};
 use super::row::{AirplaneRow, LegRow, RotationLeg, RotationRow};
 use super::rows::{Direction, MemoryRows, Range, ReadRows, Result};
 use super::scenarios;
@@ -91,7 +91,7 @@ pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
         report.rows += 1;
         Ok(ControlFlow::Continue(()))
     })?;
-    if maintained(source)? != recomputed(source)? {
+    if maintained(source)? != recomputed(source)? || !maintenance_agrees(source)? {
         report.add(|| "the stored violations differ from the recomputed violations".to_owned());
     }
     check_indexes(source, &mut report)?;
@@ -225,7 +225,6 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         (Count::AirplaneViolations, table::AIRPLANE),
         (Count::MaintenancePeriods, table::PERIODS),
         (Count::GroundTimeRules, table::RULES),
-        (Count::MaintenanceViolations, table::MAINTENANCE),
     ];
     for (count, table) in counted {
         let mut rows = 0;

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{
 };
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{
-    AirplaneLegs, AirplaneRow, AirportRow, LegOwner, LegRow, OtherEnds, Period, RotationLeg,
+    AirplaneMaintenance, AirplaneRow, AirportRow, LegOwner, LegRow, OtherEnds, Period, RotationLeg,
     Snapshot, recompute_with,
 };
 use rustc_hash::FxHashMap;
@@ -74,11 +74,11 @@ impl<'a> ViolationCounter<'a> {
             after.retain(|leg| !replanned.contains_key(&leg.rotation));
             after.extend(replanned.into_values().flatten());
             let periods = Period::read_all(self.snapshot, registration)?;
-            let [before, after] = [before, after].map(AirplaneLegs::new).map(|legs| {
-                let found = periods.iter().flat_map(|period| legs.check(period));
-                found.map(|it| (it.period.id, it.leg)).collect::<BTreeSet<_>>()
-            });
-            counts.count_violations(&before, &after);
+            let [before, after] =
+                [before, after].map(|legs| AirplaneMaintenance::check(legs, &periods));
+            let number = |count: usize| u64::try_from(count).expect("usize fits in u64");
+            counts.counts.appeared += number(after.without(&before).count());
+            counts.counts.ended += number(before.without(&after).count());
         }
         Ok(())
     }

@@ -72,8 +72,7 @@ pub(crate) fn merge_effects(
     draft
         .decide(&requests, Basis { base: plan, is_source: true })
         .map_err(|error| error!(INTERNAL_ERROR, "a scenario could not be applied: {error:?}"))?;
-    let trial = plan.trial(draft.events())?;
-    Ok((trial.added.len(), trial.ended.len()))
+    Ok(plan.trial_counts(draft.events())?)
 }
 
 impl OpenTransaction {

@@ -8,7 +8,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, ScenarioEntry};
 use rotabase_queries::error::Result;
-use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot};
+use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot, charging_growth};
 
 use super::draft::{Draft, PendingEvent};
 
@@ -60,7 +60,13 @@ impl Applied {
     }
 
     /// Applies the next events. The first `kept` events of the transaction cannot be rolled back.
-    fn with(mut self, timestamp: Timestamp, events: &[PendingEvent], kept: usize) -> Result<Self> {
+    fn with(
+        mut self,
+        timestamp: Timestamp,
+        events: &[PendingEvent],
+        kept: usize,
+        charge: &mut dyn FnMut(usize) -> Result<()>,
+    ) -> Result<Self> {
         while let Some((_, reversal)) = self.reversals.pop_front_if(|(range, _)| range.end <= kept)
         {
             self.reversal_bytes -= reversal.bytes();
@@ -70,12 +76,17 @@ impl Applied {
         if self.caches.bytes() > CACHE_BYTES_MAX {
             self.caches = FoldCaches::default();
         }
-        let caches = &mut self.caches;
+        let (bytes, caches) = (self.bytes(), &mut self.caches);
+        let charge = |growth: usize| charge(bytes + growth);
         if range.end <= kept {
-            self.snapshot = self.snapshot.with_more_cached(timestamp, events, caches)?;
+            self.snapshot = charging_growth(charge, |check| {
+                self.snapshot.with_more_checked(timestamp, events, caches, check)
+            })?;
             return Ok(self);
         }
-        let (snapshot, reversal) = self.snapshot.with_more_reversibly(timestamp, events, caches)?;
+        let (snapshot, reversal) = charging_growth(charge, |check| {
+            self.snapshot.with_more_reversibly_checked(timestamp, events, caches, check)
+        })?;
         self.snapshot = snapshot;
         self.reversal_bytes += reversal.bytes();
         self.reversals.push_back((range, reversal));
@@ -173,7 +184,7 @@ impl View {
         let timestamp = Timestamp::from_microseconds(now);
         let mut above = self.above.take().unwrap_or_else(|| Applied::new(base.clone(), 0));
         for events in draft.events()[above.events..].chunks(FOLDED_AT_ONCE) {
-            above = above.with(timestamp, events, kept.unwrap_or(usize::MAX))?;
+            above = above.with(timestamp, events, kept.unwrap_or(usize::MAX), charge)?;
             charge(above.bytes())?;
         }
         Ok(self.above.insert(above).snapshot.clone())

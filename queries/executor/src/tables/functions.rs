@@ -12,6 +12,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{Leg, LegId, RotationId, leg_of_event};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::finding::{Finding, FindingContext};
+use rotabase_projection::finding_scan::FindingScan;
 use rotabase_projection::history::read::{records, states};
 use rotabase_projection::history::state::{HistoricalState, newest, until};
 use rotabase_projection::history::{Record, Row, Subject, between};
@@ -233,16 +234,16 @@ fn causes_of(context: &ExecContext, rotation: &[Datum], limits: Limits) -> Resul
     let size = Causes::batch_size(&limits);
     match rotation.first() {
         Some(Datum::Uuid(id)) => {
-            let mut findings = findings_of(&snapshot, RotationId(*id))?.into_iter();
+            let mut findings = findings_of(&snapshot, RotationId(*id))?;
             Ok(batches(move || {
                 with_causes(&snapshot, findings.by_ref().take(size).collect(), &limits)
             }))
         }
         Some(_) => Ok(Box::new(std::iter::empty())),
         None => {
-            let mut left = Finding::stored();
+            let mut left = FindingScan::all();
             Ok(batches(move || {
-                let findings = snapshot.chunk(&mut left, size, Finding::decode)?;
+                let findings = left.read(&snapshot, size)?;
                 with_causes(&snapshot, by_rotation(&snapshot, findings, &limits)?, &limits)
             }))
         }

@@ -23,6 +23,7 @@ mod history_tests;
 mod history_walk;
 pub mod legs;
 mod local_time;
+mod maintenance_violations;
 pub mod order;
 pub mod overruled_edits;
 pub mod references;
@@ -85,7 +86,7 @@ pub fn relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
         Arc::new(TableRelation::<violations::ContinuityViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::GroundTimeViolations>::of(estimates)),
         Arc::new(TableRelation::<violations::DesignatorViolations>::of(estimates)),
-        Arc::new(TableRelation::<violations::MaintenanceViolations>::of(estimates)),
+        Arc::new(maintenance_violations::MaintenanceViolationsRelation::of(estimates)),
         Arc::new(schedule_violations::ScheduleViolationsRelation::of(estimates)),
         Arc::new(filed_legs::FiledLegsRelation::of(estimates)),
         Arc::new(HistoryRelation::of(Kind::Leg, estimates)),

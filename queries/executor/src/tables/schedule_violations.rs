@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::MaintenanceViolation;
+use rotabase_projection::AirplaneMaintenance;
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::finding::Finding;
+use rotabase_projection::finding_scan::{FindingScan, Findings};
 use rotabase_projection::fold::designators::Sharing;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::Fields;
@@ -34,7 +35,7 @@ const COUNTED: [Count; 5] = [
 
 const KIND_INDEX: u32 = 16462;
 
-/// The storage table of each kind of violation, in reverse scan order.
+/// The storage table of each kind of violation.
 const KINDS: [(&str, u8); 5] = [
     ("maintenance", table::MAINTENANCE),
     ("airplane", table::AIRPLANE),
@@ -90,10 +91,9 @@ impl Relation for ScheduleViolationsRelation {
     ) -> Result<Box<dyn RowScan>> {
         let snapshot = context.snapshot.clone();
         let columns = columns.to_vec();
-        let whole = |(_, table): (&str, u8)| Range::prefix(Key::table(table));
         Ok(match access {
             AccessPath::Full => {
-                let left = KINDS.into_iter().map(whole).collect();
+                let left = FindingScan::all();
                 Box::new(FullScan { snapshot, columns, left })
             }
             AccessPath::Index { index, prefix, lower, upper, backward }
@@ -102,10 +102,10 @@ impl Relation for ScheduleViolationsRelation {
                 let mut kinds = KINDS.to_vec();
                 kinds.retain(|(kind, _)| is_within(kind, prefix, lower, upper));
                 kinds.sort_shared();
-                if !backward {
+                if *backward {
                     kinds.reverse();
                 }
-                let left = kinds.into_iter().map(whole).collect();
+                let left = FindingScan::of_tables(kinds.into_iter().map(|(_, table)| table));
                 Box::new(FullScan { snapshot, columns, left })
             }
             AccessPath::Index { index: _, prefix, lower, upper, backward } => {
@@ -117,7 +117,8 @@ impl Relation for ScheduleViolationsRelation {
                     upper,
                 )?;
                 let direction = if *backward { Direction::Backward } else { Direction::Forward };
-                Box::new(RotationScan { snapshot, columns, left, direction })
+                let of_rotation = Box::new(std::iter::empty());
+                Box::new(RotationScan { snapshot, columns, left, direction, of_rotation })
             }
         })
     }
@@ -163,20 +164,14 @@ fn is_within(kind: &str, prefix: &[Datum], lower: &Bound, upper: &Bound) -> bool
 struct FullScan {
     snapshot: Snapshot,
     columns: Vec<usize>,
-    // A stack of the key ranges that remain to be read.
-    left: Vec<Range>,
+    left: FindingScan,
 }
 
 impl RowScan for FullScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
-        if let Some(mut range) = self.left.pop() {
-            let findings = self.snapshot.chunk(&mut range, rows_max.max(1), Finding::decode)?;
-            if !range.is_empty() {
-                self.left.push(range);
-            }
-            write(&findings, &self.columns, &self.snapshot, out)?;
-        }
-        Ok(!self.left.is_empty())
+        let findings = self.left.read(&self.snapshot, rows_max.max(1))?;
+        write(&findings, &self.columns, &self.snapshot, out)?;
+        Ok(findings.len() == rows_max.max(1))
     }
 }
 
@@ -187,31 +182,36 @@ struct RotationScan {
     // The remaining range of the index of legs by rotation, or `None` at the end.
     left: Option<Range>,
     direction: Direction,
+    // The unread violations of the current rotation.
+    of_rotation: Findings,
 }
 
 impl RowScan for RotationScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         let mut rows = 0;
         while rows < rows_max.max(1) {
+            if let Some(finding) = self.of_rotation.next() {
+                write(&[finding], &self.columns, &self.snapshot, out)?;
+                rows += 1;
+                continue;
+            }
             let Some(mut range) = self.left.take() else { return Ok(false) };
             let rotation = self.snapshot.first(&range, self.direction, |key, _| {
                 Ok(RotationId(Fields(&key[1..]).uuid()?))
             })?;
             let Some(rotation) = rotation else { return Ok(false) };
-            let findings = findings_of(&self.snapshot, rotation)?;
-            write(&findings, &self.columns, &self.snapshot, out)?;
-            rows += findings.len();
+            self.of_rotation = findings_of(&self.snapshot, rotation)?;
             let legs = Key::legs_of(rotation);
             match self.direction {
                 Direction::Forward => {
-                    let Some(next) = legs.successor() else { return Ok(false) };
+                    let Some(next) = legs.successor() else { continue };
                     range.from = next;
                 }
                 Direction::Backward => range.to = Some(legs),
             }
             self.left = (!range.is_empty()).then_some(range);
         }
-        Ok(self.left.is_some())
+        Ok(true)
     }
 }
 
@@ -221,7 +221,7 @@ const SHARED_A_LEG: u64 = 16;
 
 /// Returns the violations of a rotation: those stored under its id, and the maintenance and designator violations of its
 /// legs.
-pub fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
+pub fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Findings> {
     let mut findings = Vec::new();
     for table in [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE] {
         snapshot.visit(
@@ -233,14 +233,24 @@ pub fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Ve
             },
         )?;
     }
+    let mut airplanes = Vec::new();
     if snapshot.count(Count::MaintenanceViolations)? > 0 {
-        for airplane in snapshot.airplanes_of_rotation(rotation)? {
-            let mut own = Range::prefix(Key::maintenance_of(airplane.registration));
-            let own =
-                snapshot.chunk(&mut own, usize::MAX, MaintenanceViolation::decode)?.into_iter();
-            findings.extend(own.filter(|it| it.rotation == rotation).map(Finding::Maintenance));
+        for it in snapshot.airplanes_of_rotation(rotation)? {
+            airplanes.push(AirplaneMaintenance::read_rotation(
+                snapshot,
+                it.registration,
+                rotation,
+            )?);
         }
     }
+    let maintenance = airplanes.into_iter().flat_map(AirplaneMaintenance::into_violations);
+    let findings = findings.into_iter().chain(maintenance.map(Finding::Maintenance));
+    Ok(Box::new(findings.chain(designator_findings(snapshot, rotation)?)))
+}
+
+/// Returns the designator violations of a rotation's legs.
+fn designator_findings(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Vec<Finding>> {
+    let mut findings = Vec::new();
     let shared = snapshot.count(Count::DesignatorViolations)?;
     if shared == 0 {
         return Ok(findings);

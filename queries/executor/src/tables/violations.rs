@@ -1,16 +1,15 @@
-//! The relations `continuity_violations`, `ground_time_violations`, `designator_violations` and
-//! `maintenance_violations`, each of which exposes the stored rows of one kind of violation.
+//! The relations `continuity_violations`, `ground_time_violations` and `designator_violations`, each of which exposes
+//! the stored rows of one kind of violation.
 
 use std::sync::Arc;
 
 use rotabase_engine::schedule::RotationId;
-use rotabase_projection::MaintenanceViolation;
 use rotabase_projection::count::Count;
 use rotabase_projection::key::{REGISTRATION_BYTES, table};
 use rotabase_projection::row::Fields;
 use rotabase_projection::rows::Result;
 use rotabase_values::Datum;
-use rotabase_values::PgType::{Date, Int4, Interval, Text, TimestampTz, Uuid};
+use rotabase_values::PgType::{Date, Int4, Interval, Text, Uuid};
 
 use super::column::{interval, optional_text};
 use super::stored::range::KeyPart;
@@ -23,8 +22,6 @@ pub(super) struct ContinuityViolations;
 pub(super) struct GroundTimeViolations;
 #[derive(Debug)]
 pub(super) struct DesignatorViolations;
-#[derive(Debug)]
-pub(super) struct MaintenanceViolations;
 
 impl Table for ContinuityViolations {
     const COUNT: Count = Count::ContinuityViolations;
@@ -165,57 +162,6 @@ impl Table for DesignatorViolations {
             3 => Datum::text(Fields::at(key, 9).code_text(3)?),
             4 => Datum::Date(Fields::at(key, 12).int4()?),
             5 => Datum::Uuid(Fields::at(key, 16).uuid()?),
-            _ => return Err(no_column(column)),
-        })
-    }
-}
-
-impl Table for MaintenanceViolations {
-    const COUNT: Count = Count::MaintenanceViolations;
-    const CAN_BE_SHADOWED: bool = true;
-
-    fn schema() -> Arc<RelationSchema> {
-        Arc::new(RelationSchema {
-            indexes: vec![Index::plain(16561, "maintenance_violations_registration_idx", &[0])],
-            comment: "Legs that overlap a maintenance period of their airplane, or that leave it at another airport.",
-            read_as: Some("legs"),
-            ..RelationSchema::view(
-                16560,
-                "maintenance_violations",
-                vec![
-                    Column::required("registration", Text),
-                    Column::required("period_id", Uuid),
-                    Column::required("rotation_id", Uuid),
-                    Column::required("leg_id", Uuid),
-                    Column::required("problem", Text),
-                    Column::nullable("airport", Text),
-                    Column::required("starts_at", TimestampTz),
-                    Column::required("ends_at", TimestampTz),
-                ],
-            )
-        })
-    }
-
-    fn indexes() -> &'static [Layout] {
-        &[Layout {
-            table: table::MAINTENANCE,
-            parts: &[KeyPart::Code(REGISTRATION_BYTES)],
-            rows: None,
-        }]
-    }
-
-    fn value(column: usize, key: &[u8], value: &[u8], _: &mut Versions) -> Result<Datum> {
-        let MaintenanceViolation { period, rotation, leg, problem, .. } =
-            MaintenanceViolation::decode(key, value)?;
-        Ok(match column {
-            0 => Datum::text(period.registration.as_str()),
-            1 => Datum::Uuid(period.id.0),
-            2 => Datum::Uuid(rotation.0),
-            3 => Datum::Uuid(leg.0),
-            4 => Datum::text(problem.name()),
-            5 => period.airport.map_or(Datum::Null, |airport| Datum::text(airport.as_str())),
-            6 => Datum::TimestampTz(period.starts().0),
-            7 => Datum::TimestampTz(period.ends().0),
             _ => return Err(no_column(column)),
         })
     }

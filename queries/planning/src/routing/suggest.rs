@@ -70,8 +70,8 @@ pub(super) fn suggest(
         return Ok(Vec::new());
     }
     let Some(rotation) = row.rotation() else { return Err(no_violation(wanted)) };
-    let mut findings = findings_of(snapshot, rotation)?;
-    findings.retain(|it| it.kind() == wanted.kind && it.leg() == wanted.leg);
+    let is_wanted = |it: &Finding| it.kind() == wanted.kind && it.leg() == wanted.leg;
+    let findings: Vec<Finding> = findings_of(snapshot, rotation)?.filter(is_wanted).collect();
     let registration = match findings.first().ok_or_else(|| no_violation(wanted))? {
         Finding::Continuity(it) => it.registration,
         Finding::GroundTime(it) => it.registration,

@@ -13,9 +13,10 @@ use super::super::assignment::{AssignedRotation, Ends, assignments_of};
 use super::super::children::{children_of, encode, key_of, prefix_of};
 use super::super::count::Count;
 use super::super::key::Key;
-use super::super::maintenance::{AirplaneLegs, MaintenanceViolation, Period};
+use super::super::maintenance::{AirplaneLegs, Period};
+use super::super::maintenance_rows::ViolatedPeriod;
 use super::super::row::RotationLeg;
-use super::super::rows::{Range, Result, WriteRows};
+use super::super::rows::{Result, WriteRows};
 use super::{Fold, mismatch};
 
 /// The earliest departure and the latest arrival of changed legs, or the times of changed periods.
@@ -65,12 +66,12 @@ impl<R: WriteRows> Fold<R> {
                     let times = (period.time.departure(), period.time.arrival());
                     widen(&mut self.maintenance.airplanes, registration, times);
                 }
-                let mut violations = Range::prefix(Key::maintenance_of(registration).uuid(id.0));
-                for key in
-                    self.rows.chunk(&mut violations, usize::MAX, |key, _| Ok(Key::from(key)))?
+                let key = Key::maintenance_of(registration).uuid(id.0);
+                if let Some(was) =
+                    self.rows.get(&key, |value| ViolatedPeriod::decode(&key, value))?
                 {
                     self.rows.delete(key);
-                    self.count(Count::MaintenanceViolations, -1);
+                    self.count(Count::MaintenanceViolations, -was.count());
                 }
                 Ok(())
             }
@@ -144,24 +145,22 @@ impl<R: WriteRows> Fold<R> {
             periods.iter().map(Period::starts).min().zip(periods.iter().map(Period::ends).max());
         let Some(times) = times else { return Ok(()) };
         let legs = AirplaneLegs::read(&self.rows, &assigned, times)?;
-        let found = periods.iter().flat_map(|period| legs.check(period));
-        let mut found: BTreeMap<Key, MaintenanceViolation> =
-            found.map(|it| (it.key(), it)).collect();
+        let mut found = ViolatedPeriod::find(&legs, &periods);
         let checked: BTreeSet<_> = periods.iter().map(|period| period.id).collect();
-        let mut stored = Range::prefix(Key::maintenance_of(registration));
-        for was in self.rows.chunk(&mut stored, usize::MAX, MaintenanceViolation::decode)? {
-            match found.remove(&was.key()) {
-                Some(is) if is != was => self.rows.put(is.key(), &is.encode()),
-                None if checked.contains(&was.period.id) => {
-                    self.rows.delete(was.key());
-                    self.count(Count::MaintenanceViolations, -1);
-                }
-                _ => {}
+        for was in ViolatedPeriod::read_all(&self.rows, registration)? {
+            let id = was.period().id;
+            // An equal number of overlaps can stand for other legs. Such a row is written again, because trials and
+            // notifications compare only the periods whose rows were written.
+            if was.count() == 1 && found.get(&id) == Some(&was) {
+                found.remove(&id);
+            } else if checked.contains(&id) {
+                self.rows.delete(was.key());
+                self.count(Count::MaintenanceViolations, -was.count());
             }
         }
-        for (key, violation) in found {
-            self.rows.put(key, &violation.encode());
-            self.count(Count::MaintenanceViolations, 1);
+        for is in found.values() {
+            self.rows.put(is.key(), &is.encode());
+            self.count(Count::MaintenanceViolations, is.count());
         }
         Ok(())
     }

@@ -248,7 +248,7 @@ impl<R: WriteRows> Fold<R> {
             let was =
                 check_ground_time(leg, next, change.before.after(leg.aircraft_type), airplane);
             let is = check_ground_time(leg, next, change.after.after(leg.aircraft_type), airplane);
-            self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
+            self.set_ground_time(leg, airplane.map(|it| it.0), was, is)?;
         }
         Ok(())
     }

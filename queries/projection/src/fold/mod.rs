@@ -56,6 +56,9 @@ use super::violation::AirportMinimum;
 /// [`LegOrderCache`] has its own limits.
 const CACHED_ROTATIONS_MAX: Threshold = Threshold::new(1 << 16, 1);
 
+/// The longest name of a cached rotation row, in bytes. It bounds the memory of that cache.
+const CACHED_NAME_BYTES_MAX: usize = 256;
+
 /// The number of index rows read at a time while the rows that they refer to are updated.
 const CHUNK_ROWS_MAX: Threshold = Threshold::new(1024, 1);
 
@@ -347,7 +350,9 @@ impl<R: WriteRows> Fold<R> {
 
     /// Caches a rotation's row, because a change to one of its legs is usually followed by changes to others.
     fn remember_rotation(&mut self, row: RotationRow) {
-        if self.remembers_orders {
+        if row.name.as_ref().is_some_and(|name| name.len() > CACHED_NAME_BYTES_MAX) {
+            self.rotations.remove(&row.id);
+        } else if self.remembers_orders {
             if self.rotations.len() >= CACHED_ROTATIONS_MAX.get() {
                 self.rotations.clear();
             }

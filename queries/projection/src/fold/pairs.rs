@@ -144,7 +144,7 @@ impl<R: WriteRows> Fold<R> {
                         check_ground_time(&leg, &next, airport, Some((registration, minimum)))
                     })
                 };
-                self.set_ground_time(&leg, Some(registration), check(before), check(after));
+                self.set_ground_time(&leg, Some(registration), check(before), check(after))?;
                 if !others && before.is_some() != after.is_some() {
                     let without_airplane = check_ground_time(&leg, &next, airport, None);
                     self.set_ground_time(
@@ -152,7 +152,7 @@ impl<R: WriteRows> Fold<R> {
                         None,
                         without_airplane.filter(|_| before.is_none()),
                         without_airplane.filter(|_| after.is_none()),
-                    );
+                    )?;
                 }
             }
         }
@@ -181,7 +181,7 @@ impl<R: WriteRows> Fold<R> {
                 PairChange::Begins => (None, violation),
                 PairChange::Ends => (violation, None),
             };
-            self.set_ground_time(leg, airplane.map(|it| it.0), was, is);
+            self.set_ground_time(leg, airplane.map(|it| it.0), was, is)?;
         }
         Ok(())
     }
@@ -193,9 +193,9 @@ impl<R: WriteRows> Fold<R> {
         registration: Option<Registration>,
         was: Option<GroundTimeViolation>,
         is: Option<GroundTimeViolation>,
-    ) {
+    ) -> Result<()> {
         if was == is {
-            return;
+            return Ok(());
         }
         let key = Key::ground_time(leg.rotation, leg.departure, leg.id, registration);
         match &is {
@@ -203,6 +203,7 @@ impl<R: WriteRows> Fold<R> {
             None => self.rows.delete(key),
         }
         self.count(Count::GroundTimeViolations, i64::from(is.is_some()) - i64::from(was.is_some()));
+        self.rows.limit_memory()
     }
 
     /// Returns the legs before and after `leg`, which need not be in the rotation yet.

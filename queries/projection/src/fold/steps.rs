@@ -171,7 +171,7 @@ impl<R: WriteRows> Fold<R> {
             }
         }
         self.assignments.remember(registration, steps);
-        Ok(())
+        self.rows.limit_memory()
     }
 }
 

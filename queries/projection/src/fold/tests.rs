@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_model::{Action, Happened, Model, actions, rotation};
 
 use super::super::overlay::Overlay;
-use super::super::recompute::{maintained, recomputed};
+use super::super::recompute::{maintained, maintenance_agrees, recomputed};
 use super::super::rows::{MemoryRows, WriteRows};
 use super::super::verify::check;
 use super::Fold;
@@ -62,6 +62,7 @@ proptest! {
             apply(&mut fold, happened);
             fold.settle().unwrap();
             prop_assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+            prop_assert!(maintenance_agrees(&fold.rows).unwrap());
             let report = check(&fold.rows).unwrap();
             prop_assert!(report.is_clean(), "{:?}", report.findings);
         }
@@ -81,6 +82,7 @@ proptest! {
             apply(&mut fold, happened);
             fold.settle().unwrap();
             prop_assert_eq!(maintained(&fold.rows).unwrap(), recomputed(&fold.rows).unwrap());
+            prop_assert!(maintenance_agrees(&fold.rows).unwrap());
         }
         let report = check(&fold.rows).unwrap();
         prop_assert!(report.is_clean(), "{:?}", report.findings);

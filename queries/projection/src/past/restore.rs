@@ -10,10 +10,11 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
 use rotabase_engine::threshold::Threshold;
 
+use super::super::checked_overlay::CheckedOverlay;
 use super::super::fold::Fold;
 use super::super::history::read::states;
 use super::super::history::{Subject, changes_after, read_kept_after};
-use super::super::overlay::Overlay;
+use super::super::overlay::{Overlay, Pending};
 use super::super::row::undecoded;
 use super::super::rows::{ReadRows, Result};
 use super::PastError;
@@ -33,11 +34,29 @@ struct RecentChanges {
     events: u64,
 }
 
-/// Reverts the changes after `at` in `fold`, which must be an overlay on the current `rows`. `rows` must include the
-/// histories, and come from `feed`. Returns false if `at` is outside the retention period or the changes are too many.
-/// The caller must then discard `fold`.
-pub(crate) fn restore<B: ReadRows>(
-    fold: &mut Fold<Overlay<B>>,
+/// Returns the row changes that revert `base` to its state at `at`. `rows` must be the same rows with their histories,
+/// and come from `feed`. Returns `None` if `at` is outside the retention period or the changes are too many.
+pub(crate) fn restore(
+    base: impl ReadRows,
+    rows: &impl ReadRows,
+    feed: &dyn Feed,
+    at: Timestamp,
+    stopped: &dyn Fn() -> bool,
+) -> Result<Option<Pending>, PastError> {
+    let mut fits = true;
+    let mut check = |bytes| {
+        fits = bytes <= RESTORED_BYTES_MAX.get();
+        fits
+    };
+    let mut fold = Fold::new(CheckedOverlay::new(Overlay::new(base), &mut check));
+    let is_reverted = revert(&mut fold, rows, feed, at, stopped);
+    let pending = fold.rows.overlay.pending;
+    Ok((fits && is_reverted?).then_some(pending))
+}
+
+/// Reverts the changes after `at` in `fold`, and returns whether that was possible.
+fn revert<B: ReadRows>(
+    fold: &mut Fold<CheckedOverlay<'_, B>>,
     rows: &impl ReadRows,
     feed: &dyn Feed,
     at: Timestamp,
@@ -51,9 +70,9 @@ pub(crate) fn restore<B: ReadRows>(
     let Some(then) = states(rows, feed, subjects, at, stopped)? else {
         return Err(PastError::Stopped);
     };
-    if !fold
-        .restore_all(then, &|rows| !stopped() && rows.pending.bytes() <= RESTORED_BYTES_MAX.get())?
-    {
+    if !fold.restore_all(then, &|rows| {
+        !stopped() && rows.overlay.pending.bytes() <= RESTORED_BYTES_MAX.get()
+    })? {
         return if stopped() { Err(PastError::Stopped) } else { Ok(false) };
     }
     let mut encoded = Vec::new();

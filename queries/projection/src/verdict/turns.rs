@@ -14,7 +14,7 @@ use super::super::assignment::{AssignedRotation, Ends, check_rotations};
 use super::super::finding::Finding;
 use super::super::history::Subject;
 use super::super::key::{Key, table};
-use super::super::maintenance::AirplaneLegs;
+use super::super::maintenance_rows::AirplaneMaintenance;
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Range, ReadRows};
 use super::super::violation::{
@@ -267,15 +267,19 @@ impl Comparison<'_> {
                     Ok(())
                 },
             )?;
+            let check = |legs, side| {
+                let periods: Vec<_> = airplane.periods(change_view.probe(side)).collect();
+                AirplaneMaintenance::check(legs, &periods)
+            };
+            let found = Sides {
+                before: check(legs.before, Side::Before),
+                after: check(legs.after, Side::After),
+            };
             for side in Side::BOTH {
-                let legs = AirplaneLegs::new(std::mem::take(&mut legs[side]));
-                let periods = self.fleet.airplane(registration).periods(change_view.probe(side));
-                for period in periods.collect::<Vec<_>>() {
+                for it in found[side].without(&found[side.other()]) {
                     change_view.histories.limits.check()?;
-                    for it in legs.check(&period) {
-                        let finding = Finding::Maintenance(it);
-                        self.add(side, TimedFinding { finding, departure: it.departure })?;
-                    }
+                    let finding = Finding::Maintenance(it);
+                    self.add(side, TimedFinding { finding, departure: it.departure })?;
                 }
             }
         }

@@ -63,8 +63,11 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
                     })
                 };
                 let (before, after) = (check(was), check(is));
-                if before != after {
-                    let registration = airplane.map(|it| it.0);
+                let registration = airplane.map(|it| it.0);
+                if airplanes.len() > 1 {
+                    // These rows number the legs times the airplanes, and presorted changes cannot spill.
+                    self.set_ground_time(leg, registration, before, after)?;
+                } else if before != after {
                     let key = Key::ground_time(leg.rotation, leg.departure, leg.id, registration);
                     let after = after.map(|it| it.encode());
                     let more = change(&mut violations.ground_times, &key, before.is_some(), after);

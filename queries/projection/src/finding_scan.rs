@@ -1,0 +1,60 @@
+//! Reads the violations of a snapshot in batches.
+
+use std::fmt;
+
+use super::finding::Finding;
+use super::key::{Key, table};
+use super::maintenance_rows::AirplaneMaintenance;
+use super::rows::{Direction, Range, ReadRows, Result};
+
+/// Violations that are computed as they are consumed.
+pub type Findings = Box<dyn Iterator<Item = Finding> + Send>;
+
+/// A scan of the violations of some kinds, one kind at a time.
+pub struct FindingScan {
+    /// A stack of the tables that remain to be read, each with its unread range.
+    left: Vec<(u8, Range)>,
+    /// The unread maintenance violations of the current airplane.
+    of_airplane: Findings,
+}
+
+impl fmt::Debug for FindingScan {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("FindingScan").field("left", &self.left).finish_non_exhaustive()
+    }
+}
+
+impl FindingScan {
+    /// Starts a scan of all violations.
+    pub fn all() -> Self {
+        Self::of_tables(table::CONTINUITY..=table::MAINTENANCE)
+    }
+
+    /// Starts a scan of these tables, in this order.
+    pub fn of_tables(tables: impl DoubleEndedIterator<Item = u8>) -> Self {
+        let left = tables.rev().map(|table| (table, Range::prefix(Key::table(table)))).collect();
+        Self { left, of_airplane: Box::new(std::iter::empty()) }
+    }
+
+    /// Returns the next `count` violations, or fewer at the end of the scan.
+    pub fn read(&mut self, rows: &impl ReadRows, count: usize) -> Result<Vec<Finding>> {
+        let mut found = Vec::new();
+        loop {
+            found.extend(self.of_airplane.by_ref().take(count - found.len()));
+            let Some((table, range)) = self.left.last_mut().filter(|_| found.len() < count) else {
+                return Ok(found);
+            };
+            if range.is_empty() {
+                self.left.pop();
+            } else if *table != table::MAINTENANCE {
+                found.extend(rows.chunk(range, count - found.len(), Finding::decode)?);
+            } else if let Some(next) =
+                AirplaneMaintenance::read_next(rows, range, Direction::Forward)?
+            {
+                self.of_airplane = Box::new(next.into_violations().map(Finding::Maintenance));
+            } else {
+                self.left.pop();
+            }
+        }
+    }
+}
