@@ -8,6 +8,7 @@
 //! - [`sequential`] runs one client and checks every statement.
 //! - [`concurrent`] runs rounds of competing transactions and searches for a serial order that explains each round.
 //! - [`scenarios`] edits a scenario and the plan in turn, and merges the scenario.
+//! - [`extremes`] gives extreme values to each stored field, and then reads, rebuilds and restores the database.
 //! - [`imports`] loads SSIM files concurrently. The server derives those leg ids, so it checks invariants instead.
 //!
 //! A seed determines the statements and their planned interleaving. The server's timing and the ids that it generates
@@ -17,6 +18,7 @@ mod client;
 pub mod concurrent;
 mod database;
 mod deployment;
+pub mod extremes;
 mod generator;
 mod harness;
 pub mod imports;

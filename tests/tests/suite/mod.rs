@@ -31,6 +31,7 @@ mod drivers;
 mod dump;
 mod environment;
 mod exact_verdicts;
+mod extreme_data;
 mod file_faults;
 mod first_rows;
 mod flight_series;

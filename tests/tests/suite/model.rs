@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use rotabase_tests::model::concurrent::{self, Workload};
-use rotabase_tests::model::{Topology, for_each_seed, imports, scenarios, sequential};
+use rotabase_tests::model::{Topology, extremes, for_each_seed, imports, scenarios, sequential};
 
 const SINGLE_NODES: [Topology; 2] = [Topology::SingleNode(1), Topology::SingleNode(16)];
 
@@ -38,6 +38,12 @@ async fn scenarios_follow_the_plan_and_merge_as_the_model_predicts() {
     };
     for_each_seed(0..4, test).await;
     assert!(!reached.get().contains(&0), "the seeds missed conflicts or merges: {reached:?}");
+}
+
+#[tokio::test]
+async fn every_accepted_extreme_value_can_be_applied() {
+    for_each_seed(0..2, async |seed| extremes::run(if seed % 2 == 0 { 1 } else { 4 }, seed).await)
+        .await;
 }
 
 async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {
