@@ -149,7 +149,7 @@ impl<R: WriteRows> Fold<R> {
         let checked: BTreeSet<_> = periods.iter().map(|period| period.id).collect();
         for was in ViolatedPeriod::read_all(&self.rows, registration)? {
             let id = was.period().id;
-            // An equal number of overlaps can stand for other legs. Such a row is written again, because trials and
+            // Different legs can give the same number of overlaps. Such a row is written again, because trials and
             // notifications compare only the periods whose rows were written.
             if was.count() == 1 && found.get(&id) == Some(&was) {
                 found.remove(&id);
