@@ -9,10 +9,10 @@ use rotabase_engine::env::Clock as _;
 
 use super::error::CliError;
 use super::signals::stop_signal;
-use super::{directory, logging, print, runtime};
+use super::{directory, logging, maintain, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    RestoreOptions, RestoreTarget, Source, describe_effect,
+    RestoreOptions, RestoreTarget, Source, describe_effect, take_offline,
 };
 use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
@@ -23,8 +23,11 @@ use crate::units::{self, count, size};
 pub(super) struct BackupArguments {
     /// Connection string of the node or read replica to back up, such as "host=… user=…". The role must have
     /// REPLICATION or be a superuser.
-    #[arg(long, value_name = "CONNECTION", required_unless_present_any = ["verify", "keep"])]
+    #[arg(long, value_name = "CONNECTION", required_unless_present_any = ["data", "verify", "keep"])]
     from: Option<String>,
+    /// Data directory of a stopped node to back up instead. The backup location must be new.
+    #[arg(long, value_name = "DIRECTORY", conflicts_with_all = ["from", "follow"])]
+    data: Option<PathBuf>,
     /// Backup location: a directory, or `s3://bucket/folder`, `gs://…`, `az://…`
     #[arg(long, value_name = "LOCATION")]
     to: String,
@@ -75,14 +78,19 @@ pub(super) fn open_existing(place: &str) -> Result<Location, CliError> {
 
 /// Runs `rotabase backup`: takes a backup, verifies it and applies retention, each if requested and in this order.
 pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
-    let place =
-        if arguments.from.is_some() { open(&arguments.to) } else { open_existing(&arguments.to) }?;
+    let data = arguments.data.as_deref().map(maintain::existing).transpose()?;
+    let has_source = arguments.from.is_some() || data.is_some();
+    let place = if has_source { open(&arguments.to) } else { open_existing(&arguments.to) }?;
     // Validate the arguments before starting work that can take hours.
     let keep = arguments.keep.as_deref().map(units::duration).transpose()?;
     let source = arguments.from.as_deref().map(environment::source).transpose()?;
     runtime::new()?.block_on(async {
         if let Some(source) = &source {
             take(source, &place, arguments.follow).await?;
+        }
+        if let Some(data) = data {
+            let saved = take_offline(data, maintain::archive_of(data)?.as_ref(), &place).await?;
+            print(&format!("backup: {}", described(&saved)))?;
         }
         if arguments.verify {
             verify(&place).await?;

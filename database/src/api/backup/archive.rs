@@ -28,7 +28,7 @@ const RETRY: Duration = Duration::from_secs(60);
 const FIRST: Duration = Duration::from_secs(5);
 
 /// The number of bytes to read from the log at a time.
-const READ_BYTES: usize = 4 << 20;
+pub(super) const READ_BYTES: usize = 4 << 20;
 
 /// Attaches the configured archive to a log. Fails if the log has archived entries and no archive is configured.
 pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option<Arc<Archive>>> {
@@ -140,8 +140,7 @@ pub fn check_readable(log: &LogStore) -> Result<()> {
 }
 
 async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.map_err(|error| SqlError::internal(error.to_string()))
+    crate::state::blocking::blocking(move || Ok(work())).await
 }
 
 /// Returns the first entry to keep in each shard. Earlier entries are old enough, have been applied to the projections,

@@ -1,6 +1,7 @@
 //! Backup, restore, log archiving and disaster recovery.
 //!
 //! - [`take`] streams the log from a node, as a read replica does, and appends it to a backup ([`rotabase_backup`]).
+//! - [`take_offline`] copies the log of a stopped node to a new backup.
 //! - [`restore()`] creates a data directory from a backup, up to a recovery target.
 //! - [`promotion`] converts the directory of a read replica or a surviving cluster member into a single-node database.
 //!   `state::node::completeness` records up to when a node's log is complete, which bounds the data loss.
@@ -13,6 +14,7 @@ mod conninfo;
 mod conversion;
 mod deprecated;
 mod error;
+mod offline;
 pub(crate) mod promotion;
 mod restore;
 mod run;
@@ -24,6 +26,7 @@ pub use client::Client;
 pub use conversion::{describe_effect, name_transaction, torn_for_good};
 #[expect(deprecated, reason = "released programs use these names")]
 pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
+pub use offline::take_offline;
 pub use promotion::{
     Survivor, SurvivorKind, check_archive, convert_to_single_node, convert_with_archive,
     inspect_directory, planned_losses,

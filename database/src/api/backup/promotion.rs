@@ -62,7 +62,7 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
 }
 
 /// Fails if the log belongs to a write node, which lacks some shards.
-fn reject_write_node(store: &LogStore, data: &Path) -> Result<()> {
+pub(super) fn reject_write_node(store: &LogStore, data: &Path) -> Result<()> {
     if rotabase_raft::recorded_node_type(store)? == NodeType::Full {
         return Ok(());
     }

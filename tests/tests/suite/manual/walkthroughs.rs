@@ -28,6 +28,12 @@ fn a_point_in_time_restore_omits_later_changes() {
 }
 
 #[test]
+fn a_stopped_node_is_restored_to_the_time_before_a_change() {
+    let output = run("docs/operations/recovery.md", "A change cannot be applied");
+    assert!(output.ends_with("\nFRA\n"), "{output}");
+}
+
+#[test]
 fn pgbench_runs_the_shipped_scripts() {
     let output = run("docs/guide/load-testing.md", "Run pgbench");
     assert_eq!(output.matches("\nnumber of failed transactions: 0 ").count(), 2, "{output}");
