@@ -87,9 +87,10 @@ impl Console {
             steps: Steps::default(),
             files,
         });
-        tokio::spawn(expire_logins(Arc::downgrade(&shared)));
+        let supervisor = shared.database.supervisor();
+        tokio::spawn(supervisor.task(expire_logins(Arc::downgrade(&shared))));
         let samples = Arc::new(Samples::default());
-        tokio::spawn(Arc::clone(&samples).collect(Arc::downgrade(&shared)));
+        tokio::spawn(supervisor.task(Arc::clone(&samples).collect(Arc::downgrade(&shared))));
         Self { shared, live, samples }
     }
 

@@ -38,6 +38,7 @@ pub mod record;
 pub mod repair;
 pub mod schedule;
 pub mod sort;
+pub mod supervision;
 pub mod threshold;
 pub mod timeline;
 pub mod varint;

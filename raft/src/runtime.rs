@@ -20,6 +20,7 @@ use futures::FutureExt as _;
 use openraft::rt::deterministic_rng::DeterministicRng;
 use openraft::{AsyncRuntime, OptionalSend, TokioRuntime};
 use rotabase_engine::parallel::Parallelism;
+use rotabase_engine::supervision::{Supervised, supervised};
 use tokio::task::{JoinError, JoinHandle};
 
 type Seeded = DeterministicRng<TokioRuntime>;
@@ -59,21 +60,29 @@ fn task_control() -> Option<Arc<dyn TaskControl>> {
     TASK_CONTROL.with(|current| current.borrow().clone())
 }
 
-/// Spawns a task, under the thread's [`TaskControl`] if it has one.
+/// Spawns a task under the caller's supervisor, and under the thread's [`TaskControl`] if it has one.
 pub fn spawn<F>(future: F) -> JoinHandle<F::Output>
+where
+    F: Future + Send + 'static,
+    F::Output: Send + 'static,
+{
+    spawn_supervised(supervised(future))
+}
+
+/// Like [`spawn`], for a task that has its own supervisor.
+pub(crate) fn spawn_supervised<F>(future: Supervised<F>) -> JoinHandle<F::Output>
 where
     F: Future + Send + 'static,
     F::Output: Send + 'static,
 {
     match task_control() {
         None => tokio::spawn(future),
-        Some(task_control) => {
-            tokio::spawn(Controlled { permit: task_control.start(), future: Box::pin(future) })
-        }
+        Some(task_control) => tokio::spawn(Controlled { permit: task_control.start(), future }),
     }
 }
 
-/// Runs blocking work on tokio's blocking pool, or inline in the simulation.
+/// Runs blocking work on tokio's blocking pool, or inline in the simulation. A panic resumes in the caller, so it fails
+/// the statement or the background task that requested the work.
 pub(crate) async fn spawn_blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
@@ -84,7 +93,10 @@ pub(crate) async fn spawn_blocking<T: Send + 'static>(
         }
         return Ok(result);
     }
-    tokio::task::spawn_blocking(work).await
+    match tokio::task::spawn_blocking(work).await {
+        Err(error) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
+        result => result,
+    }
 }
 
 /// Returns the parallelism for CPU-heavy work: all cores, or one thread in the simulation.
@@ -99,7 +111,7 @@ pub(crate) fn with_seed<F: Future>(seed: u64, future: F) -> impl Future<Output =
 
 struct Controlled<F> {
     permit: Box<dyn TaskPermit>,
-    future: Pin<Box<F>>,
+    future: Supervised<F>,
 }
 
 impl<F: Future> Future for Controlled<F> {
@@ -109,7 +121,7 @@ impl<F: Future> Future for Controlled<F> {
         if self.permit.enter(context).is_pending() {
             return Poll::Pending;
         }
-        let polled = self.future.as_mut().poll(context);
+        let polled = self.future.poll_unpin(context);
         self.permit.leave();
         polled
     }

@@ -305,6 +305,11 @@ impl Server {
         self.child.wait().expect("it was started");
     }
 
+    /// Returns the exit status if the process has ended.
+    pub fn exit_status(&mut self) -> Option<std::process::ExitStatus> {
+        self.child.try_wait().expect("it was started")
+    }
+
     /// Stops the process with SIGTERM and returns its exit status.
     pub fn terminate(&mut self) -> std::process::ExitStatus {
         let pid = self.child.id().to_string();

@@ -15,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
 use rotabase_console::Peer;
+use rotabase_engine::supervision::supervised;
 use rotabase_raft::offload;
 use serde::Deserialize;
 use tokio::net::TcpListener;
@@ -72,14 +73,14 @@ impl HttpServer {
             router.layer(from_fn(attach_peer)).into_make_service_with_connect_info::<Client>();
         let listener = LimitedListener::new(listener, tls);
         let (stop, mut stopped) = watch::channel(false);
-        let task = tokio::spawn(async move {
+        let task = tokio::spawn(supervised(async move {
             let served = axum::serve(listener, router).with_graceful_shutdown(async move {
                 let _ = stopped.wait_for(|stopped| *stopped).await;
             });
             if let Err(error) = served.await {
                 tracing::error!(%error, "HTTP server stopped");
             }
-        });
+        }));
         Ok(Self { address, stop, task })
     }
 

@@ -81,12 +81,12 @@ impl Live {
             let sent = self.database.projections().positions();
             let (database, shared) = (self.database.clone(), Arc::clone(&self.followed));
             let positions = sent.clone();
-            tokio::spawn(async move {
+            tokio::spawn(self.database.supervisor().task(async move {
                 if let Err(error) = follow(&database, positions, &shared).await {
                     tracing::warn!(%error, "could not subscribe to events for the console");
                     *shared.lock() = None;
                 }
-            });
+            }));
             Subscription { notes: Notes::new(WAITING_MAX), sent }
         });
         (followed.notes.subscribe(), self.database.public_positions(&followed.sent))

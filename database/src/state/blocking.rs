@@ -2,19 +2,24 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::error::{Result, SqlError, error};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::state::panics::panic_error;
 use crate::state::session::running;
 
-/// Runs `work` on a blocking thread and converts a panic into an error.
+/// Runs `work` on a blocking thread and converts a panic into an error. If the caller is a background task, the panic
+/// also fails the database.
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     match tokio::task::spawn_blocking(work).await {
         Ok(result) => result,
-        Err(error) if error.is_panic() => Err(panic_error()),
+        Err(error) if error.is_panic() => {
+            Supervisor::current().report_panic("a blocking thread");
+            Err(panic_error())
+        }
         Err(error) => Err(SqlError::internal(format!("statement worker thread failed: {error}"))),
     }
 }

@@ -5,6 +5,8 @@
 mod blocking;
 mod lifetime;
 mod memory;
+#[cfg(debug_assertions)]
+mod panics;
 mod slow_network;
 mod statements;
 mod storage_failure;

@@ -10,6 +10,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{LogArchive, LogRow};
 use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_engine::supervision::{Supervisor, supervised};
 use tokio::runtime::Runtime;
 
 use crate::error::BackupError;
@@ -37,6 +38,7 @@ pub struct Archive {
     databases: Vec<String>,
     /// A separate runtime, because log reads block their thread and would deadlock on a task of the same thread.
     runtime: Option<Runtime>,
+    supervisor: Supervisor,
     state: Arc<Mutex<State>>,
 }
 
@@ -81,8 +83,9 @@ impl Archive {
             .enable_all()
             .build()
             .map_err(|error| BackupError::Corrupt(format!("could not start a thread: {error}")))?;
-        let state = Arc::default();
-        let archive = Arc::new(Self { location, databases, runtime: Some(runtime), state });
+        let (state, supervisor) = (Arc::default(), Supervisor::current());
+        let archive =
+            Arc::new(Self { location, databases, runtime: Some(runtime), supervisor, state });
         match archive.refresh() {
             // The database opens during an outage. Reads of archived entries report the error.
             Ok(_) | Err(BackupError::Storage { .. }) => Ok(archive),
@@ -112,17 +115,21 @@ impl Archive {
         }
         let (done, waiting) = mpsc::sync_channel(1);
         let runtime = self.runtime.as_ref().expect("the thread runs as long as the archive exists");
-        runtime.spawn(async move {
+        runtime.spawn(supervised(async move {
             // Ignore the error if the caller has gone.
             let _ = done.send(work.await);
-        });
+        }));
         let gone = |_| BackupError::Corrupt("the archive thread has stopped".to_owned());
         let result = waiting.recv().map_err(gone)?;
         if let Err(BackupError::Storage { reason, .. }) = &result
             && self.state.lock().outage.replace(reason.clone()).is_none()
         {
             let (location, databases) = (self.location.clone(), self.databases.clone());
-            runtime.spawn(probe(location, databases, Arc::clone(&self.state)));
+            runtime.spawn(self.supervisor.task(probe(
+                location,
+                databases,
+                Arc::clone(&self.state),
+            )));
         }
         result
     }

@@ -45,6 +45,7 @@ use crate::index::IndexUpdate;
 use crate::log::{AppendWatermark, Committed, LogChange, LogRow, LogStore, meta};
 use crate::planted::{self, Bug};
 use crate::position::{LogIndex, ShardId};
+use crate::supervision::{Supervisor, panic_if_planted};
 use crate::threshold::Threshold;
 
 /// The queue limit: the size in bytes of unwritten and unsynced tasks at which submitters must wait.
@@ -229,16 +230,15 @@ impl LogWriter {
     /// Creates a writer and starts its threads.
     pub fn start(store: Arc<LogStore>, on_fatal: OnFatal) -> Result<Arc<Self>, StoreError> {
         let writer = Self::new(store, on_fatal, false, None);
-        writer.spawn("log-writer", WriterState::work_loop)?;
-        writer.spawn("log-writer", WriterState::work_loop)?;
-        writer.spawn("log-noter", WriterState::record_durable_loop)?;
+        writer.start_thread("log-writer", WriterState::work_loop)?;
+        writer.start_thread("log-writer", WriterState::work_loop)?;
+        writer.start_thread("log-noter", WriterState::record_durable_loop)?;
         Ok(writer)
     }
 
-    fn spawn(&self, name: &str, work: fn(&WriterState)) -> Result<(), StoreError> {
+    fn start_thread(&self, name: &'static str, work: fn(&WriterState)) -> Result<(), StoreError> {
         let shared = Arc::clone(&self.shared);
-        let thread = std::thread::Builder::new().name(name.to_owned());
-        let thread = thread.spawn(move || work(&shared));
+        let thread = Supervisor::current().thread(name, move || work(&shared));
         self.threads.lock().push(
             thread.map_err(|error| StoreError::Io(format!("could not start a thread: {error}")))?,
         );
@@ -508,6 +508,7 @@ impl WriterState {
             return false;
         }
         let failed = self.queue.lock().failed.clone();
+        panic_if_planted("log sync");
         let nobody_waits = batches.iter().all(|written| written.done.is_empty());
         let result = match failed {
             Some(error) => Err(error),

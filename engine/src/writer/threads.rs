@@ -1,9 +1,12 @@
 //! The log writer's threads: two workers that write and sync, and one thread that records the durable WAL position.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use super::{Queue, WriterState, derived_bytes_max};
+use crate::db::StoreError;
 use crate::position::ShardId;
+use crate::supervision::Supervisor;
 
 /// The idle time after which memtables are flushed.
 const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(1);
@@ -49,13 +52,13 @@ impl WriterState {
                 if others_write {
                     self.work.notify_one();
                 }
-                self.step_sync();
+                self.run_step(Self::step_sync);
                 queue = self.queue.lock();
                 queue.syncing = false;
             } else if queue.wants_derive() {
                 queue.deriving = true;
                 drop(queue);
-                self.step_derive();
+                self.run_step(Self::step_derive);
                 queue = self.queue.lock();
                 queue.deriving = false;
             } else if queue.wants_write() {
@@ -64,7 +67,7 @@ impl WriterState {
                     self.work.wait_for(&mut queue, GATHER_DELAY);
                 }
                 drop(queue);
-                self.step_write();
+                self.run_step(Self::step_write);
                 queue = self.queue.lock();
                 queue.writing = false;
             } else if queue.is_over() {
@@ -84,6 +87,15 @@ impl WriterState {
                     queue = self.queue.lock();
                 }
             }
+        }
+    }
+
+    /// Runs a step, and poisons the store if it panics. The worker continues, because the queued tasks must still fail
+    /// and the other worker waits for the step to end.
+    fn run_step(&self, step: fn(&Self) -> bool) {
+        if catch_unwind(AssertUnwindSafe(|| step(self))).is_err() {
+            Supervisor::current().report_panic("log-writer");
+            self.fail(&StoreError::Io("a writer thread panicked".to_owned()));
         }
     }
 

@@ -4,12 +4,14 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use rotabase_engine::supervision::Supervisor;
 use rotabase_values::context::Cancel;
 
 /// Runs optional jobs. A job must not affect the result of any statement.
 #[derive(Debug, Default)]
 pub(crate) struct Background {
     stop: Cancel,
+    supervisor: Supervisor,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
@@ -22,8 +24,8 @@ impl Background {
     pub(crate) fn start(&self, job: impl FnOnce(&Cancel) + Send + 'static) {
         let mut thread = self.thread.lock();
         if self.stop.check().is_ok() && thread.as_ref().is_none_or(JoinHandle::is_finished) {
-            let (stop, builder) = (self.stop.clone(), std::thread::Builder::new());
-            *thread = builder.name("leg-cache".to_owned()).spawn(move || job(&stop)).ok();
+            let stop = self.stop.clone();
+            *thread = self.supervisor.thread("leg-cache", move || job(&stop)).ok();
         }
     }
 }
@@ -32,7 +34,7 @@ impl Drop for StopOnDrop {
     fn drop(&mut self) {
         self.0.stop.cancel();
         let thread = self.0.thread.lock().take();
-        // The panic hook has already reported a panic of the job.
+        // The supervisor has already reported a panic of the job.
         let _ = thread.map(JoinHandle::join);
     }
 }

@@ -8,6 +8,8 @@
 //! continue meanwhile. If the held entries exceed their memory limit, they are applied without waiting for the rest. No
 //! snapshot is then published until their transactions are complete ([`PartialTransactions`]).
 
+mod failed_batch;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +21,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::supervision::panic_if_planted_for;
 use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
@@ -95,6 +98,7 @@ pub(crate) struct Follower {
     feed: Arc<dyn Feed>,
     fold: Fold<Batched<Store>>,
     history_writer: HistoryWriter,
+    retention: Retention,
     // `read_to` is the position read in each shard. `positions` is the position up to which every entry is applied.
     read_to: Positions,
     positions: Positions,
@@ -161,6 +165,7 @@ impl Follower {
             feed,
             fold,
             history_writer,
+            retention,
             read_to: positions.clone(),
             positions,
             newest,
@@ -223,6 +228,18 @@ impl Follower {
             self.oldest = Timestamp(u64::MAX);
         }
         self.store().wait_for_capacity()?;
+        self.gather()?;
+        if !self.unwritten || self.gathered_events > events_max {
+            return Ok(false);
+        }
+        self.gather_released()?;
+        self.commit_or_report()?;
+        self.unwritten = false;
+        Ok(true)
+    }
+
+    /// Reads the available entries until the batch is full.
+    fn gather(&mut self) -> Result<()> {
         // Stop reading a shard once its current commit index is reached, so that continuous writes cannot prolong the
         // step.
         let mut behind: LaggingShards = (0..self.feed.shards())
@@ -233,15 +250,15 @@ impl Follower {
             self.unwritten = true;
         }
         self.behind = self.is_full();
-        if !self.unwritten || self.gathered_events > events_max {
-            return Ok(false);
-        }
+        Ok(())
+    }
+
+    /// Adds the held entries whose transactions are now complete to the batch.
+    fn gather_released(&mut self) -> Result<()> {
         for entry in self.held.release(&self.open) {
             self.fold_entry(entry)?;
         }
-        self.commit()?;
-        self.unwritten = false;
-        Ok(true)
+        Ok(())
     }
 
     /// Returns the number of committed log entries not yet read.
@@ -520,6 +537,7 @@ impl Follower {
         let (stored, log) = (&self.fold.rows.base, (&*self.feed, self.archive_wait.as_ref()));
         for entry in &entries {
             self.resumed.recount_before(entry, stored, log, &mut self.history_writer)?;
+            panic_if_planted_for("fold", &entry.entry);
         }
         if events >= self.bulk_events_min {
             self.fold.apply_bulk(entries, &mut self.history_writer)?;
@@ -548,8 +566,8 @@ impl Follower {
         }
     }
 
-    fn commit(&mut self) -> Result<()> {
-        let before = self.watching.then(|| self.snapshot());
+    /// Computes all row changes of the batch. It writes only those that spill.
+    fn fold_batch(&mut self) -> Result<()> {
         self.fold_gathered()?;
         self.note_positions();
         self.fold.settle()?;
@@ -558,6 +576,12 @@ impl Follower {
         self.history_writer.end_batch(&mut self.fold.rows, now, self.open.is_empty());
         self.fold.rows.put(Key::newest(), &self.newest.0.to_be_bytes());
         self.open.store(&mut self.fold.rows);
+        Ok(())
+    }
+
+    fn commit(&mut self) -> Result<()> {
+        let before = self.watching.then(|| self.snapshot());
+        self.fold_batch()?;
         let Batched { base, batch, spill } = &mut self.fold.rows;
         let has_spilled = spill.as_mut().is_some_and(|it| std::mem::take(&mut it.has_written));
         if has_spilled {

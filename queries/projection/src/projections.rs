@@ -22,6 +22,7 @@ use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Positions, ShardId, SharedPositions};
+use rotabase_engine::supervision::Supervisor;
 
 use super::archive_wait::ArchiveWait;
 use super::count::{Count, Estimates};
@@ -166,6 +167,7 @@ struct ProjectionState {
     // Whether a statement has read since the last step.
     read: AtomicBool,
     stop: Arc<AtomicBool>,
+    supervisor: Supervisor,
 }
 
 /// The result of one step of the projection thread.
@@ -225,7 +227,7 @@ impl Projections {
         let shared = Arc::clone(&projections.shared);
         *shared.following.lock() =
             Some(follower.with_archive_wait(ArchiveWait::until(&shared.stop)));
-        projections.spawn("projections", move || shared.follow())?;
+        projections.start_thread("projections", move || shared.follow())?;
         Ok(projections)
     }
 
@@ -269,6 +271,7 @@ impl Projections {
             rebuilding: AtomicBool::new(false),
             read: AtomicBool::new(false),
             stop: Arc::default(),
+            supervisor: Supervisor::current(),
         });
         shared.estimate()?;
         let projections = Arc::new(Self { shared, threads: Mutex::default() });
@@ -403,7 +406,7 @@ impl Projections {
             return Ok(false);
         }
         let shared = Arc::clone(&self.shared);
-        self.spawn("projections-rebuild", move || shared.rebuild())?;
+        self.start_thread("projections-rebuild", move || shared.rebuild())?;
         Ok(true)
     }
 
@@ -425,15 +428,15 @@ impl Projections {
         self.shared.stop.store(true, Ordering::Release);
         self.shared.waiters.hurry();
         for thread in std::mem::take(&mut *self.threads.lock()) {
-            // Ignore a panic of the thread: it has ended either way.
+            // The supervisor has already reported a panic of the thread.
             let _ = thread.join();
         }
         self.shared.samples.close();
         self.shared.waiters.end(&StoreError::Io("the projections are closed".to_owned()));
     }
 
-    fn spawn(&self, name: &str, work: impl FnOnce() + Send + 'static) -> Result<()> {
-        let thread = std::thread::Builder::new().name(name.to_owned()).spawn(work);
+    fn start_thread(&self, name: &'static str, work: impl FnOnce() + Send + 'static) -> Result<()> {
+        let thread = self.shared.supervisor.thread(name, work);
         let thread =
             thread.map_err(|error| StoreError::Io(format!("could not start a thread: {error}")))?;
         let mut threads = self.threads.lock();

@@ -13,6 +13,7 @@ use futures::StreamExt as _;
 use openraft::base::BoxFuture;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, TransferLeaderRequest};
 use rotabase_engine::domain::DecodeError;
+use rotabase_engine::supervision::supervised;
 use rotabase_engine::varint::Reader;
 use tokio::io::BufReader;
 use tokio::net::{TcpListener, TcpStream};
@@ -61,12 +62,12 @@ pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
                     continue;
                 };
                 let shared = Arc::clone(&shared);
-                connections.spawn(async move {
+                connections.spawn(supervised(async move {
                     let _place = place;
                     if let Err(error) = serve(&shared, socket).await {
                         tracing::debug!(%from, %error, "peer connection closed");
                     }
-                });
+                }));
             }
             Err(error) => {
                 tracing::warn!(%error, "could not accept a peer connection");
@@ -236,7 +237,7 @@ impl IncomingConnection {
             return self.push(kind::FAILED, id, Bytes::new());
         };
         let outbox = Arc::clone(&self.outbox);
-        self.tasks.spawn(async move {
+        self.tasks.spawn(supervised(async move {
             let _place: OwnedSemaphorePermit = place;
             let urgent = batch.is_none();
             let (kind, payload) =
@@ -247,7 +248,7 @@ impl IncomingConnection {
                 let _ = outbox.push(Message::new(kind::FAILED, id, Bytes::new()), urgent);
             }
             drop(batch);
-        });
+        }));
     }
 
     fn call(&mut self, space: u8, id: u64, request: Bytes) {
@@ -280,7 +281,8 @@ impl IncomingConnection {
                 };
                 let (sender, requests) = mpsc::channel(STREAM_WINDOW);
                 let (shared, outbox) = (Arc::clone(&self.shared), Arc::clone(&self.outbox));
-                self.tasks.spawn(append_all(shared, (to, replica), requests, outbox, id));
+                let appending = append_all(shared, (to, replica), requests, outbox, id);
+                self.tasks.spawn(supervised(appending));
                 self.streams.entry(id).or_insert(sender)
             }
         };

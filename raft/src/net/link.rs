@@ -122,7 +122,7 @@ impl Link {
     pub(super) fn start(target: NodeId, purpose: Purpose, shared: &Arc<NetworkState>) -> Arc<Self> {
         let link =
             Arc::new(Self { target, purpose, live: Mutex::default(), removed: Notify::new() });
-        tokio::spawn(Arc::clone(&link).run(Arc::downgrade(shared)));
+        tokio::spawn(shared.supervisor.task(Arc::clone(&link).run(Arc::downgrade(shared))));
         link
     }
 

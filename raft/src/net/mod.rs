@@ -48,6 +48,7 @@ use openraft::raft::{
 use parking_lot::{Mutex, RwLock};
 use rotabase_engine::db::{DiskReserve, StoreError};
 use rotabase_engine::position::ShardId;
+use rotabase_engine::supervision::{Supervisor, supervised};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, mpsc, watch};
@@ -159,6 +160,7 @@ struct NetworkState {
     versions: Versions,
     peer_versions: PeerVersions,
     rollback: RollbackDetector,
+    supervisor: Supervisor,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
@@ -207,6 +209,7 @@ impl Network {
             versions,
             peer_versions: PeerVersions::default(),
             rollback: RollbackDetector::default(),
+            supervisor: Supervisor::current(),
             security,
             members: RwLock::default(),
             replicas: RwLock::default(),
@@ -221,7 +224,7 @@ impl Network {
             claim: watch::Sender::new(None),
             stop: watch::Sender::new(false),
         });
-        let accepting = tokio::spawn(host::accept(Arc::clone(&shared), listener));
+        let accepting = tokio::spawn(supervised(host::accept(Arc::clone(&shared), listener)));
         Self { shared, accepting: Arc::new(Mutex::new(Some(accepting))) }
     }
 
@@ -590,8 +593,8 @@ impl Transport for Space {
             let (id, responses) =
                 live.open_stream().map_err(|_| unreachable("the connection was lost"))?;
             let window = Arc::new(Semaphore::new(STREAM_WINDOW));
-            let pump =
-                tokio::spawn(pump(Arc::clone(&live), id, address, requests, Arc::clone(&window)));
+            let pumping = pump(Arc::clone(&live), id, address, requests, Arc::clone(&window));
+            let pump = tokio::spawn(supervised(pumping));
             let stream = AppendStream { live, id, responses, window, pump, ended: false };
             let responses = futures::stream::unfold(stream, |mut stream| async move {
                 let response = stream.next().await?;

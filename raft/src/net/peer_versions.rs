@@ -9,6 +9,7 @@ use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::ShardId;
+use rotabase_engine::supervision::supervised;
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::watch;
 
@@ -58,7 +59,7 @@ impl PeerVersions {
             log.meta(shard, RECORD)?.and_then(|it| unpack(&it).ok());
         self.0.send_replace(known.into_iter().flatten().collect());
         let (mut changes, log) = (self.0.subscribe(), Arc::downgrade(log));
-        tokio::spawn(async move {
+        tokio::spawn(supervised(async move {
             while changes.changed().await.is_ok() {
                 let Some(log) = log.upgrade() else { return };
                 let value = pack(&Vec::from_iter(changes.borrow_and_update().clone()));
@@ -67,7 +68,7 @@ impl PeerVersions {
                     tracing::debug!(%error, "could not record the protocol versions of the members");
                 }
             }
-        });
+        }));
         Ok(())
     }
 }

@@ -139,11 +139,11 @@ impl NetworkState {
             return;
         }
         let Some(log) = self.rollback.log.get().and_then(Weak::upgrade) else { return };
-        tokio::spawn(async move {
+        tokio::spawn(self.supervisor.task(async move {
             let record = |done| WriteTask::Meta { shard: ShardId(0), name: RECORD, value, done };
             if let Err(error) = submit_and_wait(&*log, record).await {
                 tracing::error!(%error, "could not record the rollback of the data directory");
             }
-        });
+        }));
     }
 }

@@ -25,6 +25,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::supervision::Supervisor;
 use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 
@@ -125,6 +126,8 @@ pub struct Node<D: Domain> {
 
 #[derive(Debug)]
 pub(crate) struct NodeInner<D: Domain> {
+    /// Supervises two-phase commits, which hold reservations beyond the end of their statements.
+    pub(crate) supervisor: Supervisor,
     pub(crate) config: NodeConfig,
     pub(crate) node_type: NodeType,
     /// The stored shards: all on a full node, some on a write node, and none on a read replica.

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::env::Random;
 use rotabase_engine::position::ShardId;
+use rotabase_engine::supervision::Supervisor;
 use tokio::sync::Notify;
 
 use crate::announcements::Announcements;
@@ -159,6 +160,7 @@ impl<D: Domain> Common<D> {
         let run = self.random.next_u64();
         Node {
             inner: Arc::new(NodeInner {
+                supervisor: Supervisor::current(),
                 config: self.config.clone(),
                 node_type: self.node_type,
                 shards,

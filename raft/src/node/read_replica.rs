@@ -18,6 +18,7 @@ use rotabase_engine::index::{Effect, Indexer};
 use rotabase_engine::log::{Committed, LogRow, LogStore};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::supervision::Supervisor;
 use rotabase_engine::writer::WriteTask;
 use tokio::sync::Mutex;
 
@@ -215,6 +216,7 @@ impl<D: Domain> Node<D> {
             ReadReplica::open(Arc::clone(&log), Arc::clone(&feed), Arc::clone(&clock)).await?;
         Ok(Self {
             inner: Arc::new(NodeInner {
+                supervisor: Supervisor::current(),
                 config,
                 shards: LocalShards::new(0),
                 node_type: NodeType::Full,

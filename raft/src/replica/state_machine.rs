@@ -6,6 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 
 use futures::{Stream, StreamExt};
@@ -18,6 +19,7 @@ use rotabase_engine::index::{Effect, IndexProgress as Index, Indexer, Prepared};
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::supervision::{Supervisor, UnappliedEntry, panic_if_planted_for};
 use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::WriteTask;
 
@@ -243,7 +245,7 @@ impl StateMachine {
     }
 
     fn apply_events(&mut self, row: &LogRow, resolved: ResolvedEntry, batch: &mut Batch) -> Effect {
-        let index = || self.indexer.apply(row, Some(&resolved));
+        let index = || self.index_events(row, &resolved);
         let effect = crate::offload::run_if_large(resolved.entry.events.len(), index);
         let entry = resolved.entry;
         batch.bytes += row.bytes();
@@ -289,6 +291,21 @@ impl StateMachine {
         for change in entry.transactions() {
             tracing::debug!(%change, shard, entry = index, term, step, "committed a log entry");
         }
+    }
+
+    /// Adds an entry to the event index. If that panics, reports the entry first.
+    fn index_events(&mut self, row: &LogRow, resolved: &ResolvedEntry) -> Effect {
+        let indexed = catch_unwind(AssertUnwindSafe(|| {
+            panic_if_planted_for("index", &resolved.entry);
+            self.indexer.apply(row, Some(resolved))
+        }));
+        indexed.unwrap_or_else(|panic| {
+            if let Some(handler) = Supervisor::current().handler() {
+                let (shard, index, entry) = (self.shard, row.index, Arc::clone(&resolved.entry));
+                handler.unapplied(&UnappliedEntry::Cause(CommittedEntry { shard, index, entry }));
+            }
+            resume_unwind(panic)
+        })
     }
 
     /// Submits a batch's update of the event index, publishes its entries and responds to openraft.

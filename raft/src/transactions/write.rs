@@ -519,12 +519,13 @@ impl<D: Domain> Write<D> {
         };
         let stored_key = self.metadata.idempotency_key.is_some() && self.has_events();
         let locks = (self.rows.take(), self.key_queue.take());
-        let committed = crate::runtime::spawn(async move {
+        let committing = self.node.inner.supervisor.task(async move {
             let outcome = commit.run().await;
             // Release the locks only now, so that their waiters see the committed events.
             drop(locks);
             outcome.map(|outcome| Outcome { stored_key, ..outcome })
         });
+        let committed = crate::runtime::spawn_supervised(committing);
         let ended = async {
             match tokio::time::timeout(deadline, committed).await {
                 Ok(Ok(outcome)) => outcome,

@@ -68,6 +68,7 @@ mod moved_leaders;
 mod multi_leg_updates;
 mod object_storage;
 mod packages;
+mod panics;
 mod partitions;
 mod pipelines;
 mod placement;

@@ -472,6 +472,47 @@ fn blocking_calls_stay_off_runtime_workers() {
     }
 }
 
+/// The directories whose tasks and threads all belong to one statement.
+const STATEMENT_DIRECTORIES: [&str; 2] = ["database/src/statement/", "queries/executor/"];
+
+/// The other files that spawn without naming a supervisor, each with the number of such calls and the reason.
+const UNSUPERVISED_SPAWNS: &[(&str, usize, &str)] = &[
+    ("console/src/changes/disconnect.rs", 1, "part of a request"),
+    ("console/src/sessions/work.rs", 2, "part of a request"),
+    ("database/src/api/embedded/connection.rs", 1, "a client connection"),
+    ("database/src/state/node/owner.rs", 1, "only opens and closes the database"),
+    ("database/src/state/node/panic_handler.rs", 1, "implements supervision"),
+    ("database/src/state/session/running.rs", 1, "part of a statement"),
+    ("database/src/transaction/unique_keys.rs", 1, "part of a statement"),
+    ("engine/src/supervision.rs", 1, "implements supervision"),
+    ("raft/src/runtime.rs", 2, "implements supervision"),
+    ("wire/src/cli/signals.rs", 1, "reads standard input before a database is open"),
+    ("wire/src/protocol/server.rs", 1, "a client connection"),
+];
+
+/// A panic in a task or thread without a supervisor would leave the node running without that work (decision 59).
+#[test]
+fn background_work_is_supervised() {
+    for (path, text) in MAY_USE.iter().flat_map(|(name, _)| sources_of(name)) {
+        let path = path.strip_prefix(root()).expect("a source").display().to_string();
+        if STATEMENT_DIRECTORIES.iter().any(|directory| path.starts_with(directory)) {
+            continue;
+        }
+        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+        let code: String = text.split_whitespace().collect();
+        let calls = code.match_indices("::spawn(").chain(code.match_indices(".spawn("));
+        let unsupervised = calls.filter(|(at, call)| {
+            let (before, argument) = (&code[..*at], &code[at + call.len()..]);
+            // The raft crate's runtime supervises its tasks, and a scope passes panics to its caller.
+            let is_raft = path.starts_with("raft/") && before.ends_with("runtime");
+            let wrapper = argument.split('(').next().unwrap_or_default();
+            !(is_raft || before.ends_with("scope") || wrapper.contains("supervis"))
+        });
+        let allowed = UNSUPERVISED_SPAWNS.iter().find(|it| it.0 == path).map_or(0, |it| it.1);
+        assert_eq!(unsupervised.count(), allowed, "spawns without a supervisor in {path}");
+    }
+}
+
 /// Product code refers to an SQLSTATE by its constant. Test expectations may spell out the code.
 /// Returns the path and the name of each unsigned constant of a crate, outside its tests.
 fn unsigned_constants(crate_name: &str) -> Vec<(String, String)> {

@@ -77,6 +77,18 @@ impl Serving {
         source: &Source,
         random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
+        // The listeners inherit the supervisor. Their connections do not.
+        let supervisor = database.supervisor().clone();
+        supervisor.task(Self::start_listeners(database, listeners, config, source, random)).await
+    }
+
+    async fn start_listeners(
+        database: Database,
+        listeners: Listeners,
+        config: &Config,
+        source: &Source,
+        random: Arc<dyn Random>,
+    ) -> Result<Self, CliError> {
         let metrics = Arc::new(Metrics::default());
         let database_health = start_health(&database, &metrics);
         let has_tcp = listeners.has_tcp();

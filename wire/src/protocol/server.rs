@@ -9,6 +9,7 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
 use rotabase_engine::env::Random;
+use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, error};
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpListener;
@@ -140,7 +141,7 @@ impl Server {
             metrics: counters,
         });
         let (stop, stopped) = watch::channel(false);
-        let listener = tokio::spawn(accept(listeners, shared, stopped));
+        let listener = tokio::spawn(supervised(accept(listeners, shared, stopped)));
         Ok(Self { address, config, registry, stop, listener })
     }
 

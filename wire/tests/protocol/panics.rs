@@ -12,6 +12,7 @@ use rotabase::metrics::Metrics;
 use rotabase::protocol::{AuthMethod, AuthPolicy, Server, ServerConfig};
 use rotabase::{Database, DatabaseConfig};
 use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::supervision::Supervisor;
 use tokio::runtime::{Builder, Runtime};
 
 use super::client::*;
@@ -44,7 +45,9 @@ impl Trap {
         let threads = *self.threads.lock();
         let counts = std::thread::current().name().is_some_and(|name| name.starts_with(threads));
         let decrement = |left: usize| left.checked_sub(1);
+        // A statement can apply entries to the projections. That is background work, whose panic ends the process.
         if counts
+            && Supervisor::current().handler().is_none()
             && self.calls_left.fetch_update(Ordering::SeqCst, Ordering::SeqCst, decrement) == Ok(1)
         {
             // This bypasses the panic hook, which another test of this binary uses to count panics.

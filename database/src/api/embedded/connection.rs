@@ -61,7 +61,9 @@ impl Database {
         let (requests, received) = mpsc::channel(REQUESTS_MAX);
         let mailbox = Arc::<Mailbox>::default();
         let worker = Worker::new(self.without_owner().session(role)?, Arc::clone(&mailbox));
-        self.spawn_task(|_, stop| Box::pin(worker.run(received, stop)));
+        // The task is not supervised, because its panic ends only this connection.
+        let serving = Box::pin(worker.run(received, self.shared().stop.subscribe()));
+        self.await_on_close(runtime.spawn(serving));
         Ok(Connection { requests, mailbox, runtime, _owner: self.owner() })
     }
 }

@@ -88,7 +88,7 @@ impl Caller {
     async fn respond(&self, result: Result<Response>) {
         let result = result.map_err(|error| match error.state {
             SqlState::QUERY_CANCELED | SqlState::ADMIN_SHUTDOWN if *self.stop.borrow() => closed(),
-            SqlState::QUERY_CANCELED | SqlState::ADMIN_SHUTDOWN => {
+            SqlState::QUERY_CANCELED | SqlState::ADMIN_SHUTDOWN | SqlState::IO_ERROR => {
                 self.failures.check().err().unwrap_or(error)
             }
             _ => error,
@@ -134,7 +134,8 @@ impl Worker {
         self.session.close().await;
     }
 
-    /// Performs an action to its end, and cancels its statement if the request is interrupted.
+    /// Performs an action to its end, and cancels its statement if the request is interrupted. After a panic in
+    /// background work the action is dropped, because it may wait for that work.
     async fn serve(&mut self, action: Action, caller: &Caller) {
         let is_cancellable = matches!(action, Action::Prepare(_) | Action::Run(..));
         let cancel = self.session.cancel_handle();
@@ -147,8 +148,13 @@ impl Worker {
                 result = &mut performing => result,
                 () = caller.interrupted(), if is_cancellable => {
                     cancel();
-                    performing.await
+                    tokio::select! {
+                        biased;
+                        result = performing => result,
+                        error = caller.failures.panicked() => Err(error),
+                    }
                 }
+                error = caller.failures.panicked(), if !is_cancellable => Err(error),
             }
         };
         self.session.client_waits(false);

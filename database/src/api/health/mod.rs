@@ -151,7 +151,7 @@ impl DatabaseHealth {
             failure,
         });
         let weak = Arc::downgrade(&watched);
-        tokio::spawn(async move {
+        watched.database.spawn_supervised(async move {
             let mut ticks = tokio::time::interval(PERIOD);
             loop {
                 ticks.tick().await;

@@ -8,15 +8,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use rotabase_backup::Archive;
 use rotabase_engine::db::{Db, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::feed::Feed;
 use rotabase_engine::log::{Identity, LogStore};
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
+use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{System, with_system_relations};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::projection::{
@@ -29,6 +30,7 @@ use rotabase_raft::{
 };
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot, watch};
+use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 use super::open::repair::{Corruption, repair};
@@ -46,13 +48,14 @@ use crate::state::node::handle::{Database, DatabaseState};
 use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
 use crate::state::node::memory_guard::MemoryGuard;
 use crate::state::node::owner::{Owner, TemporaryDirectory};
+use crate::state::node::panic_handler::new_supervisor;
 use crate::state::node::pending_catalog::{resolve_pending, schedule_resolve_pending};
 use crate::state::node::scenario_views::ScenarioViews;
 use crate::state::node::storage_failure::FailurePolicy;
 use crate::state::node::system::RunningSystem;
 use crate::state::node::template_cache::Templates;
 use crate::state::node::watch::Watcher;
-use crate::state::panics::panic_error;
+use crate::state::panics::{catch_async_panic, panic_error};
 use crate::state::replica::Replica;
 use crate::state::roles::ObjectStore;
 use crate::state::sqlstate::utc;
@@ -99,7 +102,7 @@ impl Database {
     }
 
     /// Opens a database on the current runtime, which must come from [`crate::state::node::new_runtime`]. A failed write to the log
-    /// aborts the process, and dropping the handle does not close the database.
+    /// or a panic in background work aborts the process, and dropping the handle does not close the database.
     #[doc(hidden)]
     pub async fn open_for_server(config: DatabaseConfig) -> Result<Self> {
         Self::open_for_statements(config, FailurePolicy::Abort).await
@@ -139,8 +142,24 @@ impl Database {
         };
         let _ = opened.send(result.clone());
         if let Ok(database) = result {
-            let _ = close.wait_for(|close| *close).await;
-            database.close_directory().await;
+            database.run_until_closed(close).await;
+        }
+    }
+
+    /// Closes an embedded database when `close` is set. After a panic it stops the node at once, so that waiting
+    /// statements fail and a cluster elects other leaders.
+    async fn run_until_closed(self, mut close: watch::Receiver<bool>) {
+        let failures = self.shared.failures.clone();
+        tokio::select! {
+            _ = close.wait_for(|close| *close) => {}
+            _ = failures.panicked() => {
+                self.shared.sessions.cancel_all();
+                let _ = failures.limit_after_panic(self.stop_components()).await;
+            }
+        }
+        let _ = close.wait_for(|close| *close).await;
+        if failures.limit_after_panic(self.closing()).await.is_err() {
+            tracing::warn!("the poisoned database did not close in time; dropping its tasks");
         }
     }
 
@@ -184,11 +203,11 @@ impl Database {
         repair(&config).await?;
         loop {
             let known = Corruption::of(&config.path);
-            let error = match Self::open_directory(config.clone(), failures.for_new_attempt()).await
-            {
-                Err(error) if repairs < REPAIRS_MAX => error,
-                opened => return opened,
-            };
+            let error =
+                match Self::open_supervised(config.clone(), failures.for_new_attempt()).await {
+                    Err(error) if repairs < REPAIRS_MAX => error,
+                    opened => return opened,
+                };
             if Corruption::of(&config.path) == known {
                 if repairs > 0 || !is_of_corrupt_log(&config, &error) {
                     return Err(error);
@@ -199,6 +218,16 @@ impl Database {
             repairs += 1;
             super::open::repair::repair_after_failed_open(&config).await?;
         }
+    }
+
+    /// Opens the database under a new supervisor, which all of its components, tasks and threads inherit.
+    async fn open_supervised(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
+        let supervisor = new_supervisor(&config, &failures);
+        let opening =
+            catch_async_panic(supervisor.task(Self::open_directory(config, failures.clone())));
+        let opened = failures.limit_after_panic(opening).await?.flatten();
+        // A panic is the cause of any other error.
+        opened.map_err(|error| failures.panicked().now_or_never().unwrap_or(error))
     }
 
     async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
@@ -269,10 +298,7 @@ impl Database {
             clock: Some(Arc::clone(&config.clock)),
         };
         let path = config.path.join(PROJECTIONS_DIRECTORY);
-        let projections = match node.node_type() {
-            NodeType::Full => open_projections(&path, node.feed(), options)?,
-            NodeType::Write => Projections::absent(&path, node.shards())?,
-        };
+        let projections = open_projections(&path, &node, options)?;
         let base = with_system_relations(all_relations(&projections));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
@@ -283,6 +309,7 @@ impl Database {
             _watcher: Watcher::start(&reserve, &config, guard, Arc::clone(&scenarios))?,
             runtime: Handle::current(),
             failures,
+            supervisor: Supervisor::current(),
             time_zones: time_zones_before(&acknowledged, node.shards()),
             time_zone_copies: TimeZoneCopies::default(),
             acknowledged,
@@ -338,7 +365,8 @@ impl Database {
         match (self.shared.membership.clone(), self.shared.replica.clone()) {
             (Some(membership), _) => self.start_cluster_tasks(membership).await,
             (None, Some(replica)) => {
-                let task = tokio::spawn(crate::state::replica::follow(self.clone(), replica));
+                let task =
+                    self.spawn_supervised(crate::state::replica::follow(self.clone(), replica));
                 *self.shared.following.lock() = Some(task);
                 Ok(())
             }
@@ -373,7 +401,7 @@ impl Database {
         crate::transaction::idempotency::lookup::serve_write_nodes(self);
         let following =
             crate::state::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
-        *self.shared.following.lock() = Some(tokio::spawn(following));
+        *self.shared.following.lock() = Some(self.spawn_supervised(following));
         if !self.shared.objects.current().pending.is_empty() {
             schedule_resolve_pending(self);
         }
@@ -386,7 +414,11 @@ impl Database {
         F: Future<Output = ()> + Send + 'static,
     {
         let task = task(self.without_owner(), self.shared.stop.subscribe());
-        let task = self.shared.runtime.spawn(task);
+        self.await_on_close(self.spawn_supervised(task));
+    }
+
+    /// Makes [`Database::close`] wait for a task.
+    pub(crate) fn await_on_close(&self, task: JoinHandle<()>) {
         let mut tasks = self.shared.tasks.lock();
         tasks.retain(|task| !task.is_finished());
         tasks.push(task);
@@ -428,6 +460,11 @@ impl Database {
         for task in tasks {
             let _ = task.await;
         }
+        self.stop_components().await;
+    }
+
+    /// Stops the shards, the cluster membership and the projections. It may be called again.
+    async fn stop_components(&self) {
         self.shared.node.shutdown().await;
         if let Some(membership) = &self.shared.membership {
             membership.close().await;
@@ -497,9 +534,13 @@ fn is_of_corrupt_log(config: &DatabaseConfig, error: &SqlError) -> bool {
 /// Opens the projections. Corrupt ones are deleted and rebuilt from the log.
 fn open_projections(
     path: &Path,
-    feed: Arc<dyn Feed>,
+    node: &Node<Schedule>,
     options: impl Fn() -> ProjectionOptions,
 ) -> Result<Arc<Projections>> {
+    if node.node_type() == NodeType::Write {
+        return Ok(Projections::absent(path, node.shards())?);
+    }
+    let feed = node.feed();
     match Projections::open(path, Arc::clone(&feed), options()) {
         Err(StoreError::Corrupted(what)) => {
             tracing::warn!(

@@ -13,6 +13,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::LogStore;
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::Schedule;
+use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Resources;
@@ -70,6 +71,7 @@ pub(crate) struct DatabaseState {
     /// The runtime of the background tasks and of embedded connections.
     pub(crate) runtime: Handle,
     pub(crate) failures: FailurePolicy,
+    pub(crate) supervisor: Supervisor,
     /// The current session defaults.
     pub(crate) defaults: RwLock<Arc<SessionDefaults>>,
     /// Incremented whenever `defaults` changes.
@@ -147,8 +149,8 @@ impl Database {
         &self.shared.config.path
     }
 
-    /// Returns whether a storage failure has poisoned the database. Every statement then fails with SQLSTATE 58030,
-    /// until the database is closed and opened again. Acknowledged changes are preserved.
+    /// Returns whether a storage failure or a panic in background work has poisoned the database. Every statement then
+    /// fails with SQLSTATE 58030, until the database is closed and opened again. Acknowledged changes are preserved.
     pub fn is_poisoned(&self) -> bool {
         self.shared.failures.check().is_err()
     }
@@ -332,7 +334,10 @@ impl Database {
     /// when it is open.
     pub async fn wait_until_caught_up(&self) {
         if let Some(replica) = self.replica() {
-            replica.wait_until_caught_up().await;
+            tokio::select! {
+                () = replica.wait_until_caught_up() => {}
+                _ = self.shared.failures.panicked() => {}
+            }
         }
     }
 
@@ -340,7 +345,10 @@ impl Database {
     /// failed if it has data from an earlier run.
     pub async fn wait_until_readable(&self) {
         if let Some(replica) = self.replica() {
-            replica.wait_until_readable().await;
+            tokio::select! {
+                () = replica.wait_until_readable() => {}
+                _ = self.shared.failures.panicked() => {}
+            }
         }
     }
 

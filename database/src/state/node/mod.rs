@@ -15,6 +15,7 @@ pub(crate) mod leg_ids;
 pub(crate) mod memory_guard;
 mod memory_limit;
 pub(crate) mod owner;
+pub(crate) mod panic_handler;
 pub(crate) mod pending_catalog;
 pub(crate) mod positions;
 pub(crate) mod report;

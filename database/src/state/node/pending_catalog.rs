@@ -70,9 +70,8 @@ pub(crate) fn schedule_resolve_pending(database: &Database) {
         return;
     }
     drop(shared);
-    let runtime = database.shared().runtime.clone();
     let database = database.without_owner();
-    runtime.spawn(async move {
+    database.clone().spawn_supervised(async move {
         while !database.shared().objects.current().pending.is_empty() {
             tokio::time::sleep(SETTLED_AFTER).await;
             if let Err(error) = resolve_pending(&database, false).await {

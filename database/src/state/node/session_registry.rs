@@ -137,6 +137,11 @@ impl Registry {
         self.sessions.lock().1.values().filter_map(|known| known.running.current()).collect()
     }
 
+    /// Cancels the running statements of all sessions.
+    pub(crate) fn cancel_all(&self) {
+        self.sessions.lock().1.values().for_each(|known| known.running.cancel());
+    }
+
     /// Cancels the running statement of session `pid`. Returns whether that session exists.
     pub(crate) fn cancel(&self, pid: i32) -> bool {
         let sessions = self.sessions.lock();

@@ -1,15 +1,20 @@
-//! The reaction to a failed write to the log. The disk's state is then unknown, so continuing could acknowledge lost
-//! data. The server aborts its process. An embedded database must not end its host, and rejects all statements instead.
+//! The reaction to a failed write to the log, or to a panic in background work. The state of the disk or of the node is
+//! then unknown, so continuing could acknowledge lost data. The server aborts its process. An embedded database must not
+//! end its host, and rejects all statements instead.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::writer::OnFatal;
-use rotabase_queries::error::{Result, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::projection::OnFailure;
 use tokio::sync::Notify;
 
-/// The reaction of one open database to a storage failure.
+/// How long opening or closing an embedded database may continue after a panic.
+const AFTER_PANIC_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The reaction of one open database to a storage failure or a panic.
 #[derive(Clone, Debug)]
 pub(crate) enum FailurePolicy {
     /// Aborts the process.
@@ -18,10 +23,11 @@ pub(crate) enum FailurePolicy {
     Poison(Arc<Poison>),
 }
 
-/// The first storage failure of an embedded database.
+/// The first storage failure and the first panic of an embedded database.
 #[derive(Debug, Default)]
 pub(crate) struct Poison {
     cause: OnceLock<String>,
+    panic: OnceLock<String>,
     recorded: Notify,
 }
 
@@ -57,9 +63,52 @@ impl FailurePolicy {
         matches!(self, Self::Poison(_)).then(|| self.on_fatal())
     }
 
+    /// Reacts to a panic in background work. The server does not shut down in order, because that needs the failed work.
+    pub(crate) fn fail_after_panic(&self, cause: String) {
+        let Self::Poison(poison) = self else {
+            tracing::error!(cause, "background work panicked; exiting");
+            std::process::abort();
+        };
+        if poison.panic.set(cause.clone()).is_ok() {
+            poison.recorded.notify_waiters();
+            tracing::error!(
+                cause,
+                "background work panicked; the database rejects statements until it is reopened"
+            );
+        }
+    }
+
+    /// Waits until a panic has poisoned the database, and returns the error for its statements.
+    pub(crate) async fn panicked(&self) -> SqlError {
+        let Self::Poison(poison) = self else { return std::future::pending().await };
+        loop {
+            let recorded = poison.recorded.notified();
+            if let Some(cause) = poison.panic.get() {
+                return poisoned_by_panic(cause);
+            }
+            recorded.await;
+        }
+    }
+
+    /// Awaits `work`, but only for a limited time after a panic, because it may wait for the failed task.
+    pub(crate) async fn limit_after_panic<T>(&self, work: impl Future<Output = T>) -> Result<T> {
+        let expired = async {
+            let error = self.panicked().await;
+            tokio::time::sleep(AFTER_PANIC_TIMEOUT).await;
+            error
+        };
+        tokio::select! {
+            value = work => Ok(value),
+            error = expired => Err(error),
+        }
+    }
+
     /// Fails with 58030 if the database is poisoned.
     pub(crate) fn check(&self) -> Result<()> {
         let Self::Poison(poison) = self else { return Ok(()) };
+        if let Some(cause) = poison.panic.get() {
+            return Err(poisoned_by_panic(cause));
+        }
         let Some(cause) = poison.cause.get() else { return Ok(()) };
         Err(error!(IO_ERROR, "database is poisoned by a storage failure")
             .with_detail(format!("The failure was: {cause}."))
@@ -73,7 +122,7 @@ impl FailurePolicy {
         let Self::Poison(poison) = self else { return std::future::pending().await };
         // This future receives every `notify_waiters` after its creation.
         let recorded = poison.recorded.notified();
-        if poison.cause.get().is_none() {
+        if self.check().is_ok() {
             recorded.await;
         }
     }
@@ -86,6 +135,16 @@ impl Poison {
             tracing::error!(%error, "storage failed; the database rejects statements until it is reopened");
         }
     }
+}
+
+/// Returns the error after a panic. It omits the panic's message, which can contain values that a role must not read.
+fn poisoned_by_panic(cause: &str) -> SqlError {
+    error!(IO_ERROR, "database is poisoned by an internal error")
+        .with_detail(format!("This is a bug in Rotabase. The failure was: {cause}."))
+        .with_hint(
+            "Close the database and open it again. Acknowledged changes are preserved. Writes in flight may or may \
+             not be stored.",
+        )
 }
 
 fn abort(error: &StoreError) -> ! {

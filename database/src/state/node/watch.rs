@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 use rotabase_engine::db::DiskReserve;
 use rotabase_engine::env::Clock;
+use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::error::{Result, SqlError};
 
 use super::config::DatabaseConfig;
@@ -43,8 +44,7 @@ impl Watcher {
             clocks: (clock.now_microseconds(), Instant::now()),
         };
         let stopped = Arc::clone(&stop);
-        let thread = std::thread::Builder::new().name("disk-and-clock".to_owned());
-        let started = thread.spawn(move || {
+        let started = Supervisor::current().thread("disk-and-clock", move || {
             let (stopped, wake) = &*stopped;
             let mut stopped = stopped.lock();
             while !*stopped {

@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
 
 use super::options::ReplicaOptions;
@@ -234,13 +235,13 @@ fn await_catching_up(database: &Database, replica: &Replica, target: &Positions)
     let (reached, waiting) = tokio::sync::oneshot::channel();
     let ready = Box::new(move |result: Result<(), StoreError>| drop(reached.send(result)));
     let Ok(registered) = projections.wait_for(target, ready) else { return };
-    tokio::spawn(async move {
+    tokio::spawn(supervised(async move {
         let _registered = registered;
         if matches!(waiting.await, Ok(Ok(()))) {
             seeding::end(directory.stable_path());
             caught_up.send_replace(true);
         }
-    });
+    }));
 }
 
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until

@@ -13,6 +13,7 @@ use futures::{Stream as _, StreamExt as _};
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
+use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
@@ -199,10 +200,10 @@ impl Upstream {
         client: Client,
         connection: impl Future<Output = Result<(), tokio_postgres::Error>> + Send + 'static,
     ) -> Self {
-        let connection = tokio::spawn(async move {
+        let connection = tokio::spawn(supervised(async move {
             // The client's pending requests report any connection error.
             let _ = connection.await;
-        });
+        }));
         Self { client, connection }
     }
 

@@ -3,7 +3,10 @@
 
 use std::sync::atomic::Ordering;
 
+use rotabase_engine::db::StoreError;
+
 use super::{ProjectionState, Result, StepOutcome};
+use crate::follower::Follower;
 
 /// The maximum number of missing log entries that a reader applies itself.
 const ENTRIES_MAX: u64 = 16;
@@ -18,18 +21,31 @@ impl ProjectionState {
             return;
         }
         let Some(mut following) = self.following.try_lock() else { return };
-        let Some(follower) = following.as_mut() else { return };
+        let Some(follower) = following.as_ref() else { return };
         if follower.entries_behind() > ENTRIES_MAX
             || follower.store().is_full()
             || !self.is_settled()
         {
             return;
         }
-        if let Err(error) = self.step(follower, EVENTS_MAX) {
-            // The state of the store is now unknown. Removing the follower makes the projection thread exit.
-            *following = None;
+        if let Err(error) = self.step_or_stop("inline projection step", &mut following, EVENTS_MAX)
+        {
             self.fail(&error);
         }
+    }
+
+    /// Runs a step as background work, even on a statement's thread. After an error or a panic, the follower has read
+    /// entries that it has not applied. It is removed while it is still locked, so that no thread resumes after them.
+    fn step_or_stop(
+        &self,
+        name: &str,
+        following: &mut Option<Follower>,
+        events_max: usize,
+    ) -> Result<bool> {
+        let Some(follower) = following else { return Ok(false) };
+        let stepped = self.supervisor.catch(name, || self.step(follower, events_max));
+        let panicked = |_| Err(StoreError::Io("the projections panicked".to_owned()));
+        stepped.unwrap_or_else(panicked).inspect_err(|_| *following = None)
     }
 
     /// Returns whether a step would only apply entries, with no generation to switch to and no old store to remove.
@@ -40,8 +56,8 @@ impl ProjectionState {
     /// Runs one step on the projection thread. Returns `None` if a failure has removed the follower.
     pub(super) fn step_of_thread(&self) -> Result<Option<StepOutcome>> {
         let mut following = self.following.lock();
-        let Some(follower) = following.as_mut() else { return Ok(None) };
-        self.step(follower, usize::MAX)?;
+        self.step_or_stop("projections", &mut following, usize::MAX)?;
+        let Some(follower) = following.as_ref() else { return Ok(None) };
         let (folded, is_behind) = (follower.folded(), follower.is_behind());
         Ok(Some(StepOutcome {
             folded,

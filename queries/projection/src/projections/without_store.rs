@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicBool;
 use parking_lot::{Mutex, RwLock};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
+use rotabase_engine::supervision::Supervisor;
 
 use super::{ProjectionOptions, ProjectionState, Projections, Published, past_directory};
 use crate::absent::AbsentFeed;
@@ -46,6 +47,7 @@ impl Projections {
             rebuilding: AtomicBool::new(false),
             read: AtomicBool::new(false),
             stop: Arc::default(),
+            supervisor: Supervisor::current(),
         });
         Ok(Arc::new(Self { shared, threads: Mutex::default() }))
     }

@@ -15,6 +15,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use rotabase_engine::supervision::Supervisor;
 use rotabase_values::Datum;
 
 use super::column::{ColumnStatistics, TableStatistics};
@@ -63,6 +64,7 @@ pub struct Samples {
     /// The latest snapshot, or `None` if the projections are absent or closed.
     latest: Mutex<Option<Snapshot>>,
     is_closed: AtomicBool,
+    supervisor: Supervisor,
     tables: [TableSample; COUNTS],
 }
 
@@ -122,7 +124,7 @@ impl Samples {
         *self.latest.lock() = None;
         for table in &self.tables {
             if let Some(sampler) = table.sampler.lock().take() {
-                // Ignore a panic of the thread: it has ended either way.
+                // The supervisor has already reported a panic of the thread.
                 let _ = sampler.join();
             }
         }
@@ -141,7 +143,7 @@ impl Samples {
             *table.sample.lock() = sample;
             table.delivered.fetch_add(1, Ordering::Release);
         };
-        *sampler = std::thread::Builder::new().name("statistics".to_owned()).spawn(work).ok();
+        *sampler = self.supervisor.thread("statistics", work).ok();
     }
 
     /// Samples a table. After a read error the sample is empty, so that it is not attempted again in this epoch.

@@ -24,13 +24,13 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-use std::panic::AssertUnwindSafe;
 use std::sync::{Arc, Weak};
 use std::thread::JoinHandle;
 
 use layers::Layers;
 use parking_lot::{Condvar, Mutex, RwLock};
 use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError};
+use rotabase_engine::supervision::Supervisor;
 use rotabase_engine::threshold::Threshold;
 use runs::Runs;
 use stored::Stored;
@@ -200,9 +200,9 @@ impl WriteBuffer {
         }
         join(flush_thread.take());
         let shared = Arc::clone(&self.shared);
-        let builder = std::thread::Builder::new().name("projections-flush".to_owned());
         let in_thread = frozen.clone();
-        match builder.spawn(move || shared.flush_while_full(in_thread)) {
+        let flush = move || shared.flush_while_full(in_thread);
+        match Supervisor::current().thread("projections-flush", flush) {
             Ok(thread) => *flush_thread = Some(thread),
             Err(_) => self.shared.flush_while_full(frozen),
         }
@@ -269,10 +269,11 @@ impl Shared {
     fn flush_while_full(&self, frozen: Runs) {
         let mut next = Some(frozen);
         while let Some(frozen) = next {
-            let write = AssertUnwindSafe(|| flush::write_to_disk(&self.db, self.family, &frozen));
-            let written = std::panic::catch_unwind(write).unwrap_or_else(|_| {
-                Err(StoreError::Io("the flush of the projections panicked".to_owned()))
-            });
+            let write = || flush::write_to_disk(&self.db, self.family, &frozen);
+            let written =
+                Supervisor::current().catch("projection flush", write).unwrap_or_else(|_| {
+                    Err(StoreError::Io("the flush of the projections panicked".to_owned()))
+                });
             next = self.end_flush(written);
         }
     }
