@@ -505,7 +505,7 @@ fn background_work_is_supervised() {
             let (before, argument) = (&code[..*at], &code[at + call.len()..]);
             // The raft crate's runtime supervises its tasks, and a scope passes panics to its caller.
             let is_raft = path.starts_with("raft/") && before.ends_with("runtime");
-            let wrapper = argument.split('(').next().unwrap_or_default();
+            let wrapper = argument.split(['(', ')']).next().unwrap_or_default();
             !(is_raft || before.ends_with("scope") || wrapper.contains("supervis"))
         });
         let allowed = UNSUPERVISED_SPAWNS.iter().find(|it| it.0 == path).map_or(0, |it| it.1);
