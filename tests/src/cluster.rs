@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::net::{TcpListener, UdpSocket};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
-use crate::binary::is_development_build;
+use crate::binary::{binary, is_development_build};
 use crate::command;
 use crate::server::{DEADLINE, Server};
 use crate::tool::ProgramOutput;
@@ -20,6 +21,7 @@ pub struct Cluster {
     peers: Vec<String>,
     nodes: BTreeMap<usize, Server>,
     more: Vec<String>,
+    environment: BTreeMap<String, String>,
 }
 
 /// Doubles Raft's heartbeat interval and election timeouts. With the defaults, unoptimised nodes that share two cores
@@ -64,6 +66,7 @@ impl Cluster {
             peers: Vec::new(),
             nodes: BTreeMap::new(),
             more: more.iter().map(|it| (*it).to_owned()).collect(),
+            environment: BTreeMap::new(),
         };
         for _ in 0..nodes {
             cluster.add();
@@ -124,8 +127,36 @@ impl Cluster {
         }
         arguments.extend(self.more.iter().map(String::as_str));
         arguments.extend(extra);
-        let server = Server::start_on(&self.data(number), &arguments);
+        let server = self.launch(&self.data(number), &arguments);
         self.nodes.insert(number, server);
+    }
+
+    /// Sets an environment variable for the servers that start later.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.environment.insert(name.to_owned(), value.to_owned());
+    }
+
+    /// Starts a server with the cluster's environment variables, without registering it as a node.
+    pub fn launch(&self, data: &Path, arguments: &[&str]) -> Server {
+        let mut program = Command::new(binary());
+        program.envs(&self.environment);
+        Server::try_launch(program, "127.0.0.1", 0, data, arguments)
+            .unwrap_or_else(|printed| panic!("the server did not start: {printed}"))
+    }
+
+    /// Returns the temporary directory that contains the data directories.
+    pub fn directory(&self) -> &Path {
+        self.directory.path()
+    }
+
+    /// Prevents the deletion of [`Self::directory`].
+    pub fn keep_directory(&mut self) {
+        self.directory.disable_cleanup(true);
+    }
+
+    /// Returns a running node for exclusive use.
+    pub fn node_mut(&mut self, number: usize) -> &mut Server {
+        self.nodes.get_mut(&number).expect("the node is running")
     }
 
     /// Returns a node's data directory.

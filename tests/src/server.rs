@@ -134,6 +134,8 @@ impl Server {
         let line = first_line(&mut child, Arc::clone(&printed));
         let (log, reader) = errors(&mut child);
         let Some(line) = line else {
+            // After a timeout, the process is still running.
+            let _ = child.kill();
             let status = child.wait().expect("it was started");
             let _ = reader.join();
             return Err(format!("{status}: {}", log.lock().expect("a text")));
@@ -230,6 +232,13 @@ impl Server {
     /// Returns the process id.
     pub fn pid(&self) -> u32 {
         self.child.id()
+    }
+
+    /// Returns the largest resident size that the running process has had, in bytes.
+    pub fn peak_memory(&self) -> Option<u64> {
+        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).ok()?;
+        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
+        peak.trim_end_matches("kB").trim().parse().ok().map(|kilobytes: u64| kilobytes << 10)
     }
 
     /// Returns a libpq connection string.

@@ -12,10 +12,8 @@ fn server_with(megabytes: u64) -> Server {
 }
 
 pub(super) fn assert_peak_below(server: &Server, megabytes: u64) {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", server.pid())).unwrap();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    let kilobytes: u64 = peak.trim_end_matches("kB").trim().parse().unwrap();
-    assert!(kilobytes < megabytes << 10, "{peak}");
+    let peak = server.peak_memory().unwrap();
+    assert!(peak < megabytes << 20, "{peak} bytes");
 }
 
 fn wait_until_all_is_returned(server: &Server) {

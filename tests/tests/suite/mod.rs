@@ -101,6 +101,7 @@ mod searches;
 mod sessions;
 mod shapes;
 mod slt;
+mod soak;
 mod sorted_limits;
 mod spreadsheets;
 mod ssim_variants;

@@ -1,0 +1,17 @@
+-- Four sessions change different views at once, as `dbt run` does.
+--: clients nodes nodes nodes nodes
+--: pause 2000
+--: covers Bound::Skipped
+DROP VIEW IF EXISTS draft_{client}, model_{client};
+--: covers Bound::CreateView
+CREATE VIEW draft_{client} AS SELECT carrier, count(*) AS legs FROM legs GROUP BY carrier;
+BEGIN;
+--: covers Utility::AlterView ViewChange::Rename
+ALTER VIEW draft_{client} RENAME TO model_{client};
+--: covers ViewChange::Comment
+COMMENT ON VIEW model_{client} IS '{unique}';
+CREATE VIEW draft_{client} AS SELECT 1 AS one;
+COMMIT;
+SELECT count(*) FROM model_{client};
+--: covers Utility::DropView
+DROP VIEW draft_{client};
