@@ -51,3 +51,15 @@ fn used_variables_must_be_utf8() {
         assert!(!printed.success && printed.err.contains(&expected), "{arguments:?}: {printed:?}");
     }
 }
+
+#[test]
+fn invalid_number_of_workers_is_ignored_with_a_warning() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    for value in [&b"0"[..], b"1025", b"\xf6"] {
+        let mut program = Command::new(binary());
+        program.env("TOKIO_WORKER_THREADS", OsStr::from_bytes(value));
+        let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
+        server.wait_for_log("ignoring TOKIO_WORKER_THREADS");
+    }
+}
