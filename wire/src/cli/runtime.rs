@@ -3,8 +3,30 @@
 use tokio::runtime::Runtime;
 
 use super::error::CliError;
+use crate::database::{new_runtime, new_runtime_with_workers};
+
+/// Tokio's environment variable for the number of workers.
+const WORKERS_VARIABLE: &str = "TOKIO_WORKER_THREADS";
+
+/// The largest accepted value of [`WORKERS_VARIABLE`].
+const WORKERS_MAX: usize = 1024;
 
 /// Creates a runtime that can run statements.
 pub(crate) fn new() -> Result<Runtime, CliError> {
-    crate::database::new_runtime().map_err(|error| CliError::io("start threads", error))
+    let failed = |error| CliError::io("start threads", error);
+    let Some(requested) = requested_workers() else { return new_runtime().map_err(failed) };
+    let runtime = new_runtime_with_workers(requested).map_err(failed)?;
+    tracing::info!(workers = runtime.metrics().num_workers(), "applied {WORKERS_VARIABLE}");
+    Ok(runtime)
+}
+
+/// Reads [`WORKERS_VARIABLE`]. Other programs share the variable, so an invalid value does not prevent a start.
+fn requested_workers() -> Option<usize> {
+    let value = std::env::var_os(WORKERS_VARIABLE)?;
+    let workers = value.to_str().and_then(|it| it.parse().ok());
+    let workers = workers.filter(|it| (1..=WORKERS_MAX).contains(it));
+    if workers.is_none() {
+        tracing::warn!(?value, "ignoring {WORKERS_VARIABLE}: it must be from 1 to {WORKERS_MAX}");
+    }
+    workers
 }

@@ -36,6 +36,6 @@ pub use files::{DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, make_direc
 pub use handle::Database;
 pub(crate) use handle::DatabaseState;
 pub(crate) use owner::Owner;
-pub use owner::new_runtime;
+pub use owner::{new_runtime, new_runtime_with_workers};
 pub(crate) use pending_catalog::schedule_resolve_pending;
 pub(crate) use storage_failure::FailurePolicy;

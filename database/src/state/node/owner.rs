@@ -23,8 +23,14 @@ const BLOCKING_THREADS_MAX: usize = 16_384;
 /// Creates a runtime that can run statements, with one worker per core and at least two.
 pub fn new_runtime() -> std::io::Result<Runtime> {
     let cores = std::thread::available_parallelism().map_or(2, usize::from);
+    new_runtime_with_workers(cores.max(2))
+}
+
+/// Like [`new_runtime`], with a positive number of workers.
+#[doc(hidden)]
+pub fn new_runtime_with_workers(workers: usize) -> std::io::Result<Runtime> {
     Builder::new_multi_thread()
-        .worker_threads(cores.max(2))
+        .worker_threads(workers)
         .max_blocking_threads(BLOCKING_THREADS_MAX)
         // Worker and blocking threads recurse when they bind, run or drop deep plans.
         .thread_stack_size(EXEC_STACK_BYTES)
