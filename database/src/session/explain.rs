@@ -11,7 +11,7 @@ use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat};
 use rotabase_queries::types::Datum;
 
 use super::client::Session;
-use crate::state::blocking::blocking_for;
+use crate::state::blocking::{blocking, blocking_for};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::statement::bind::plan_part;
@@ -77,23 +77,20 @@ impl Session {
             }
             _ => None,
         };
-        let statement = self.running.begin(self.access.settings.statement_timeout());
-        if scope::uses_tables(bound) {
-            self.begin_in_scenario(bound);
-            scope::enter(&mut self.access, bound, in_sequence, &statement).await?;
-        }
-        let context = reading(&mut self.access, &rows.instants, &statement, parameters).await?;
-        let plan = Arc::clone(&rows.plan);
-        let explained = move || match run {
-            Some((run, microseconds)) => {
-                // The change is already made, so a late cancel request must not cut the report short.
-                let mut context = context;
-                context.eval.cancel = Cancel::default();
-                Ok(run.explain(&context, &options, microseconds))
+        let text = if let Some(((run, mut context), microseconds)) = run {
+            // The change is already made, so the report waits for nothing and ignores a late cancel request.
+            context.eval.cancel = Cancel::default();
+            blocking(move || Ok(run.explain(&context, &options, microseconds))).await?
+        } else {
+            let statement = self.running.begin(self.access.settings.statement_timeout());
+            if scope::uses_tables(bound) {
+                self.begin_in_scenario(bound);
+                scope::enter(&mut self.access, bound, in_sequence, &statement).await?;
             }
-            None => explain(&plan, &context, &options),
+            let context = reading(&mut self.access, &rows.instants, &statement, parameters).await?;
+            let plan = Arc::clone(&rows.plan);
+            blocking_for(&statement, move || explain(&plan, &context, &options)).await?
         };
-        let text = blocking_for(&statement, explained).await?;
         let values: Vec<Datum> = text.into_iter().map(Datum::text).collect();
         let batch = Batch { width: 1, rows: values.len(), values };
         let tag = RowsTag::Fixed("EXPLAIN".to_owned());

@@ -9,8 +9,8 @@ use parking_lot::Mutex;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::Resources;
 use rotabase_queries::exec::explain::Measured;
+use rotabase_queries::exec::{ExecContext, Resources};
 use rotabase_queries::undo::{self, Limits};
 use rotabase_raft::Feature;
 use uuid::Uuid;
@@ -76,8 +76,8 @@ pub(crate) enum RunningWrite {
     Catalog,
 }
 
-/// A shared slot for the execution statistics of a plan.
-pub(crate) type Measuring = Arc<Mutex<Option<Measured>>>;
+/// A shared slot for the execution statistics of a plan, and the context in which it ran.
+pub(crate) type Measuring = Arc<Mutex<Option<(Measured, ExecContext)>>>;
 
 impl Access {
     /// Returns the wall-clock time in microseconds since 2000-01-01 UTC.

@@ -11,6 +11,7 @@ mod backups;
 mod bad_input;
 mod budgets;
 mod builds;
+mod cancelled_writes;
 mod changes;
 mod check;
 mod clocks;

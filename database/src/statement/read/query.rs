@@ -175,8 +175,8 @@ async fn collect_measured(
         permit_if(planned.needs_permit, &access.database.shared().queries, statement).await?;
     let plan = Arc::clone(&planned.plan);
     let run = move || {
-        let (cursor, measured) = Measured::open(plan, context)?;
-        Ok((gather(cursor)?, measured))
+        let (cursor, measured) = Measured::open(plan, context.clone())?;
+        Ok((gather(cursor)?, (measured, context)))
     };
     let (rows, measured) = blocking_for(statement, run).await?;
     *measuring.lock() = Some(measured);

@@ -7,7 +7,7 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_queries::exec::{Batch, Evaluator, ExecContext, Part, Reads, evaluate};
+use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
@@ -36,6 +36,11 @@ pub(super) struct StatementCommands {
     pub(super) source: Option<Snapshot>,
     /// The order of the commands, if it differs from the order of the rows.
     order: Option<Vec<Place>>,
+}
+
+/// Returns whether RETURNING evaluates expressions. They can fail, so they must run before the rows are stored.
+pub(super) fn is_computed(returning: &Returning) -> bool {
+    !returning.expressions.iter().all(|it| matches!(it, Expr::Column(..) | Expr::Literal(..)))
 }
 
 /// A changed row, with the columns of joined tables that `RETURNING` may refer to.
@@ -105,7 +110,12 @@ impl StatementCommands {
     ) -> Result<Execution> {
         let tag = [command, " ", &self.rows.len().to_string()].concat();
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
-        let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, context)?;
+        let mut context = context.clone();
+        if !is_computed(returning) {
+            // The rows may already be stored, so a cancellation must no longer fail the statement.
+            context.eval.cancel = Cancel::default();
+        }
+        let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, &context)?;
         let width = returning.columns.len();
         let mut batch =
             Batch { width, rows: 0, values: Vec::with_capacity(self.rows.len() * width) };

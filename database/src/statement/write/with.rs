@@ -13,6 +13,7 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 
 use super::insert::insert;
+use super::rows::is_computed;
 use super::update_delete::update_or_delete;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
@@ -32,14 +33,8 @@ pub(crate) fn needs_open_write(bound: &Bound) -> bool {
         Bound::With(_) => true,
         // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
-        _ => returns_computed(bound),
+        _ => returning(bound).is_some_and(is_computed),
     }
-}
-
-/// Returns whether RETURNING evaluates expressions, which can fail after the commands have been decided.
-fn returns_computed(bound: &Bound) -> bool {
-    let plain = |expr: &Expr| matches!(expr, Expr::Column(..) | Expr::Literal(..));
-    returning(bound).is_some_and(|returning| !returning.expressions.iter().all(plain))
 }
 
 fn returning(bound: &Bound) -> Option<&Returning> {
