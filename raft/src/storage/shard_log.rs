@@ -161,7 +161,11 @@ pub(crate) fn resolve_all<'r>(
     };
     let resolve_each = || parallelism.each(entries, resolve).into_iter().collect();
     // A read replica can receive all outcomes of a large statement at once.
-    if outcomes > RESOLVED_TOGETHER { crate::offload::run(resolve_each) } else { resolve_each() }
+    if outcomes > RESOLVED_TOGETHER.get() {
+        crate::offload::run(resolve_each)
+    } else {
+        resolve_each()
+    }
 }
 
 /// Resolves one entry to the events that take effect with it.
