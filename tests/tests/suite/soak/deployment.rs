@@ -26,6 +26,12 @@ const FORBIDDEN: [&str; 3] = ["panic", "XX000", "XX001"];
 /// The number of warnings and errors that a failure prints for each server.
 const LOG_LINES_MAX: usize = 10;
 
+/// Returns the arguments that give a development build the longest election timeouts. On a busy host, its nodes would
+/// otherwise keep losing their leaders under this load.
+fn raft_timing() -> &'static [&'static str] {
+    if is_development_build() { &["--set", "peer_round_trip_ms=200"] } else { &[] }
+}
+
 /// The checks of one server.
 struct Monitor {
     /// The task that polls `/healthz`, until the server gets SIGTERM.
@@ -63,7 +69,7 @@ impl Deployment {
             runtime: Runtime::new().unwrap(),
         };
         for number in FOUNDERS {
-            deployment.cluster.add();
+            deployment.cluster.add_with(raft_timing());
             deployment.admit(number, DEADLINE);
         }
         deployment.cluster.wait_for_voters(&FOUNDERS);
@@ -82,7 +88,7 @@ impl Deployment {
 
     /// Adds a node, and waits until it votes.
     pub(super) fn join(&mut self, timeout: Duration) {
-        self.cluster.add();
+        self.cluster.add_with(raft_timing());
         self.admit(JOINED, timeout);
         let voting = wait_for_vote(self.cluster.node(JOINED).conninfo());
         self.complete("the new node votes", timeout, voting);

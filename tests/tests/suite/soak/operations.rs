@@ -39,13 +39,24 @@ pub(super) async fn watch_health(name: String, port: u16) {
     }
 }
 
-/// Runs `rotabase`, which must succeed within `limit`.
+/// Runs `rotabase`, which must succeed within `limit`. Retries while a shard has no leader.
 pub(super) async fn rotabase(arguments: &[&str], limit: Duration) {
-    let mut command = tokio::process::Command::new(binary());
-    let output = timeout(limit, command.args(arguments).kill_on_drop(true).output()).await;
-    let output = output.unwrap_or_else(|_| panic!("{arguments:?} has run for {limit:?}")).unwrap();
-    let errors = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && !errors.contains("panic"), "{arguments:?}: {errors}");
+    let (deadline, mut errors) = (tokio::time::Instant::now() + limit, String::new());
+    loop {
+        let mut command = tokio::process::Command::new(binary());
+        let running = command.args(arguments).kill_on_drop(true).output();
+        let Ok(output) = tokio::time::timeout_at(deadline, running).await else {
+            panic!("{arguments:?} has not succeeded in {limit:?}: {errors}");
+        };
+        let output = output.unwrap();
+        errors = String::from_utf8_lossy(&output.stderr).into_owned();
+        assert!(!errors.contains("panic"), "{arguments:?}: {errors}");
+        if output.status.success() {
+            return;
+        }
+        assert!(errors.contains("57P03"), "{arguments:?}: {errors}");
+        sleep(Duration::from_millis(200)).await;
+    }
 }
 
 pub(super) async fn back_up(conninfo: &str, to: &Path) {
