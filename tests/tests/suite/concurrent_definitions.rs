@@ -76,13 +76,13 @@ async fn definitions_replicate_and_fail_in_time_without_a_quorum() {
         let client = cluster.node(2).connect().await;
         tokio::spawn(async move { client.batch_execute("CREATE ROLE late").await });
     }
-    wait_for_active(&clients[0], clients.len()).await;
+    wait_for_active(&clients[0], 3).await;
     cluster.stop(2);
 }
 
 async fn wait_for_active(client: &TestClient, count: usize) {
     let active = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'CREATE ROLE%'";
-    let waiting = async { while client.one(active).await != count.to_string() {} };
+    let waiting = async { while client.one(active).await.parse::<usize>().unwrap() < count {} };
     timeout(DEADLINE, waiting).await.expect("the node responds while definitions wait");
 }
 

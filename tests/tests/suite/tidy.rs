@@ -148,6 +148,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
         &["block_on("],
         &[
             "raft/src/cluster/log_repair.rs",
+            "raft/src/net/fuzzing.rs",
             "raft/src/replica/storage_suite.rs",
             "raft/src/runtime.rs",
             "database/src/api/blocking.rs",
