@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::FutureExt as _;
 use openraft::EntryPayload;
 use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteResponse};
 use rotabase_engine::entry::Metadata;
@@ -62,7 +63,7 @@ fn round_trip<T: Codec>(payload: &[u8]) {
 }
 
 fn read(mut bytes: &[u8]) -> std::io::Result<Bytes> {
-    futures::executor::block_on(frame::read(&mut bytes, frame::FRAME_BYTES_MAX))
+    frame::read(&mut bytes, frame::FRAME_BYTES_MAX).now_or_never().expect("the input is in memory")
 }
 
 /// Decodes `input` as a frame and as a frame's body. Then sends it as a kind and a payload in a valid frame.

@@ -13,6 +13,7 @@ const ITEM_KEYWORDS: [&str; 8] =
 
 /// Hidden names that the workspace uses only for a documented item of the same name.
 const HOMONYMS: &[(&str, &str)] = &[
+    ("libfuzzer-sys", "initialize"),
     ("regex", "pos"),
     ("rustls-pki-types", "remainder"),
     ("serde", "from_utf8_lossy"),
