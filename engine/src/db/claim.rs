@@ -58,7 +58,9 @@ impl DirectoryClaim {
     /// or emptied one, and one that a second process could now open.
     pub(crate) fn check_in_place(&self) -> Result<(), StoreError> {
         let path = self.directory.opened_at();
-        let found = FileId::at(&path.join(LOCK_FILE));
+        // A parent directory that is no longer searchable is not a reason to stop.
+        let found = FileId::at(&path.join(LOCK_FILE))
+            .or_else(|_| FileId::at(&self.stable_path().join(LOCK_FILE)));
         if found.map_err(|error| StoreError::of_file(path, &error))? == self.lock_file {
             return Ok(());
         }

@@ -120,7 +120,10 @@ impl Db {
         let mut noted = self.noted.lock();
         // Measure before the sync, which may not cover concurrent writes.
         let mut lengths = lengths(raw.path())?;
-        if lengths.is_empty() || noted.check_lengths(raw.path(), &lengths).is_err() {
+        let has_lost_records = lengths.is_empty()
+            || noted.check_lengths(raw.path(), &lengths).is_err()
+            || lengths.keys().any(|number| starts_with_hole(&wal_path(raw.path(), *number)));
+        if has_lost_records {
             self.replace_wal()?;
             lengths = self::lengths(raw.path())?;
         }
@@ -353,6 +356,13 @@ fn piece(bytes: &[u8]) -> Option<Fragment> {
     let ends_record = !matches!(kind, 2 | 3 | 6 | 7);
     (checksum == u32::from_le_bytes([c0, c1, c2, c3]))
         .then_some(Fragment { bytes: length, ends_record })
+}
+
+/// Returns whether a WAL file starts with zeros. After a truncation, RocksDB continues to write at its former offset.
+fn starts_with_hole(path: &Path) -> bool {
+    let mut header = [0; HEADER_BYTES];
+    let read = File::open(path).and_then(|mut file| file.read_exact(&mut header));
+    read.is_ok() && header == [0; HEADER_BYTES]
 }
 
 fn wal_path(directory: &Path, number: u64) -> PathBuf {

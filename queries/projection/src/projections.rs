@@ -305,6 +305,7 @@ impl Projections {
         if self.shared.is_absent {
             return Ok(self.snapshot());
         }
+        self.shared.check_in_place()?;
         self.shared.past.as_of(at, || self.snapshot(), stopped)
     }
 
@@ -565,6 +566,7 @@ impl ProjectionState {
         }
         follower.store().complete()?;
         self.current.write().complete = true;
+        follower.store().check_in_place()?;
         // Keep newer generations: a rebuild is writing them.
         let own = follower.store().path();
         let directories = directories(&self.root)?;
@@ -609,6 +611,7 @@ impl ProjectionState {
 
     /// Builds a new generation until it has caught up. Returns `None` if shutdown interrupts it.
     fn build(&self) -> Result<Option<Follower>> {
+        self.check_in_place()?;
         let generations = directories(&self.root)?
             .into_iter()
             .filter(|(version, ..)| *version == PROJECTION_VERSION);
@@ -630,6 +633,11 @@ impl ProjectionState {
         }
         follower.store().discard();
         Ok(None)
+    }
+
+    fn check_in_place(&self) -> Result<()> {
+        let store = self.current.read().store.clone();
+        store.map_or(Ok(()), |store| store.check_in_place())
     }
 
     fn fail(&self, error: &StoreError) {

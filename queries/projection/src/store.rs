@@ -246,6 +246,11 @@ impl Store {
         &self.inner.path
     }
 
+    /// Fails if the store's directory was moved or deleted. The paths beside it can then belong to another database.
+    pub(crate) fn check_in_place(&self) -> Result<()> {
+        self.db().check_in_place()
+    }
+
     /// Returns a description of the corruption that a read has detected, if any.
     pub(crate) fn corruption(&self) -> Option<String> {
         self.db().corruption().map(str::to_owned)

@@ -66,17 +66,20 @@ fn idle_server_notices_a_deleted_lock_file() {
     assert!(!server.terminate().success());
 }
 
-/// A script that cleans up log files can take RocksDB's write-ahead log for one.
+/// A script that rotates log files can take RocksDB's write-ahead log for one.
 #[test]
-fn deleted_write_ahead_log_is_replaced() {
-    let root = tempfile::tempdir().unwrap();
-    let mut server = start_named(root.path(), "kept");
-    for file in with_extension(&root.path().join("log"), "log") {
-        fs::remove_file(file).unwrap();
+fn deleted_or_truncated_write_ahead_log_is_replaced() {
+    for truncates in [false, true] {
+        let root = tempfile::tempdir().unwrap();
+        let mut server = start_named(root.path(), "kept");
+        for file in with_extension(&root.path().join("log"), "log") {
+            if truncates { fs::write(file, "") } else { fs::remove_file(file) }.unwrap();
+        }
+        server.run("INSERT INTO rotations (name) VALUES ('meanwhile')");
+        server.wait_for_log("a file of the write-ahead log was deleted");
+        server.run("INSERT INTO rotations (name) VALUES ('later')");
+        server.kill();
+        let server = Server::start_on(root.path(), &[]);
+        assert_eq!(server.run("SELECT * FROM kept ORDER BY name"), "kept\nlater\nmeanwhile\n");
     }
-    server.wait_for_log("a file of the write-ahead log was deleted");
-    server.run("INSERT INTO rotations (name) VALUES ('later')");
-    server.kill();
-    let server = Server::start_on(root.path(), &[]);
-    assert_eq!(server.run("SELECT * FROM kept ORDER BY name"), "kept\nlater\n");
 }
