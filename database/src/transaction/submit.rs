@@ -74,7 +74,9 @@ pub(super) async fn dispatch(
     }
     if commands.requests.len() > offload::INLINE_ITEMS_MAX {
         offload::rest().await;
-        // A cancel request or a timeout may have arrived while the commands were built.
+        // A cancel request or a timeout may have arrived while the commands were built. An embedded connection
+        // receives it in this task, so yield first.
+        tokio::task::yield_now().await;
         statement.check()?;
     }
     if admit(access, &commands.requests)? {

@@ -15,12 +15,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::{Clock, Timestamp};
 use rotabase_engine::feed::Feed;
 use rotabase_engine::parallel::Parallelism;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
+use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_engine::supervision::panic_if_planted_for;
 use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
@@ -218,8 +220,8 @@ impl Follower {
         self.step_up_to(usize::MAX)
     }
 
-    /// Like [`Self::step`], but if more than `events_max` events were read, applies none of them and returns false. The
-    /// next step applies them.
+    /// Like [`Self::step`], but if the batch can take longer than `events_max` events of legs, applies none of it and
+    /// returns false. The next step applies it.
     pub(crate) fn step_up_to(&mut self, events_max: usize) -> Result<bool> {
         if !self.resumed.can_recount(&*self.feed) {
             return Ok(false);
@@ -229,13 +231,25 @@ impl Follower {
         }
         self.store().wait_for_capacity()?;
         self.gather()?;
-        if !self.unwritten || self.gathered_events > events_max {
+        if !self.unwritten {
             return Ok(false);
         }
         self.gather_released()?;
+        let is_limited = events_max < usize::MAX;
+        if is_limited && (self.gathered_events > events_max || self.may_revalidate_many_legs()) {
+            return Ok(false);
+        }
         self.commit_or_report()?;
         self.unwritten = false;
         Ok(true)
+    }
+
+    /// Returns whether the batch changes an airport or an airplane. One such event can concern any number of legs.
+    fn may_revalidate_many_legs(&self) -> bool {
+        self.gathered.iter().flat_map(CommittedEntry::events).any(|(_, event)| {
+            let id = Schedule::decode_id(event.aggregate);
+            matches!(id, Ok(AggregateId::Airport(_) | AggregateId::Airplane(_)))
+        })
     }
 
     /// Reads the available entries until the batch is full.

@@ -82,6 +82,10 @@ impl Relation for MaintenanceViolationsRelation {
         Ok(Some(context.snapshot.count(Count::MaintenanceViolations)?))
     }
 
+    fn is_expensive(&self) -> bool {
+        true
+    }
+
     fn estimate(&self) -> u64 {
         self.estimates.get(Count::MaintenanceViolations)
     }
