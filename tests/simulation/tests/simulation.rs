@@ -70,7 +70,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
         Options { contention: true, ..seed(1) },
         seed(1),
         single_node,
-        Options { thresholds: Thresholds::Shrunk, ..seed(1) },
+        Options { thresholds: Thresholds::Shrunk, ..seed(9) },
         Options { planted: Some(Bug::HalfShown), ..seed(0) },
     ];
     for (options, report) in runs.iter().zip(for_all(&runs, |options| run(*options))) {
