@@ -142,6 +142,6 @@ fn the_cluster_guide_shows_three_nodes() {
     let cluster = Cluster::start(3);
     let browser = framed(enter(cluster.node(1)), 640);
     browser.press("Cluster");
-    browser.wait("document.querySelectorAll('[aria-label=Nodes] tbody tr').length === 3");
+    browser.wait_for_text("3 nodes, and every shard has a leader");
     capture(&browser, "cluster.png");
 }
