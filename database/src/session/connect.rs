@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use rotabase_queries::error::{Result, error};
-use rotabase_queries::exec::Settings;
+use rotabase_queries::error::{Result, SqlState, error};
+use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings};
 
 use super::client::Session;
 use super::server_defaults::AdoptedDefaults;
@@ -20,7 +20,7 @@ use crate::state::session::notices::Notices;
 use crate::state::session::parts::StatementParts;
 use crate::state::session::portals::Portals;
 use crate::state::session::running::CancelState;
-use crate::state::session::settings::{SessionSettings, check_default};
+use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::state::session::visibility::Visibility;
 use crate::transaction::Access;
 use crate::transaction::current::Transaction;
@@ -101,7 +101,7 @@ impl Session {
         let shared = Arc::clone(database.shared());
         let now = shared.config.clock.now_microseconds();
         let defaults = shared.defaults();
-        let mut options: Vec<(String, String)> = defaults.1.by_name().into_iter().collect();
+        let of_server: Vec<(String, String)> = defaults.1.by_name().into_iter().collect();
         let authenticated = start.user;
         let mut names =
             SessionCatalog::new(database.clone(), authenticated.clone(), start.may_follow);
@@ -110,12 +110,13 @@ impl Session {
         let stored = stored_defaults(&names, &mut notices);
         let own = stored.iter().chain(&start.settings).map(|(name, _)| name);
         let followed = AdoptedDefaults::new(defaults, own);
-        options.extend(stored);
         start.settings.iter().try_for_each(|(name, _)| names.check_may_set(name))?;
-        options.extend(start.settings);
-        let objects = Arc::<rotabase_queries::catalog::System>::clone(&shared.system);
-        let (user, name) = (&authenticated, &start.database);
-        let mut settings = SessionSettings::new(objects, user, name, start.pid, &options, now)?;
+        let settings_with = |stored: &[(String, String)]| {
+            let objects = Arc::<rotabase_queries::catalog::System>::clone(&shared.system);
+            let options = [&of_server[..], stored, &start.settings[..]].concat();
+            SessionSettings::new(objects, &authenticated, &start.database, start.pid, &options, now)
+        };
+        let mut settings = with_fitting_defaults(stored, &mut notices, settings_with)?;
         if database.replica().is_some() {
             settings.add_replica_settings();
         }
@@ -151,13 +152,7 @@ impl Session {
             cause: LastCause::default(),
             database,
         };
-        for name in ["session_authorization", "role"] {
-            access.names.check_identity(name, access.settings.get(name)?)?;
-        }
-        access.show_role();
-        follow_defaults(&mut access);
-        // The client receives all reported settings at start-up, so these changes need no separate report.
-        access.settings.take_changes();
+        apply_initial_settings(&mut access)?;
         Ok(Self {
             portals: Portals::new(Arc::clone(&access.resources.memory_pool)),
             access,
@@ -170,6 +165,48 @@ impl Session {
             wakeup,
         })
     }
+}
+
+/// Checks the identity that a new session's settings select, and puts the settings into effect.
+fn apply_initial_settings(access: &mut Access) -> Result<()> {
+    for name in ["session_authorization", "role"] {
+        access.names.check_identity(name, access.settings.get(name)?)?;
+    }
+    access.show_role();
+    follow_defaults(access);
+    // The client receives all reported settings at start-up, so these changes need no separate report.
+    access.settings.take_changes();
+    Ok(())
+}
+
+/// Builds a session's settings with the `stored` defaults. If the settings are too large, the defaults beyond half of
+/// the limit are skipped with a warning, so that they cannot lock the role out.
+fn with_fitting_defaults(
+    mut stored: Vec<(String, String)>,
+    notices: &mut Notices,
+    build: impl Fn(&[(String, String)]) -> Result<SessionSettings>,
+) -> Result<SessionSettings> {
+    let error = match build(&stored) {
+        Err(error) if error.state == SqlState::PROGRAM_LIMIT_EXCEEDED => error,
+        built => return built,
+    };
+    let (mut bytes_left, mut skipped) = (SETTINGS_BYTES_MAX / 2, Vec::new());
+    stored.retain(|(name, value)| {
+        let bytes = name.len() + value.len();
+        // A role must not be able to displace the logging that a superuser has set for it.
+        let is_kept = bytes <= bytes_left || is_for_superusers(name);
+        if is_kept {
+            bytes_left = bytes_left.saturating_sub(bytes);
+        } else {
+            skipped.push(name.clone());
+        }
+        is_kept
+    });
+    let warning = error
+        .with_detail(format!("These stored defaults were ignored: {}.", skipped.join(", ")))
+        .with_hint("Remove them with the RESET clause of ALTER ROLE or ALTER DATABASE.");
+    notices.add(Severity::Warning, warning);
+    build(&stored)
 }
 
 /// Returns the role's connection limit, if it has one. Superusers have none.

@@ -138,3 +138,18 @@ async fn a_transaction_stops_adding_violations_at_the_memory_limit() {
     assert_eq!(client.one(COUNT).await, "1000");
     assert_peak_below(&server, MEGABYTES);
 }
+
+#[tokio::test]
+async fn long_stored_settings_lock_no_role_out() {
+    let server = Server::start();
+    let (client, value) = (TestClient::to(&server).await, "x".repeat(70_000));
+    client.run(&format!("ALTER DATABASE rotabase SET my.first = '{value}'")).await;
+    client.refused(&format!("ALTER DATABASE rotabase SET my.other = '{value}'"), "54000").await;
+    assert_eq!(server.rows("SELECT length(current_setting('my.first'))"), "70000");
+
+    client.run(&format!("ALTER ROLE rotabase SET my.second = '{value}'")).await;
+    client.run("ALTER ROLE rotabase SET my.short = 'kept'").await;
+    let printed = server.psql("SHOW my.short");
+    assert!(printed.err.contains("ignored: my.first, my.second."), "{}", printed.err);
+    assert_eq!(printed.out.trim(), "kept");
+}

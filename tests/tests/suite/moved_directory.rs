@@ -83,3 +83,15 @@ fn deleted_or_truncated_write_ahead_log_is_replaced() {
         assert_eq!(server.run("SELECT * FROM kept ORDER BY name"), "kept\nlater\nmeanwhile\n");
     }
 }
+
+#[test]
+fn directory_without_its_log_is_refused_until_the_log_returns() {
+    let root = tempfile::tempdir().unwrap();
+    let (data, aside) = (root.path().join("data"), root.path().join("aside"));
+    assert!(start_named(&data, "kept").terminate().success());
+    fs::rename(data.join("log"), &aside).unwrap();
+    let Err(refusal) = Server::try_start_on(&data, &[]) else { panic!("the server started") };
+    assert!(refusal.contains("log\" is missing"), "{refusal}");
+    fs::rename(&aside, data.join("log")).unwrap();
+    assert_eq!(Server::start_on(&data, &[]).rows("SELECT * FROM kept"), "kept");
+}

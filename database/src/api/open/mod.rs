@@ -201,6 +201,7 @@ impl Database {
         make_directory(&config.path)?;
         let mut repairs = 0;
         repair(&config).await?;
+        files::check_log_exists(&config)?;
         loop {
             let known = Corruption::of(&config.path);
             let error =

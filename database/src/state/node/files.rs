@@ -40,6 +40,23 @@ pub fn make_directory(path: &Path) -> Result<()> {
     })
 }
 
+/// Fails if a single node has projections but no log. A new log would start behind the old rows, and its changes would
+/// never appear in them. A member or replica can receive its log again.
+pub(crate) fn check_log_exists(config: &DatabaseConfig) -> Result<()> {
+    let log = config.path.join(LOG_DIRECTORY);
+    let stores = std::fs::read_dir(config.path.join(PROJECTIONS_DIRECTORY)).into_iter().flatten();
+    let has_projections = stores.flatten().any(|store| Db::exists(&store.path()));
+    let is_single = config.replica.is_none() && !crate::state::cluster::is_member(&config.path);
+    if is_single && has_projections && !Db::exists(&log) {
+        return Err(error!(DATA_CORRUPTED, "the event log in \"{}\" is missing", log.display())
+            .with_detail(
+                "The data directory has the projections of a database, which derive from that log.",
+            )
+            .with_hint("Move the log back, or restore a backup into a new directory."));
+    }
+    Ok(())
+}
+
 /// Opens a descriptor of an existing data directory.
 pub(crate) fn open_directory(path: &Path) -> Result<Arc<OpenDirectory>> {
     OpenDirectory::open(path).map(Arc::new).map_err(|error| {

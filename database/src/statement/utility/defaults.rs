@@ -1,6 +1,7 @@
 //! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
 
 use rotabase_queries::error::{Result, bail};
+use rotabase_queries::exec::{SETTINGS_BYTES_MAX, settings_too_long};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
 
 use super::roles::{require_role_admin, role_name};
@@ -42,7 +43,13 @@ pub(super) async fn alter_defaults(
         }
         let role = objects.role_mut(&name)?;
         match &change {
-            CheckedChange::Set(setting, value) => role.set_default(setting, Some(value)),
+            CheckedChange::Set(setting, value) => {
+                role.set_default(setting, Some(value));
+                let sizes = role.settings.iter().map(|(name, value)| name.len() + value.len());
+                if sizes.sum::<usize>() > SETTINGS_BYTES_MAX {
+                    return Err(settings_too_long());
+                }
+            }
             CheckedChange::Reset(setting) => role.set_default(setting, None),
             CheckedChange::ResetAll { superuser } => {
                 // Only a superuser's RESET ALL removes superuser-only settings.
