@@ -258,7 +258,7 @@ mod tests {
     #[test]
     fn oversized_rows_and_other_tables_are_not_cached() {
         let (rows, writes) = (RowCache::new(MemoryScale::default()), WriteCounter::default());
-        rows.put(&key(1), Some(&[0; ROW_BYTES_MAX.get()]), 0, &writes);
+        rows.put(&key(1), Some(&[0; ROW_BYTES_MAX.full()]), 0, &writes);
         rows.put(&[table::DESIGNATORS, 1], Some(b"1"), 0, &writes);
         assert!(rows.get(&key(1), 0).is_none() && rows.get(&[table::DESIGNATORS, 1], 0).is_none());
         for number in 0..=u8::MAX {

@@ -39,8 +39,10 @@ async fn check_responsive(server: &Server, sql: &str, state: &str) {
         delayed = delayed.max(cpu_ticks(server) - before);
     }
     let total = cpu_ticks(server) - start;
-    println!("the longest delay was {delayed} of {total} ticks");
-    assert!(delayed <= NOISE_TICKS.max(total / 4), "{sql:.30} kept the workers busy");
+    assert!(
+        delayed <= NOISE_TICKS.max(total / 4),
+        "{sql:.30} kept the workers busy for {delayed} of {total} ticks"
+    );
 }
 
 fn start(data: &Path) -> Server {

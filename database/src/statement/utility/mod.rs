@@ -27,14 +27,14 @@ pub(crate) async fn define(
             roles::create_role(access, &create.name, &create.options, statement).await?;
         }
         Utility::AlterRole { role, options } => {
-            roles::alter_role(access, role, options, statement).await?
+            roles::alter_role(access, role, options, statement).await?;
         }
         Utility::AlterDefaults { role, database, change, .. } => {
             defaults::alter_defaults(access, role.as_ref(), database.as_deref(), change, statement)
                 .await?;
         }
         Utility::RenameRole { role, name } => {
-            roles::rename_role(access, role, name, statement).await?
+            roles::rename_role(access, role, name, statement).await?;
         }
         Utility::DropRole { roles, if_exists } => {
             roles::drop_roles(access, roles, *if_exists, statement).await?;
@@ -42,7 +42,7 @@ pub(crate) async fn define(
         Utility::Grant(grant) => roles::grant(access, grant, statement).await?,
         Utility::GrantRole(grant) => memberships::grant_role(access, grant, statement).await?,
         Utility::AlterView { view, change, .. } => {
-            views::alter_view(access, view, change, statement).await?
+            views::alter_view(access, view, change, statement).await?;
         }
         Utility::DropView { views, if_exists, cascade } => {
             views::drop_views(access, views, *if_exists, *cascade, statement).await?;

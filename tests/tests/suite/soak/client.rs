@@ -97,7 +97,9 @@ impl Client {
                     return is_complete;
                 }
                 Ok(Err(failure)) => self.assert_tolerated(&failure),
-                Err(_) => panic!("{} has completed no round in {ROUND_TIMEOUT:?}", self.name),
+                Err(elapsed) => {
+                    panic!("{} has completed no round in {ROUND_TIMEOUT:?}: {elapsed}", self.name)
+                }
             }
             self.state.pause(Duration::from_millis(200)).await;
         }
