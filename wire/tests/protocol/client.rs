@@ -5,8 +5,8 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// The timeout for expected responses.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
+/// The timeout for expected responses. An unoptimised scan can take many seconds on a busy host.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A client connection that does not enforce the protocol.
 pub(crate) struct Client {
