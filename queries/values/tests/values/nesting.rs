@@ -19,6 +19,12 @@ fn nested_record(depth: u32, has_arrays: bool) -> Vec<u8> {
 
 #[test]
 fn nesting_of_binary_records_is_limited_in_arrays_and_in_every_encoding() {
+    // The thread has the server's stack. Without optimisation, even the permitted depth exceeds that of a test.
+    let thread = std::thread::Builder::new().stack_size(64 << 20);
+    thread.spawn(check_limit_of_nesting).unwrap().join().unwrap();
+}
+
+fn check_limit_of_nesting() {
     for encoding in ["utf8", "latin1"].map(|name| Encoding::find(name).unwrap()) {
         for has_arrays in [false, true] {
             let read =
