@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Rewrites engine/sheets/data/ from the newest release of the Python package airportsdata.
+"""Rewrites queries/sheets/data/ from the newest release of the Python package airportsdata.
 
 Usage: scripts/refresh_airports.py [WHEEL]
 
@@ -15,7 +15,7 @@ import tempfile
 import zipfile
 from pathlib import Path
 
-DATA = Path(__file__).resolve().parent.parent / "engine" / "sheets" / "data"
+DATA = Path(__file__).resolve().parent.parent / "queries" / "sheets" / "data"
 
 
 def icao_code(airport: dict[str, str]) -> str:

@@ -43,7 +43,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     ),
     ("engine/backup", &["rotabase-engine"]),
     ("engine/ssim", &["rotabase-engine"]),
-    ("engine/sheets", &["rotabase-engine", "rotabase-ssim", "rotabase-values"]),
+    ("queries/sheets", &["rotabase-engine", "rotabase-ssim", "rotabase-values"]),
     (
         "database",
         &[
@@ -69,6 +69,9 @@ const MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
 ];
+
+/// The directories of the product's crates, from the top. A crate may depend only on its own and on later ones.
+const CRATE_LAYERS: [&str; 6] = ["wire", "console", "database", "queries", "raft", "engine"];
 
 /// The layers of `database/src`, from the top. Each may import only itself and later ones.
 const DATABASE_LAYERS: [&str; 5] = ["api", "session", "statement", "transaction", "state"];
@@ -124,7 +127,7 @@ const HOMES: &[(&[&str], &[&str])] = &[
     (&["queries/sql"], &["sqlparser::"]),
     (&["engine/backup"], &["object_store::", "zstd::"]),
     (&["database"], &["tokio_postgres::"]),
-    (&["engine/sheets"], &["calamine::", "cfb::", "quick_xml::", "zip::"]),
+    (&["queries/sheets"], &["calamine::", "cfb::", "quick_xml::", "zip::"]),
     (&["console"], &["maud::", "tower_http::", "rust_xlsxwriter::"]),
     (&["console", "wire"], &["axum::"]),
     (&["wire"], &["pgwire::", "postgres_protocol::", "clap::"]),
@@ -240,6 +243,24 @@ fn dependencies_point_one_way() {
     }
 }
 
+/// A rule in `MAY_USE` cannot permit a dependency that points upward in the directory tree.
+#[test]
+fn dependency_rules_follow_the_directories() {
+    let manifest = std::fs::read_to_string(root().join("Cargo.toml")).expect("a manifest");
+    let layer = |directory: &str| {
+        let layer = CRATE_LAYERS.iter().position(|it| Path::new(directory).starts_with(it));
+        layer.unwrap_or_else(|| panic!("{directory} is in no layer"))
+    };
+    for (directory, may_use) in MAY_USE {
+        for dependency in *may_use {
+            let declaration = format!("{dependency} = {{ path = \"");
+            let rest = manifest.lines().find_map(|line| line.strip_prefix(&declaration));
+            let (used, _) = rest.and_then(|it| it.split_once('"')).expect("a workspace crate");
+            assert!(layer(used) >= layer(directory), "{directory} depends upward on {used}");
+        }
+    }
+}
+
 #[test]
 fn every_crate_has_a_dependency_rule() {
     let manifest = std::fs::read_to_string(root().join("Cargo.toml")).expect("a manifest");
@@ -253,7 +274,7 @@ fn every_crate_has_a_dependency_rule() {
 /// The crates for SSIM and for sheets convert between bytes and rows. Their callers do the I/O.
 #[test]
 fn file_format_crates_use_only_domain_types() {
-    for (path, text) in ["engine/ssim", "engine/sheets"].into_iter().flat_map(sources_of) {
+    for (path, text) in ["engine/ssim", "queries/sheets"].into_iter().flat_map(sources_of) {
         let text =
             text.replace("rotabase_engine::schedule", "").replace("rotabase_engine::sort", "");
         for word in ["rotabase_engine::", "std::fs", "std::net"] {
@@ -444,7 +465,7 @@ fn values_crate_does_not_use_relations() {
 #[test]
 fn time_and_randomness_are_passed_in() {
     let read_side = MAY_USE.iter().map(|(name, _)| *name).filter(|it| it.starts_with("queries"));
-    for name in read_side.chain(["engine", "engine/sheets", "engine/ssim", "raft"]) {
+    for name in read_side.chain(["engine", "engine/ssim", "raft"]) {
         for (path, text) in sources_of(name) {
             // tokio's clock is allowed, because the simulation controls it.
             let text = text.replace("tokio::time::Instant::now", "");
