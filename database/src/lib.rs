@@ -103,6 +103,6 @@ pub use state::node::storage::Contents;
 #[doc(hidden)]
 pub use state::{cluster, definitions, env, replica, roles, scram};
 #[cfg(any(fuzzing, clippy))]
-pub use statement::copy::fuzzing::check_copy_input;
+pub use statement::copy::formats::fuzzing::check_copy_input;
 #[doc(no_inline)]
 pub use uuid::Uuid;

@@ -80,6 +80,10 @@ const DATABASE_LAYERS: [&str; 5] = ["api", "session", "statement", "transaction"
 const CONSOLE_LAYERS: [&str; 9] =
     ["guard", "pages", "api", "exchange", "changes", "sessions", "files", "format", "error"];
 
+/// The layers of `database/src/statement/copy`, from the top. Each may import only itself and later ones.
+const COPY_LAYERS: [&str; 7] =
+    ["copy_in", "schedule_file", "storing", "conversion", "commands", "export", "formats"];
+
 /// The calls that send commands to the shards, which only the layer `transaction` may contain.
 const SUBMITTING_CALLS: [&str; 6] = [
     "node.begin(",
@@ -163,8 +167,8 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
     (
         &[".blocking_send(", ".blocking_recv("],
         &[
-            "database/src/statement/copy/sink.rs",
-            "database/src/statement/copy/ssim.rs",
+            "database/src/statement/copy/commands/sink.rs",
+            "database/src/statement/copy/export/ssim.rs",
             "console/src/exchange/workbook_writer.rs",
         ],
     ),
@@ -338,12 +342,14 @@ fn database_layers_import_downward() {
     }
 }
 
-/// Returns the code of each module below the console's root by its path, without comments and unit tests.
-fn console_modules() -> BTreeMap<Vec<String>, String> {
+/// Returns the code of each module below a crate's root by its path, without comments and unit tests.
+fn modules_of(crate_name: &str) -> BTreeMap<Vec<String>, String> {
     let mut modules = BTreeMap::new();
-    for (path, text) in sources_of("console").iter().filter(|it| !it.0.ends_with("lib.rs")) {
-        let path =
-            path.strip_prefix(root().join("console/src")).expect("a source").with_extension("");
+    for (path, text) in sources_of(crate_name).iter().filter(|it| !it.0.ends_with("lib.rs")) {
+        let path = path
+            .strip_prefix(root().join(crate_name).join("src"))
+            .expect("a source")
+            .with_extension("");
         let names = path.iter().map(|it| it.display().to_string()).filter(|it| it != "mod");
         let text = text.split("#[cfg(test)]").next().unwrap_or_default();
         let code = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
@@ -378,16 +384,29 @@ fn named_paths(module: &[String], code: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn console_modules_import_downward_and_form_no_cycle() {
-    let modules = console_modules();
+    assert_layered("console", &[], &CONSOLE_LAYERS);
+}
+
+#[test]
+fn copy_modules_import_downward_and_form_no_cycle() {
+    assert_layered("database", &["statement", "copy"], &COPY_LAYERS);
+}
+
+/// Checks the imports among the modules below the module `parent`, whose children are the `layers`.
+fn assert_layered(crate_name: &str, parent: &[&str], layers: &[&str]) {
+    let is_inside = |path: &[String]| path.len() > parent.len() && path[..parent.len()] == *parent;
+    let mut modules = modules_of(crate_name);
+    modules.retain(|path, _| is_inside(path));
+    assert!(!modules.is_empty(), "{parent:?} has submodules");
     let layer = |path: &[String]| {
-        let layer = CONSOLE_LAYERS.iter().position(|layer| path[0] == *layer);
+        let layer = layers.iter().position(|layer| path[parent.len()] == *layer);
         layer.unwrap_or_else(|| panic!("{} is in no layer", path.join("::")))
     };
     let mut imports = BTreeMap::new();
     for (module, code) in &modules {
         // A module depends on its submodules, so they must not import its own items.
         let mut used: BTreeSet<_> = modules.keys().filter(|it| it.starts_with(module)).collect();
-        for path in named_paths(module, code) {
+        for path in named_paths(module, code).into_iter().filter(|it| is_inside(it)) {
             assert!(layer(&path) >= layer(module), "{module:?} imports {path:?}");
             used.extend(modules.keys().rfind(|it| path.starts_with(it)));
         }
@@ -414,7 +433,7 @@ fn console_builds_links_and_commits_in_one_place() {
         ),
         (["changes", "save"], &["\"COMMIT"]),
     ];
-    for (module, code) in console_modules() {
+    for (module, code) in modules_of("console") {
         for (home, words) in homes.iter().filter(|(home, _)| module != home) {
             let word = words.iter().find(|word| code.contains(**word));
             assert!(word.is_none(), "{module:?} has {word:?}, which belongs to {home:?}");

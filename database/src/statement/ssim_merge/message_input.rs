@@ -12,7 +12,7 @@ use rotabase_ssim::{
 };
 
 use crate::state::session::cause::{Cause, LastCause};
-use crate::statement::copy::spool::disk_error;
+use crate::statement::copy::formats::spool::disk_error;
 
 /// The maximum size of the input, which is parsed in memory.
 const INPUT_BYTES_MAX: usize = 32 << 20;

@@ -58,8 +58,8 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::Outcome;
 use crate::statement::copy::CommandSink;
+use crate::statement::copy::formats::spool::disk_error;
 use crate::statement::copy::offset_warning;
-use crate::statement::copy::spool::disk_error;
 
 const READ_BYTES: usize = 256 << 10;
 

@@ -28,7 +28,7 @@ use crate::state::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
 use crate::state::roles::Objects;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
-use crate::statement::copy::output::Encoder;
+use crate::statement::copy::formats::encoder::Encoder;
 use crate::transaction::Access;
 
 /// The shard number that marks a control message.

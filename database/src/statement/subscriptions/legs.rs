@@ -27,7 +27,7 @@ use crate::state::node::Database;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
-use crate::statement::copy::output::Encoder;
+use crate::statement::copy::formats::encoder::Encoder;
 use crate::statement::read::exec_context;
 use crate::transaction::Access;
 

@@ -1,0 +1,200 @@
+//! Warnings about legs that are valid but probably wrong: a day of origin far from the departure, a value that
+//! exports cannot represent, and an SSIM offset that contradicts the airport's time zone. The legs are stored as given.
+
+use rotabase_engine::schedule::{AirportCode, Command, Leg, UtcTime};
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::projection::TimeZones;
+use rotabase_queries::tables::CommandRequest;
+use rotabase_queries::types::datetime::{DAY, MINUTE};
+use rotabase_queries::types::wording::{counted_plain, first_lines};
+use rotabase_ssim::{SsimExportError, SsimRecord};
+
+use crate::state::sqlstate;
+
+/// The maximum number of legs listed in a warning.
+const LEGS_LISTED_MAX: usize = 20;
+
+/// The greatest distance between a day of origin and a local departure date that causes no warning. It exceeds the
+/// longest multi-leg flight that SSIM can describe.
+const ORIGIN_DAYS_MAX: u64 = 10;
+
+/// An offset that a time zone has at both ends of this period is assumed to hold throughout it.
+const STABLE_PERIOD: i64 = 7 * DAY;
+
+/// The number of legs that a warning concerns, and a line of detail for the first ones.
+#[derive(Debug, Default)]
+pub(crate) struct LegList {
+    count: usize,
+    lines: Vec<String>,
+}
+
+impl LegList {
+    pub(crate) fn add(&mut self, line: impl FnOnce() -> String) {
+        self.count += 1;
+        if self.lines.len() < LEGS_LISTED_MAX {
+            self.lines.push(line());
+        }
+    }
+
+    /// Returns the warning, unless the list is empty. `fault` completes the message "1 leg has …".
+    pub(crate) fn warning(self, fault: &str, hint: &str) -> Option<SqlError> {
+        (self.count > 0).then(|| {
+            error!(WARNING, "{} {fault}", counted_plain(self.count, "leg has", "legs have"))
+                .with_detail(first_lines(self.lines, self.count))
+                .with_hint(hint)
+        })
+    }
+}
+
+/// The legs of a statement that are probably wrong.
+#[derive(Debug, Default)]
+pub(crate) struct SuspiciousLegs {
+    distant_origins: LegList,
+    unexportable: LegList,
+    /// Whether times with seconds have been reported before this statement, and are not reported again.
+    pub(crate) ignores_seconds: bool,
+    /// Whether a leg has a time with seconds.
+    pub(crate) has_seconds: bool,
+}
+
+impl SuspiciousLegs {
+    /// Checks the leg that the commands of one row write. A leg that keeps its fault was reported before.
+    pub(crate) fn note(&mut self, row: &[CommandRequest]) {
+        let (mut before, mut after) = (None, None);
+        for request in row {
+            match &request.command {
+                Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => after = Some(leg),
+                Command::RescheduleLeg { leg, expected }
+                | Command::RescheduleOpenLeg { leg, expected } => {
+                    (before, after) = (expected.as_deref(), Some(leg));
+                }
+                Command::RemoveLeg { expected, .. } | Command::CancelOpenLeg { expected, .. } => {
+                    before = expected.as_deref();
+                }
+                _ => {}
+            }
+        }
+        let Some(leg) = after else { return };
+        let days = days_after_origin(leg);
+        let is_distant = days.unsigned_abs() > ORIGIN_DAYS_MAX;
+        let mut reasons: Vec<&str> = SsimExportError::reasons_for(leg).collect();
+        self.has_seconds |= reasons.contains(&SsimExportError::SECONDS);
+        reasons.retain(|reason| match *reason {
+            SsimExportError::SECONDS if self.ignores_seconds => false,
+            SsimExportError::DISTANT_ORIGIN if is_distant => false,
+            _ => !before.is_some_and(|it| SsimExportError::reasons_for(it).any(|it| it == *reason)),
+        });
+        if !reasons.is_empty() {
+            self.unexportable.add(|| format!("Leg {}: {}.", leg.label(), reasons.join(", and ")));
+        }
+        if is_distant && before.map(days_after_origin) != Some(days) {
+            self.distant_origins.add(|| {
+                let side = if days < 0 { "before" } else { "after" };
+                let departure = sqlstate::utc(leg.block.departure().0);
+                let (label, days) = (leg.label(), days.unsigned_abs());
+                format!("Leg {label} departs at {departure}, {days} days {side} its day of origin.")
+            });
+        }
+    }
+
+    /// Returns one warning for each kind of fault that the legs have.
+    pub(crate) fn warnings(self) -> impl Iterator<Item = SqlError> {
+        let origins = self.distant_origins.warning(
+            "a day_of_origin far from the departure",
+            "Set day_of_origin to the local date on which the first leg of the flight departs.",
+        );
+        let values = self.unexportable.warning(
+            "a value that SSIM files and messages cannot represent",
+            "Exports omit such legs. Use whole minutes, and the IATA codes of airlines and aircraft types.",
+        );
+        origins.into_iter().chain(values)
+    }
+}
+
+/// Returns the number of days from a leg's day of origin to its local departure date.
+fn days_after_origin(leg: &Leg) -> i64 {
+    let offset = i64::from(leg.departure_utc_offset_minutes) * MINUTE;
+    let local = leg.block.departure().0.saturating_add(offset);
+    local.div_euclid(DAY) - i64::from(leg.designator.day_of_origin.0)
+}
+
+/// Returns a warning about the legs of an SSIM file whose UTC offsets differ from their airports' time zones.
+pub(crate) fn offset_warning(
+    records: &[SsimRecord],
+    zones: &TimeZones,
+) -> Result<Option<SqlError>> {
+    if zones.are_none() {
+        return Ok(None);
+    }
+    let mut list = LegList::default();
+    for record in records {
+        let template = record.template();
+        let mut departure = FiledOffset::new(
+            template.designator.departure_airport,
+            template.departure_utc_offset_minutes,
+        );
+        let mut arrival =
+            FiledOffset::new(template.arrival_airport, template.arrival_utc_offset_minutes);
+        for leg in record.legs() {
+            let conflicts = [
+                departure.conflict(leg.block.departure(), zones)?.map(|zone| (&departure, zone)),
+                arrival.conflict(leg.block.arrival(), zones)?.map(|zone| (&arrival, zone)),
+            ];
+            if conflicts.iter().any(Option::is_some) {
+                list.add(|| {
+                    let ends =
+                        conflicts.iter().flatten().map(|(filed, zone)| filed.describe(*zone));
+                    let ends = ends.collect::<Vec<_>>().join(", and ");
+                    format!("Record {}: leg {} has {ends}.", record.number, leg.label())
+                });
+            }
+        }
+    }
+    Ok(list.warning(
+        "a UTC offset that contradicts the airport's time zone",
+        "The legs were loaded as filed. Check the file near clock changes, and airports.time_zone.",
+    ))
+}
+
+/// The UTC offset that a record specifies for its departures or its arrivals.
+struct FiledOffset {
+    airport: AirportCode,
+    minutes: i32,
+    /// The time up to which the offset is known to be right, which saves most lookups.
+    confirmed_until: i64,
+}
+
+impl FiledOffset {
+    fn new(airport: AirportCode, minutes: i32) -> Self {
+        Self { airport, minutes, confirmed_until: i64::MIN }
+    }
+
+    /// Returns the offset of the airport's time zone at `time`, if it differs. Times must ascend from call to call.
+    fn conflict(&mut self, time: UtcTime, zones: &TimeZones) -> Result<Option<i32>> {
+        if time.0 <= self.confirmed_until {
+            return Ok(None);
+        }
+        match zones.offset(self.airport, time)? {
+            None => self.confirmed_until = i64::MAX,
+            Some(minutes) if minutes != self.minutes => return Ok(Some(minutes)),
+            Some(minutes) => {
+                let later = time.0 + STABLE_PERIOD;
+                if zones.offset(self.airport, UtcTime(later))? == Some(minutes) {
+                    self.confirmed_until = later;
+                }
+            }
+        }
+        Ok(None)
+    }
+
+    fn describe(&self, zone_minutes: i32) -> String {
+        let (filed, zone) = (offset_text(self.minutes), offset_text(zone_minutes));
+        format!("{filed} at {} instead of {zone}", self.airport)
+    }
+}
+
+/// Formats an offset as in an SSIM record, such as `+0530`.
+fn offset_text(minutes: i32) -> String {
+    let sign = if minutes < 0 { '-' } else { '+' };
+    format!("{sign}{:02}{:02}", minutes.abs() / 60, minutes.abs() % 60)
+}

@@ -1,0 +1,215 @@
+//! Batches the commands of a COPY into chunks, and collects its errors and notices.
+//!
+//! Reading continues after a bad record, and the error lists the first [`BAD_RECORDS_SHOWN`], so that a file can be
+//! fixed in one pass. No commands are sent after the first bad record, unless `ON_ERROR ignore` skips it.
+
+use rotabase_engine::schedule::{Command, Schedule};
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::types::wording::{counted_plain, first_lines};
+use rotabase_raft::{Request, WriteError};
+use tokio::sync::mpsc;
+
+use super::chunk::{CHUNK_COMMANDS, Chunk, with_line};
+use super::refusals::RefusalFinder;
+use super::warnings::Airports;
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::roles::Effects;
+use crate::state::session::api::{Notice, Severity};
+use crate::state::session::cause::LastCause;
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::outcome::Outcome;
+use crate::transaction::Access;
+
+/// The maximum number of bad records listed in an error.
+const BAD_RECORDS_SHOWN: usize = 20;
+
+/// The maximum number of skipped records listed in a warning.
+const SKIPPED_SHOWN: usize = 50;
+
+/// The sink for commands, which batches them into chunks and collects errors and notices.
+pub(crate) struct CommandSink {
+    chunks: mpsc::Sender<Chunk>,
+    chunk: Chunk,
+    faults: Vec<SqlError>,
+    /// The number of bad records beyond those in `faults`.
+    more_faults: usize,
+    /// The check for records that the aggregates would refuse, if it is enabled, and the table that its errors name.
+    refusals: Option<(RefusalFinder, &'static str)>,
+    /// The bad records that `ON_ERROR ignore` has skipped, if the statement has it.
+    pub(crate) skipped: Option<Skipped>,
+    /// The word for a line of a sheet in an error's context. Other input has PostgreSQL's form of the context.
+    pub(crate) line_noun: Option<&'static str>,
+    /// The number of refusals at the start of `faults`.
+    leading_refusals: usize,
+    /// The notices to send to the client.
+    notices: Vec<TypedNotice>,
+    /// The airports that the input's legs use.
+    airports: Airports,
+    /// The current source of leg ids, which is copied into each chunk when the chunk is sent.
+    pub(crate) leg_ids: LegIdSource,
+    /// The effects of the commands, whose privileges are checked at the end.
+    pub(crate) effects: Effects,
+    pub(crate) cause: LastCause,
+}
+
+/// The records that were skipped because of errors.
+#[derive(Default)]
+pub(crate) struct Skipped {
+    pub(crate) count: u64,
+    /// The number of those that were skipped only when their commands were sent.
+    pub(crate) refused: u64,
+    lines: Vec<String>,
+}
+
+impl CommandSink {
+    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, access: &Access) -> Self {
+        Self {
+            chunks,
+            chunk: Chunk::default(),
+            faults: Vec::new(),
+            more_faults: 0,
+            refusals: None,
+            skipped: None,
+            line_noun: None,
+            leading_refusals: 0,
+            notices: Vec::new(),
+            airports: Airports::default(),
+            leg_ids: LegIdSource::Generated,
+            effects: access.names.effects(),
+            cause: access.cause.clone(),
+        }
+    }
+
+    /// Queues the commands of the record on `line`. They are dropped if an earlier record was bad.
+    pub(crate) fn send(
+        &mut self,
+        line: u64,
+        requests: impl IntoIterator<Item = Request<Schedule>>,
+    ) -> Result<()> {
+        let (queued, mut is_refused) = (self.chunk.requests.len(), false);
+        for request in requests {
+            if let Some(command) = &request.command {
+                self.effects.note(request.id, command);
+                self.airports.of_periods.note(command);
+            }
+            is_refused |= self.check_refusal(line, &request)?;
+            if !self.faults.is_empty() {
+                continue;
+            }
+            if let Some(Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg)) = &request.command {
+                self.airports.note(leg);
+            }
+            self.chunk.requests.push(request);
+            self.chunk.lines.push(line);
+        }
+        if let Some(skipped) = self.skipped.as_mut().filter(|_| is_refused) {
+            skipped.refused += 1;
+            self.chunk.requests.truncate(queued);
+            self.chunk.lines.truncate(queued);
+        }
+        if self.chunk.requests.len() >= CHUNK_COMMANDS { self.flush() } else { Ok(()) }
+    }
+
+    /// Makes each command that an aggregate in `snapshot` would refuse count as a bad record of `table`.
+    pub(crate) fn find_refusals(&mut self, snapshot: Snapshot, table: &'static str) {
+        self.refusals = Some((RefusalFinder::new(snapshot), table));
+    }
+
+    /// Returns whether an aggregate would refuse a command, and records that as a bad record.
+    fn check_refusal(&mut self, line: u64, request: &Request<Schedule>) -> Result<bool> {
+        let Some((finder, table)) = &mut self.refusals else { return Ok(false) };
+        let Some(refusal) = finder.decide(line, request)? else { return Ok(false) };
+        // Only the first bad record can become the error of the statement.
+        let cause = if self.faults.is_empty() { &self.cause } else { &LastCause::default() };
+        let error = with_line(
+            WriteError::Refused { request: 0, refusal },
+            table,
+            self.line_noun,
+            &[line],
+            cause,
+        );
+        self.leading_refusals += usize::from(self.leading_refusals == self.faults.len());
+        self.fault(error);
+        Ok(true)
+    }
+
+    /// Queues a notice, which the client gets if the statement succeeds.
+    pub(crate) fn notice(&mut self, severity: Severity, error: SqlError) {
+        self.notices.push(Notice { severity, error }.into());
+    }
+
+    /// Queues the notice that reports an outcome.
+    pub(crate) fn outcome(&mut self, outcome: Outcome) {
+        self.notices.push(outcome.into());
+    }
+
+    /// Records the error of a bad record and drops the queued commands.
+    pub(crate) fn fault(&mut self, error: SqlError) {
+        if let Some(skipped) =
+            self.skipped.as_mut().filter(|_| rotabase_sheets::is_about_row(&error))
+        {
+            skipped.count += 1;
+            if skipped.lines.len() < SKIPPED_SHOWN {
+                skipped.lines.push(
+                    [Some(one_line(&error)), error.detail]
+                        .into_iter()
+                        .flatten()
+                        .collect::<Vec<_>>()
+                        .join(". "),
+                );
+            }
+            return;
+        }
+        self.chunk = Chunk::default();
+        if self.faults.len() < BAD_RECORDS_SHOWN {
+            self.faults.push(error);
+        } else {
+            self.more_faults += 1;
+        }
+    }
+
+    fn flush(&mut self) -> Result<()> {
+        let chunk = Chunk { leg_ids: self.leg_ids, ..std::mem::take(&mut self.chunk) };
+        // The receiver is gone because the session has ended the statement, so this error is never reported.
+        self.chunks
+            .blocking_send(chunk)
+            .map_err(|_| error!(QUERY_CANCELED, "canceling statement due to user request"))
+    }
+
+    /// Flushes the commands and returns the notices. If there were bad records, returns the first error, with all
+    /// recorded ones in its detail.
+    pub(crate) fn finish(mut self, snapshot: &Snapshot) -> Result<Vec<TypedNotice>> {
+        std::mem::take(&mut self.effects).check()?;
+        if self.faults.is_empty() {
+            self.flush()?;
+            if let Some(Skipped { count, lines, .. }) =
+                self.skipped.take().filter(|it| it.count > 0)
+            {
+                let rows = counted_plain(count, "row was", "rows were");
+                let warning = error!(WARNING, "{rows} skipped due to errors");
+                self.notice(Severity::Warning, warning.with_detail(first_lines(lines, count)));
+            }
+            self.notices.extend(self.airports.notice(snapshot)?.map(TypedNotice::from));
+            return Ok(self.notices);
+        }
+        let all: Vec<String> = self.faults.iter().map(one_line).collect();
+        let count = all.len();
+        // An invalid record takes precedence over a refused one.
+        let invalid = Some(self.leading_refusals).filter(|index| *index < count);
+        let mut first = self.faults.swap_remove(invalid.unwrap_or(0));
+        if count > 1 {
+            let all = first_lines(all, count + self.more_faults);
+            let own = first.detail.take().map(|detail| format!("{detail}\n")).unwrap_or_default();
+            first.detail = Some(format!("{own}Bad records:\n{all}"));
+        }
+        Err(first)
+    }
+}
+
+fn one_line(fault: &SqlError) -> String {
+    match &fault.context {
+        Some(context) => format!("{context}: {}", fault.message),
+        None => fault.message.clone(),
+    }
+}

@@ -1,0 +1,182 @@
+//! The state that all conversions of COPY input share.
+
+use std::cell::RefCell;
+use std::sync::Arc;
+
+use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::schedule::Schedule;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Settings};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom};
+use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::datetime::DateOrder;
+use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_raft::Request;
+use rotabase_sheets::Counts;
+use tokio::sync::mpsc;
+
+use crate::state::session::api::Notice;
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::running;
+use crate::statement::copy::commands::chunk::Chunk;
+use crate::statement::copy::commands::sink::CommandSink;
+use crate::statement::copy::commands::warnings::{SuspiciousValues, is_ambiguous_date};
+use crate::statement::copy::formats::record::Record;
+use crate::statement::read::exec_context;
+use crate::statement::write::SEVERAL_ROTATIONS_FEATURE;
+use crate::transaction::Access;
+use crate::transaction::newest_snapshot;
+
+/// The result of reading a COPY's input.
+#[derive(Debug, Default)]
+pub(crate) struct ReadRows {
+    pub(crate) counts: Counts,
+    /// The notices to send to the client.
+    pub(crate) notices: Vec<TypedNotice>,
+}
+
+/// The settings, the snapshot and the sink with which one input is converted.
+pub(crate) struct CopyConverter {
+    pub(crate) copy: CopyFrom,
+    pub(crate) output: CommandSink,
+    pub(super) settings: Arc<Settings>,
+    now: i64,
+    pub(crate) snapshot: Snapshot,
+    clock: Arc<dyn Clock>,
+    random: Arc<dyn Random>,
+    /// The compiled WHERE clause, and the default values of the columns that the input omits.
+    filter: Option<(Evaluator, Vec<Datum>)>,
+    /// The context for looking up existing rows, if the statement has `ON_CONFLICT`, and whether it runs in a transaction.
+    pub(crate) existing: Option<(ExecContext, bool)>,
+    /// `Ok` if all nodes support airplanes with several rotations, and otherwise the error to report.
+    pub(crate) several_rotations: Result<()>,
+    /// `Ok` if all nodes can read the ad hoc layer of filings, and otherwise the error to report.
+    pub(super) ad_hoc_layer: Result<()>,
+    /// Ambiguous dates that were read month first.
+    pub(super) dates: RefCell<SuspiciousValues>,
+    pub(super) cancel: Cancel,
+}
+
+impl CopyConverter {
+    /// Creates a converter with the session's settings and current snapshot.
+    pub(crate) fn new(
+        access: &mut Access,
+        copy: &CopyFrom,
+        chunks: mpsc::Sender<Chunk>,
+        statement: &running::Statement,
+    ) -> Result<Self> {
+        let filter = match &copy.filter {
+            Some(filter) => {
+                let context = exec_context(access, statement, Vec::new())?;
+                let mut defaults = Vec::with_capacity(filter.defaults.len());
+                Evaluator::new(&filter.defaults, &context)?.evaluate(&[], &mut defaults)?;
+                let predicate = std::slice::from_ref(&filter.predicate);
+                Some((Evaluator::new(predicate, &context)?, defaults))
+            }
+            None => None,
+        };
+        let existing = match copy.options.on_conflict {
+            CopyConflict::Refuse => None,
+            CopyConflict::Update | CopyConflict::Ignore => {
+                Some(exec_context(access, statement, Vec::new())?)
+            }
+        };
+        let snapshot = newest_snapshot(access)?;
+        let shared = access.database.shared();
+        Ok(Self {
+            copy: copy.clone(),
+            output: CommandSink::new(chunks, access),
+            settings: access.settings.shared(),
+            now: access.now(),
+            snapshot,
+            clock: Arc::clone(&shared.config.clock),
+            random: Arc::clone(&shared.config.random),
+            filter,
+            existing: existing.map(|context| (context, access.transaction.open().is_some())),
+            several_rotations: access.require_planning(SEVERAL_ROTATIONS_FEATURE),
+            ad_hoc_layer: access.require(rotabase_raft::Feature::AdHocFilings, "applying an ASM"),
+            dates: RefCell::default(),
+            cancel: statement.cancel(),
+        })
+    }
+
+    /// Sends the last commands, and returns the result or the bad records.
+    pub(super) fn finish(self, counts: Counts) -> Result<ReadRows> {
+        Ok(ReadRows { counts, notices: self.output.finish(&self.snapshot)? })
+    }
+
+    /// Queues the commands of the record on `line`.
+    pub(crate) fn send(
+        &mut self,
+        line: u64,
+        requests: impl IntoIterator<Item = Request<Schedule>>,
+    ) -> Result<()> {
+        self.output.send(line, requests)
+    }
+
+    /// Queues a notice, which the client gets if the statement succeeds.
+    pub(crate) fn notice(&mut self, notice: Notice) {
+        self.output.notice(notice.severity, notice.error);
+    }
+
+    /// Records the error of a bad record.
+    pub(crate) fn fault(&mut self, error: SqlError, table: &str, line: u64) {
+        let error = match self.output.line_noun {
+            Some(noun) => SqlError { context: Some(format!("{noun} {line}")), ..error },
+            None => located(error, table, line),
+        };
+        self.output.fault(error);
+    }
+
+    /// Decodes the field at index `at` as a value of type `ty`.
+    pub(crate) fn value(&self, record: &Record, at: usize, ty: PgType) -> Result<Datum> {
+        if self.copy.options.format == CopyFormat::Binary {
+            let read = |bytes| recode::read(ty, bytes, self.settings.encoding);
+            return record.field(at).map_or(Ok(Datum::Null), read);
+        }
+        let Some(text) = record.text(at)? else { return Ok(Datum::Null) };
+        let value = self.parse(ty, text)?;
+        // Most dates are in ISO format, which the hyphen at offset 4 identifies cheaply.
+        if matches!(ty, PgType::Date | PgType::TimestampTz)
+            && text.as_bytes().get(4) != Some(&b'-')
+            && self.settings.date_style.order == DateOrder::Mdy
+            && is_ambiguous_date(text)
+        {
+            self.dates.borrow_mut().note(record.line, text, &value, ty);
+        }
+        Ok(value)
+    }
+
+    /// Parses text as a value of type `ty`.
+    pub(crate) fn parse(&self, ty: PgType, value: &str) -> Result<Datum> {
+        text::read(ty, value, &text::ReadContext { settings: &self.settings, now: self.now })
+    }
+
+    /// Returns whether a row passes the WHERE clause, if there is one. Omitted columns take their defaults; generated
+    /// values are not available yet.
+    pub(crate) fn wants(&self, row: &[Option<Datum>]) -> Result<bool> {
+        let Some((predicate, defaults)) = &self.filter else { return Ok(true) };
+        let whole: Vec<Datum> = row
+            .iter()
+            .zip(defaults)
+            .map(|(value, default)| value.clone().unwrap_or_else(|| default.clone()))
+            .collect();
+        let mut held = Vec::with_capacity(1);
+        predicate.evaluate(&whole, &mut held)?;
+        Ok(matches!(held.first(), Some(Datum::Bool(true))))
+    }
+
+    /// Generates a version 7 UUID.
+    pub(crate) fn new_id(&self) -> uuid::Uuid {
+        self.random.uuid_v7(self.clock.now_microseconds())
+    }
+}
+
+/// Sets an error's context, such as `COPY legs, line 3, column carrier`.
+pub(super) fn located(mut error: SqlError, table: &str, line: u64) -> SqlError {
+    let column =
+        error.column.as_ref().map(|column| format!(", column {column}")).unwrap_or_default();
+    error.context = Some(format!("COPY {table}, line {line}{column}"));
+    error
+}

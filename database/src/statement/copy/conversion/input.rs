@@ -1,0 +1,211 @@
+//! Converts spooled COPY input into commands, on a blocking thread.
+
+use std::io::Read;
+
+use rotabase_engine::schedule::DayOfOrigin;
+use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::sql::{CopyFormat, CopyHeader, CopyTarget, LEG_ROTATIONS_COLUMNS, SsimLoad};
+use rotabase_queries::types::{Datum, Encoding, PgType};
+use rotabase_sheets::Counts;
+use rotabase_ssim::{Instruction, MessageOptions, SsimOptions};
+
+use super::converter::{CopyConverter, ReadRows, located};
+use super::leg_rotations::{self, LegRotations};
+use super::table::{TableRecords, layouts};
+use crate::state::node::copy_progress::Entry;
+use crate::statement::copy::formats::encoding::utf8;
+use crate::statement::copy::formats::header::{InputHead, InputShape};
+use crate::statement::copy::formats::parser::RecordParser;
+use crate::statement::copy::formats::record::Record;
+use crate::statement::copy::formats::spool::disk_error;
+use crate::statement::ssim_merge;
+use crate::statement::ssim_merge::LoadOptions;
+use crate::statement::write::target_of;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// A reader over the input of a COPY.
+type Input = Box<dyn Read + Send>;
+
+/// COPY input with its target table and column layouts.
+struct RecordInput {
+    reader: Input,
+    table: &'static str,
+    shape: InputShape,
+}
+
+impl CopyConverter {
+    /// Converts the whole input.
+    pub(crate) fn run(mut self, reader: Input, entry: &Entry) -> Result<ReadRows> {
+        let rows = match self.copy.target.clone() {
+            CopyTarget::Ssim => {
+                let options = self.load_options()?;
+                let Self { snapshot, output, cancel, .. } = &mut self;
+                ssim_merge::load(reader, &options, snapshot, output, entry, cancel)?
+            }
+            CopyTarget::Messages => self.load_messages(reader, false)?,
+            // Sheets have been read by now, and an SSIM file needs no time zones.
+            CopyTarget::Schedule(_) => self.load_messages(reader, true)?,
+            CopyTarget::Table { table, columns } => {
+                let (name, target) = (table.schema().name, target_of(&table)?);
+                let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
+                let text = self.begin(reader, (name, target.columns()), layouts)?;
+                let mut rows = TableRecords::new(&table, target, &columns, &text.shape, &mut self)?;
+                let count = self.read_records(text, entry, &mut |this, record, layout| {
+                    rows.record(this, record, layout)
+                })?;
+                rows.finish(&mut self)?;
+                count
+            }
+            CopyTarget::LegRotations(columns) => {
+                let text = self.begin(
+                    reader,
+                    (leg_rotations::TABLE, &LEG_ROTATIONS_COLUMNS),
+                    vec![columns],
+                )?;
+                let mut rotations = LegRotations::new(&text.shape.layouts[0]);
+                let rows = self.read_records(text, entry, &mut |this, record, _| {
+                    rotations.row(this, record).map(|()| true)
+                })?;
+                rotations.flush(&mut self)?;
+                rows
+            }
+        };
+        entry.rows(rows);
+        let dates = self.dates.take().notice(
+            "date",
+            "Write dates as 2026-11-02, or SET DateStyle = 'ISO, DMY' to read the day first.",
+        );
+        if let Some(notice) = dates {
+            self.notice(notice);
+        }
+        self.finish(Counts::stored(rows, 0, 0))
+    }
+
+    /// Returns the statement's options for an SSIM import.
+    fn load_options(&self) -> Result<LoadOptions> {
+        let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
+        let horizon = self.date_option(horizon.as_deref())?;
+        let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
+        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace })
+    }
+
+    fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {
+        Ok(match text.map(|text| self.parse(PgType::Date, text)).transpose()? {
+            Some(Datum::Date(day)) => Some(DayOfOrigin(day)),
+            _ => None,
+        })
+    }
+
+    /// Applies SSM and ASM messages, and returns the number of affected legs.
+    fn load_messages(&mut self, reader: Input, uses_known_zones: bool) -> Result<u64> {
+        let options = MessageOptions {
+            sent_on: self.date_option(self.copy.options.messages.sent_on.as_deref())?,
+            horizon: self.date_option(self.copy.options.ssim.horizon.as_deref())?,
+        };
+        let skips_errors = self.copy.options.messages.skips_errors == Some(true);
+        let messages = ssim_merge::read_messages(
+            utf8(reader, self.copy.options.encoding.unwrap_or(Encoding::UTF8))?,
+            options,
+            skips_errors,
+        )?;
+        if messages.instructions.iter().any(Instruction::is_ad_hoc) {
+            self.ad_hoc_layer.clone()?;
+        }
+        ssim_merge::apply_messages(
+            &messages,
+            skips_errors,
+            &self.snapshot,
+            &mut self.output,
+            &self.cancel,
+            uses_known_zones,
+        )
+    }
+
+    /// Detects the encoding and determines the columns from the first line.
+    fn begin(
+        &self,
+        mut reader: Input,
+        (table, names): (&'static str, &'static [&'static str]),
+        layouts: Vec<Vec<usize>>,
+    ) -> Result<RecordInput> {
+        let located = |error| located(error, table, 1);
+        let options = &self.copy.options;
+        let mut beginning = InputHead::default();
+        if options.format != CopyFormat::Binary {
+            let encoding = options.encoding.unwrap_or(self.settings.encoding);
+            reader = utf8(reader, encoding).map_err(located)?;
+            let mut head = Vec::new();
+            let limit = u64::try_from(READ_BYTES).unwrap_or(u64::MAX);
+            let read = (&mut reader).take(limit).read_to_end(&mut head);
+            read.map_err(|error| disk_error(&error))?;
+            beginning = InputHead::of(&head, options);
+            reader = Box::new(std::io::Cursor::new(head).chain(reader));
+        }
+        let shape =
+            InputShape::of((table, names), layouts, &self.copy, beginning).map_err(located)?;
+        Ok(RecordInput { reader, table, shape })
+    }
+
+    /// Splits the input into records, calls `take` for each, and returns the number of copied rows.
+    ///
+    /// `take` returns whether the record counts as a copied row, and its errors are recorded as bad records. The first
+    /// record selects the layout for all of them.
+    fn read_records(
+        &mut self,
+        records: RecordInput,
+        entry: &Entry,
+        take: &mut dyn FnMut(&mut Self, &Record, usize) -> Result<bool>,
+    ) -> Result<u64> {
+        let RecordInput { mut reader, table, shape } = records;
+        let mut options = self.copy.options.clone();
+        let mut header = options.header == CopyHeader::Match;
+        if shape.heading {
+            options.header = CopyHeader::Present;
+        }
+        let mut source = RecordParser::new(&options);
+        let (mut rows, mut layout, mut is_first) = (0, None, true);
+        let mut buffer = vec![0; READ_BYTES];
+        loop {
+            self.cancel.check()?;
+            let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+            let mut each = |record: &Record| {
+                let layout = *layout.get_or_insert_with(|| shape.layout_of(record, header));
+                if std::mem::take(&mut header) {
+                    return shape
+                        .check_header(record, layout)
+                        .map_err(|error| located(error, table, record.line));
+                }
+                let is_first = std::mem::take(&mut is_first);
+                let taken = shape.check_count(record, layout);
+                match taken.and_then(|()| take(self, record, layout)) {
+                    Ok(taken) => rows += u64::from(taken),
+                    Err(error) if error.state == SqlState::QUERY_CANCELED => return Err(error),
+                    // Ignore blank records, which spreadsheets write for cleared rows.
+                    Err(_) if options.format != CopyFormat::Binary && record.is_blank() => {}
+                    Err(mut error) => {
+                        if is_first {
+                            error = shape.explain(&options, error);
+                        }
+                        self.output.fault(located(error, table, record.line));
+                    }
+                }
+                Ok(())
+            };
+            let result = if read == 0 {
+                source.finish(&mut each)
+            } else {
+                source.feed(&buffer[..read], &mut each)
+            };
+            // After a framing error the record boundaries are unknown, so reading stops.
+            result.map_err(|error| match error.context {
+                Some(_) => error,
+                None => located(error, table, source.line()),
+            })?;
+            entry.rows(rows);
+            if read == 0 {
+                return Ok(rows);
+            }
+        }
+    }
+}

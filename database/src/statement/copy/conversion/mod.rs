@@ -1,0 +1,14 @@
+//! Converts records and the rows of sheets into commands, by comparing them with a snapshot.
+
+mod airplane_rotations;
+pub(super) mod converter;
+mod identity;
+mod input;
+mod leg_rotations;
+mod listed_legs;
+mod moved_legs;
+mod on_conflict;
+mod rotation_names;
+pub(super) mod sheets;
+mod table;
+mod table_rows;

@@ -1,0 +1,249 @@
+//! Converts the records of a COPY into a table to column values.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::relation::{Column, Relation};
+use rotabase_queries::sql::{CopyColumns, CopyFormat};
+use rotabase_queries::tables::{Target, airplane_rotations, legs};
+use rotabase_queries::types::{Datum, PgType};
+
+use super::converter::CopyConverter;
+use super::table_rows::{InputRow, TableRows};
+use crate::statement::copy::commands::warnings::{self, MINUTES_HINT, SuspiciousValues};
+use crate::statement::copy::formats::header::InputShape;
+use crate::statement::copy::formats::record::Record;
+
+/// Returns the column layouts that are accepted if neither the statement nor a header names the columns.
+///
+/// They match the exports of current and earlier releases, with and without generated columns. The first layout with
+/// the record's number of fields applies.
+pub(super) fn layouts(target: Target) -> Vec<Vec<usize>> {
+    if target == Target::AirplaneRotations {
+        use airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID};
+        let pair = vec![REGISTRATION, ROTATION];
+        return vec![
+            (0..target.columns().len()).collect(),
+            pair,
+            vec![REGISTRATION, ROTATION_ID, ROTATION],
+        ];
+    }
+    let all = target.columns().len();
+    let revision = target.revision_column().unwrap_or(all);
+    let given = |columns: usize| (0..columns).filter(|column| target.insertable(*column)).collect();
+    // All columns, then the layouts of exports that predate the revision column.
+    let mut layouts = vec![(0..all).collect(), (0..revision).collect(), given(revision)];
+    if all > revision + 1 {
+        // Exports that have the revision but predate the columns after it.
+        layouts.push((0..=revision).collect());
+        layouts.push(given(revision + 1));
+    }
+    layouts.push(given(all));
+    if target == Target::Legs {
+        // Still older exports of `legs`, which end before the version column or before the operating carrier column.
+        layouts.splice(0..0, [legs::VERSION, legs::OPERATING_CARRIER].map(|it| (0..it).collect()));
+    }
+    layouts
+}
+
+/// The state of a COPY into one table while its records are read.
+pub(super) struct TableRecords {
+    target: Target,
+    /// The fields of each accepted layout.
+    layouts: Vec<Vec<Field>>,
+    /// The index of the minimum ground time column, if the table has one.
+    ground_time: Option<usize>,
+    ground_times: SuspiciousValues,
+    rows: TableRows,
+}
+
+/// The column, type and NULL handling of one input field.
+struct Field {
+    column: usize,
+    ty: PgType,
+    force_not_null: bool,
+    force_null: bool,
+    if_empty: EmptyCell,
+}
+
+/// The meaning of an empty cell, quoted or not. Spreadsheets do not preserve the difference between null and ''.
+#[derive(Clone, Copy)]
+enum EmptyCell {
+    /// The cell is parsed like any other, because the format is not CSV or the column accepts any text.
+    Parsed,
+    Default,
+    Null,
+}
+
+impl EmptyCell {
+    fn of(target: Target, column: &Column, format: CopyFormat) -> Self {
+        if format != CopyFormat::Csv || (target == Target::Rotations && column.name == "name") {
+            Self::Parsed
+        } else if column.default.is_some() {
+            Self::Default
+        } else {
+            Self::Null
+        }
+    }
+}
+
+impl TableRecords {
+    /// Prepares to read records with the layouts in `shape`. The FORCE options refer to positions in `columns`.
+    pub(super) fn new(
+        table: &Arc<dyn Relation>,
+        target: Target,
+        columns: &[usize],
+        shape: &InputShape,
+        converter: &mut CopyConverter,
+    ) -> Result<Self> {
+        let options = &converter.copy.options;
+        let forced = |which: &CopyColumns, column: usize| match which {
+            CopyColumns::None => false,
+            CopyColumns::All => true,
+            CopyColumns::Some(indexes) => indexes.iter().any(|index| columns[*index] == column),
+        };
+        let is_text = options.format != CopyFormat::Binary;
+        let field = |column: &usize| Field {
+            column: *column,
+            ty: match (target, *column) {
+                // Read it as text, because a column headed `rotation_id` may contain names.
+                (Target::AirplaneRotations, airplane_rotations::ROTATION_ID) if is_text => {
+                    PgType::Text
+                }
+                _ => table.schema().columns[*column].ty,
+            },
+            force_not_null: forced(&options.force_not_null, *column),
+            force_null: forced(&options.force_null, *column),
+            if_empty: EmptyCell::of(target, &table.schema().columns[*column], options.format),
+        };
+        let layouts = shape.layouts.iter();
+        let layouts = layouts.map(|columns| columns.iter().map(field).collect()).collect();
+        Ok(Self {
+            target,
+            layouts,
+            ground_time: target.columns().iter().position(|it| *it == "minimum_ground_time"),
+            ground_times: SuspiciousValues::default(),
+            rows: TableRows::new(table, target, converter, false)?,
+        })
+    }
+
+    /// Converts a record with the layout at index `layout` into commands. Returns `false` if the WHERE clause or
+    /// `ON_CONFLICT ignore` excludes it.
+    pub(super) fn record(
+        &mut self,
+        converter: &mut CopyConverter,
+        record: &Record,
+        layout: usize,
+    ) -> Result<bool> {
+        let mut row = vec![None; self.target.columns().len()];
+        for (at, field) in self.layouts[layout].iter().enumerate() {
+            // The input's values for generated columns are ignored.
+            let value = if self.target.insertable(field.column) {
+                value(converter, record, at, field)
+            } else {
+                self.check_maintained(converter, record, at, field).map(|()| None)
+            };
+            row[field.column] = value.map_err(|mut error| {
+                error.column = Some(self.target.columns()[field.column].to_owned());
+                error
+            })?;
+        }
+        // Skip a row that a spreadsheet has cleared, even if every column has a default.
+        if record.is_blank() && self.defaulted(layout, &row).next().is_some() {
+            return Ok(false);
+        }
+        let ground_time = self.ground_time.map(|column| (column, row[column].clone()));
+        let defaulted: Vec<usize> = if self.rows.has_existing() {
+            self.defaulted(layout, &row).collect()
+        } else {
+            Vec::new()
+        };
+        let is_copied = self.rows.put(
+            converter,
+            record.line,
+            InputRow { values: row, defaulted: &defaulted, derived: &[] },
+        )?;
+        if let Some((column, read)) = ground_time.filter(|_| is_copied) {
+            self.check_ground_time(record, layout, column, read.as_ref());
+        }
+        Ok(is_copied)
+    }
+
+    /// Returns the columns of a row whose cells were empty and select the default.
+    fn defaulted(&self, layout: usize, row: &[Option<Datum>]) -> impl Iterator<Item = usize> {
+        let columns = self.layouts[layout].iter().map(|field| field.column);
+        columns.filter(move |column| row[*column].is_none() && self.target.insertable(*column))
+    }
+
+    fn check_ground_time(
+        &mut self,
+        record: &Record,
+        layout: usize,
+        column: usize,
+        read: Option<&Datum>,
+    ) {
+        let Some(read) = read.filter(|it| warnings::is_suspicious(it)) else { return };
+        let at = self.layouts[layout].iter().position(|field| field.column == column);
+        // Warn only about text without a unit. A value with an explicit unit is intentional, and a binary value is
+        // unambiguous.
+        if let Some(Ok(Some(written))) = at.map(|at| record.text(at))
+            && !written.contains(char::is_alphabetic)
+        {
+            self.ground_times.note(record.line, written, read, PgType::Interval);
+        }
+    }
+
+    /// Sends the deferred commands and queues the notices, after the last record.
+    pub(super) fn finish(self, converter: &mut CopyConverter) -> Result<()> {
+        if let Some(notice) = self.ground_times.notice("minimum ground time", MINUTES_HINT) {
+            converter.notice(notice);
+        }
+        self.rows.finish(converter).map(drop)
+    }
+
+    /// Fails if the field for the version column is not a number. The value is ignored on import, so a field that was
+    /// meant for another column would otherwise be silently lost.
+    fn check_maintained(
+        &self,
+        converter: &CopyConverter,
+        record: &Record,
+        at: usize,
+        field: &Field,
+    ) -> Result<()> {
+        let is_version = self.target.version_column() == Some(field.column);
+        if converter.copy.options.format == CopyFormat::Binary {
+            let fits = record.field(at).is_none_or(|bytes| bytes.len() == size_of::<i64>());
+            return if is_version && !fits { Err(not_a_version("")) } else { Ok(()) };
+        }
+        let found = record.text(at)?.unwrap_or_default();
+        let fits = !is_version || found.bytes().all(|it| it.is_ascii_digit());
+        if fits { Ok(()) } else { Err(not_a_version(found)) }
+    }
+}
+
+fn not_a_version(found: &str) -> SqlError {
+    error!(INVALID_TEXT_REPRESENTATION, "invalid input syntax for type bigint: \"{found}\"")
+        .with_hint(
+            "To import a different set of columns, list them in the statement or in a header line.",
+        )
+}
+
+/// Returns the value of a field, or `None` if it selects the column's default.
+fn value(
+    converter: &CopyConverter,
+    record: &Record,
+    at: usize,
+    field: &Field,
+) -> Result<Option<Datum>> {
+    let (null, cell) = (converter.copy.options.null.as_bytes(), record.field(at));
+    let value = match (field.if_empty, cell.unwrap_or(null).is_empty()) {
+        (EmptyCell::Default, true) => return Ok(None),
+        (EmptyCell::Null, true) => Datum::Null,
+        _ if field.force_not_null && cell.is_none() => {
+            converter.parse(field.ty, &converter.copy.options.null)?
+        }
+        _ if field.force_null && cell == Some(null) => Datum::Null,
+        _ => converter.value(record, at, field.ty)?,
+    };
+    Ok(Some(value))
+}

@@ -1,0 +1,205 @@
+//! `COPY schedule_messages TO STDOUT`: writes the difference between the schedule at two points in time as SSM and ASM.
+//!
+//! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule.
+
+use std::time::Duration;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{DayOfOrigin, FlightId, Leg};
+use rotabase_queries::as_of::last_timestamp;
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError, bail, error};
+use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
+use rotabase_queries::plan::Expr;
+use rotabase_queries::projection::{LegRow, Snapshot};
+use rotabase_queries::sql::MessageCopy;
+use rotabase_queries::tables::legs;
+use rotabase_queries::types::{Datum, PgType, text};
+use rotabase_ssim::{FlightVersions, MessageWriter, SsimAttributes};
+
+use super::ssim::{Pieces, Written, stream, warning};
+use crate::state::node::copy_progress::Entry;
+use crate::state::roles::Privilege;
+use crate::state::session::api::Execution;
+use crate::state::session::cause::LastCause;
+use crate::state::session::running;
+use crate::statement::read::{reading, snapshot_as_of, wait_until_current};
+use crate::statement::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
+use crate::transaction::Access;
+
+/// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
+const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// The number of lines per output chunk.
+const LINES_TOGETHER: usize = 4096;
+
+/// Starts an export of the changes to the legs that match `filter`.
+pub(super) async fn copy_messages_out(
+    access: &mut Access,
+    filter: Option<&Expr>,
+    options: &MessageCopy,
+    statement: running::Statement,
+) -> Result<Execution> {
+    use AggregateKind::{Airport, Flight, Rotation};
+    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    let settings = access.settings.shared();
+    let read = text::ReadContext { settings: &settings, now: access.now() };
+    let parse = |ty, option: &Option<String>| {
+        option.as_deref().map(|it| text::read(ty, it, &read)).transpose()
+    };
+    let time = |option| -> Result<Option<i64>> {
+        Ok(if let Some(Datum::TimestampTz(time)) = parse(PgType::TimestampTz, option)? {
+            Some(time)
+        } else {
+            None
+        })
+    };
+    let since =
+        time(&options.since)?.ok_or_else(|| SqlError::internal("SINCE is not a timestamp"))?;
+    let until = time(&options.until)?;
+    let asm_until = if let Some(Datum::Date(day)) = parse(PgType::Date, &options.asm_until)? {
+        Some(DayOfOrigin(day))
+    } else {
+        None
+    };
+    if until.is_some_and(|until| until < since) {
+        bail!(INVALID_PARAMETER_VALUE, "UNTIL is before SINCE");
+    }
+    let since = last_timestamp(since);
+    access.transaction.note_unconditional_reads(&[Airport, Rotation, Flight]);
+    // The past snapshot is taken first, so that the current one contains all of its changes.
+    wait_until_current(access, &statement).await?;
+    let end = match until {
+        Some(until) => Some(final_snapshot(access, until, &statement).await?),
+        None => None,
+    };
+    let past = snapshot_as_of(access, since, &statement).await?;
+    let context = reading(access, &[], &statement, Vec::new()).await?;
+    let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &context));
+    let export = MessageExport {
+        filter: filter.transpose()?,
+        end: end.unwrap_or_else(|| context.snapshot.clone()),
+        context,
+        past,
+        since,
+        asm_until,
+        utc: options.utc != Some(false),
+        cause: access.cause.clone(),
+    };
+    let entry =
+        access.database.shared().copies.begin(settings.backend_pid, "schedule_messages", "COPY TO");
+    Ok(stream(statement, move |pieces| export.write(pieces, &entry)))
+}
+
+/// Returns the schedule at `until`, once no change can get a timestamp up to that time. An export that starts there then
+/// misses nothing.
+async fn final_snapshot(
+    access: &mut Access,
+    until: i64,
+    statement: &running::Statement,
+) -> Result<Snapshot> {
+    let ahead = until.saturating_sub(access.database.shared().config.clock.now_microseconds());
+    if let Ok(ahead) = u64::try_from(ahead).map(Duration::from_micros) {
+        if ahead > UNTIL_WAIT_MAX {
+            return Err(error!(INVALID_PARAMETER_VALUE, "UNTIL is in the future")
+                .with_detail(
+                    "An export since that time would miss the changes that are made before it.",
+                )
+                .with_hint("Use a result of SELECT now()."));
+        }
+        statement.wait(tokio::time::sleep(ahead)).await?;
+    }
+    let until = last_timestamp(until);
+    let positions = statement.wait(access.database.instant_barrier(until)).await??;
+    access.visibility.wait_for(&positions, statement).await?;
+    snapshot_as_of(access, until, statement).await
+}
+
+/// The inputs of one export.
+struct MessageExport {
+    filter: Option<Evaluator>,
+    context: ExecContext,
+    /// The schedule at `since`.
+    past: Snapshot,
+    since: Timestamp,
+    /// The schedule at the end of the export's period.
+    end: Snapshot,
+    asm_until: Option<DayOfOrigin>,
+    utc: bool,
+    cause: LastCause,
+}
+
+impl MessageExport {
+    fn write(&self, pieces: &Pieces, entry: &Entry) -> Result<Written> {
+        let (now, cancel) = (&self.end, &self.context.eval.cancel);
+        let flights =
+            now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
+        cancel.check()?;
+        let (mut filed_then, mut filed_now) =
+            (FiledAttributes::new(&self.past), FiledAttributes::new(now));
+        let written = with_offsets(
+            &self.context.snapshot,
+            |offsets| {
+                let mut writer = MessageWriter::new(self.utc, offsets);
+                for flight in flights {
+                    cancel.check()?;
+                    let before = self.legs(&self.past, flight, &mut filed_then)?;
+                    let after = self.legs(now, flight, &mut filed_now)?;
+                    let is_same = |(old, new): (&(Leg, _), &(Leg, _))| {
+                        old.0.eq_ignoring_revision(&new.0) && old.1 == new.1
+                    };
+                    if before.len() != after.len() || !before.iter().zip(&after).all(is_same) {
+                        let days = before
+                            .iter()
+                            .chain(&after)
+                            .map(|(leg, _)| leg.designator.day_of_origin);
+                        let ad_hoc_days = days.filter(|day| Some(*day) <= self.asm_until).collect();
+                        writer.flight(flight, &FlightVersions { before, after, ad_hoc_days });
+                    }
+                }
+                Ok(writer.finish())
+            },
+            false,
+        )?;
+        if !written.missing_zones.is_empty() {
+            return Err(missing_zones(&written.missing_zones, true, &self.cause));
+        }
+        let lines: Vec<&str> = written.text.split_inclusive('\n').collect();
+        for chunk in lines.chunks(LINES_TOGETHER) {
+            pieces.send(chunk.concat().into_bytes())?;
+        }
+        entry.rows(written.legs);
+        Ok((
+            written.legs,
+            warning(&written.left_out).into_iter().chain(filed_now.warning()).collect(),
+        ))
+    }
+
+    /// Returns the legs of a flight that match the condition, with their attributes.
+    fn legs(
+        &self,
+        snapshot: &Snapshot,
+        flight: FlightId,
+        filed: &mut FiledAttributes<'_>,
+    ) -> Result<Vec<(Leg, SsimAttributes)>> {
+        let mut legs = Vec::new();
+        for row in snapshot.legs_of_flight(flight)? {
+            if self.is_selected(snapshot, &row)? {
+                legs.push((
+                    row.leg,
+                    filed.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank),
+                ));
+            }
+        }
+        Ok(legs)
+    }
+
+    fn is_selected(&self, snapshot: &Snapshot, row: &LegRow) -> Result<bool> {
+        let Some(filter) = &self.filter else { return Ok(true) };
+        let mut values = legs::leg_row(&row.leg, row.owner.rotation());
+        values[legs::VERSION] = Datum::Int8(snapshot.version(&row.owner.aggregate())?.to_i64());
+        let mut result = Vec::with_capacity(1);
+        filter.evaluate(&values, &mut result)?;
+        Ok(matches!(result.first(), Some(Datum::Bool(true))))
+    }
+}

@@ -1,0 +1,5 @@
+//! COPY TO: rows, SSIM files and schedule messages.
+
+mod messages;
+pub(super) mod output;
+mod ssim;

@@ -1,0 +1,128 @@
+//! COPY TO STDOUT: rows in PostgreSQL's text, csv and binary formats.
+
+use std::sync::Arc;
+
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::Batch;
+use rotabase_queries::sql::{self, CopyFormat, CopyTo, Followed};
+
+use super::messages::copy_messages_out;
+use super::ssim::copy_ssim_out;
+use crate::state::node::copy_progress::Entry;
+use crate::state::session::api::{
+    CopyOut, CopyRows, CopySource, CopyStep, Execution, ResultRows, RowsTag,
+};
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::running;
+use crate::statement::copy::formats::encoder::Encoder;
+use crate::statement::read::{Stream, reading};
+use crate::statement::subscriptions::entries::copy_entries;
+use crate::statement::subscriptions::events::copy_subscription;
+use crate::statement::subscriptions::legs::copy_leg_changes;
+use crate::transaction::Access;
+
+/// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
+pub(crate) async fn copy_to(
+    access: &mut Access,
+    copy: &CopyTo,
+    bound: &Arc<BoundStatement>,
+    statement: running::Statement,
+) -> Result<Execution> {
+    let pid = access.settings.shared().backend_pid;
+    match &copy.source {
+        sql::CopySource::Ssim(selection) => {
+            let plan = bound.rows.as_ref().map(|rows| Arc::clone(&rows.plan));
+            let utc = copy.options.messages.utc == Some(true);
+            let condition = selection.as_ref().map(|(_, condition)| condition);
+            return copy_ssim_out(access, plan, condition, utc, statement).await;
+        }
+        sql::CopySource::Messages(filter) => {
+            let options = &copy.options.messages;
+            return Box::pin(copy_messages_out(access, filter.as_ref(), options, statement)).await;
+        }
+        sql::CopySource::Subscribe(subscribe) => {
+            return match &subscribe.followed {
+                Followed::Events(events) => {
+                    copy_subscription(access, copy, subscribe, events, statement).await
+                }
+                Followed::LegChanges { with_snapshot } => {
+                    let start =
+                        copy_leg_changes(access, copy, subscribe, *with_snapshot, statement);
+                    Box::pin(start).await
+                }
+                Followed::Entries => copy_entries(access, copy, subscribe, statement),
+            };
+        }
+        sql::CopySource::Plan(_) => {}
+    }
+    let rows = bound.rows()?;
+    let context = reading(access, &rows.instants, &statement, Vec::new()).await?;
+    let columns = Arc::clone(&rows.plan.columns);
+    let permits = Arc::clone(&access.database.shared().queries);
+    let stream = Stream::open(rows, context, statement, permits).await?;
+    let rows = stream.into_rows(Arc::clone(&columns), RowsTag::Counted("COPY"));
+    let encoder =
+        Encoder::new(copy.options.clone(), Arc::clone(&columns), access.settings.shared());
+    let entry = access.database.shared().copies.begin(pid, "", "COPY TO");
+    let (binary, columns) = (copy.options.format == CopyFormat::Binary, columns.len());
+    let source =
+        EncodedRows { rows, encoder, entry, count: 0, section: Section::Header, rest: None };
+    Ok(Execution::CopyOut(CopyOut { binary, columns, source: Box::new(source) }))
+}
+
+/// The stream of a query's rows in a COPY format.
+struct EncodedRows {
+    rows: ResultRows,
+    encoder: Encoder,
+    entry: Arc<Entry>,
+    count: u64,
+    section: Section,
+    /// A partly encoded batch and the index of its next row.
+    rest: Option<(Batch, usize)>,
+}
+
+/// The section of the output that is being written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Section {
+    Header,
+    Rows,
+    Trailer,
+}
+
+impl EncodedRows {
+    async fn step(&mut self) -> Result<CopyStep> {
+        let mut out = CopyRows::default();
+        if self.section == Section::Header {
+            self.encoder.header(&mut out)?;
+            self.section = Section::Rows;
+        }
+        if self.section == Section::Rows {
+            let rest = match self.rest.take() {
+                Some(rest) => Some(rest),
+                None => self.rows.next_batch().await?.map(|batch| (batch, 0)),
+            };
+            match rest {
+                Some((batch, first)) => {
+                    let next = self.encoder.rows_from(&batch, first, &mut out)?;
+                    self.count += u64::try_from(next - first).unwrap_or(u64::MAX);
+                    self.entry.rows(self.count);
+                    self.rest = (next < batch.rows).then_some((batch, next));
+                }
+                None => {
+                    self.encoder.trailer(&mut out);
+                    self.section = Section::Trailer;
+                }
+            }
+            return Ok(CopyStep::Rows(out));
+        }
+        Ok(CopyStep::Done(format!("COPY {}", self.count)))
+    }
+}
+
+impl CopySource for EncodedRows {
+    fn next(&mut self) -> BoxFuture<'_, Result<CopyStep>> {
+        self.step().boxed()
+    }
+}

@@ -1,0 +1,220 @@
+//! Encodes rows in PostgreSQL's text, CSV and binary formats.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{Batch, Settings};
+use rotabase_queries::plan::OutputColumn;
+use rotabase_queries::sql::{CopyColumns, CopyFormat, CopyHeader, CopyOptions};
+use rotabase_queries::types::binary::{self, recode};
+use rotabase_queries::types::{Datum, text};
+
+use super::binary::SIGNATURE;
+use crate::state::session::api::CopyRows;
+
+/// The number of encoded bytes after which the rows are sent.
+const SENT_TOGETHER_BYTES: usize = 1 << 20;
+
+/// Encodes rows in the text, CSV or binary COPY format.
+pub(crate) struct Encoder {
+    options: CopyOptions,
+    columns: Arc<[OutputColumn]>,
+    settings: Arc<Settings>,
+    /// A scratch buffer for one unescaped field.
+    field: Vec<u8>,
+    /// Whether the binary file header is still to be written. It shares a message with the first row, or with the
+    /// trailer if there are no rows.
+    unsigned: bool,
+}
+
+impl Encoder {
+    pub(crate) fn new(
+        options: CopyOptions,
+        columns: Arc<[OutputColumn]>,
+        settings: Arc<Settings>,
+    ) -> Self {
+        let unsigned = options.format == CopyFormat::Binary;
+        Self { options, columns, settings, field: Vec::new(), unsigned }
+    }
+
+    /// Writes the header line, if the options request one.
+    pub(crate) fn header(&mut self, out: &mut CopyRows) -> Result<()> {
+        if self.options.format == CopyFormat::Binary || self.options.header == CopyHeader::None {
+            return Ok(());
+        }
+        let start = out.bytes.len();
+        for (at, column) in Arc::clone(&self.columns).iter().enumerate() {
+            self.separate(at, out);
+            self.field.clear();
+            self.field.extend_from_slice(column.name.as_bytes());
+            self.escaped(false, out);
+        }
+        self.end_line(start, out)?;
+        out.ends.push(out.bytes.len());
+        Ok(())
+    }
+
+    pub(crate) fn rows(&mut self, batch: &Batch, out: &mut CopyRows) -> Result<()> {
+        let mut next = 0;
+        while next < batch.rows {
+            next = self.rows_from(batch, next, out)?;
+        }
+        Ok(())
+    }
+
+    /// Encodes rows from index `first` until `out` reaches [`SENT_TOGETHER_BYTES`], and at least one. Returns the index
+    /// of the next row.
+    pub(crate) fn rows_from(
+        &mut self,
+        batch: &Batch,
+        first: usize,
+        out: &mut CopyRows,
+    ) -> Result<usize> {
+        let mut next = first;
+        for row in batch.iter().skip(first) {
+            match self.options.format {
+                CopyFormat::Binary => self.binary_row(row, out)?,
+                CopyFormat::Text | CopyFormat::Csv => self.text_row(row, out)?,
+            }
+            out.ends.push(out.bytes.len());
+            next += 1;
+            if out.bytes.len() >= SENT_TOGETHER_BYTES {
+                break;
+            }
+        }
+        Ok(next)
+    }
+
+    pub(crate) fn trailer(&mut self, out: &mut CopyRows) {
+        if self.options.format == CopyFormat::Binary {
+            self.sign(out);
+            out.bytes.extend_from_slice(&(-1_i16).to_be_bytes());
+            out.ends.push(out.bytes.len());
+        }
+    }
+
+    fn sign(&mut self, out: &mut CopyRows) {
+        if std::mem::take(&mut self.unsigned) {
+            out.bytes.extend_from_slice(SIGNATURE);
+            out.bytes.extend_from_slice(&[0; 8]);
+        }
+    }
+
+    fn binary_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
+        self.sign(out);
+        let count = i16::try_from(row.len())
+            .map_err(|_| SqlError::internal("too many columns for COPY"))?;
+        out.bytes.extend_from_slice(&count.to_be_bytes());
+        for (value, column) in row.iter().zip(self.columns.iter()) {
+            if value.is_null() {
+                out.bytes.extend_from_slice(&(-1_i32).to_be_bytes());
+                continue;
+            }
+            self.field.clear();
+            binary::write(value, column.ty, &mut self.field);
+            if !self.settings.encoding.is_utf8() {
+                self.field = recode::encode(column.ty, &self.field, self.settings.encoding)?;
+            }
+            let length = i32::try_from(self.field.len())
+                .map_err(|_| SqlError::internal("a value is too long for COPY"))?;
+            out.bytes.extend_from_slice(&length.to_be_bytes());
+            out.bytes.extend_from_slice(&self.field);
+        }
+        Ok(())
+    }
+
+    fn text_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
+        let start = out.bytes.len();
+        let columns = Arc::clone(&self.columns);
+        for (at, (value, column)) in row.iter().zip(columns.iter()).enumerate() {
+            self.separate(at, out);
+            if value.is_null() {
+                out.bytes.extend_from_slice(self.options.null.as_bytes());
+                continue;
+            }
+            self.field.clear();
+            text::write(value, column.ty, &self.settings, &mut self.field);
+            self.escaped(self.force_quote(at), out);
+        }
+        self.end_line(start, out)
+    }
+
+    /// Terminates the line that begins at offset `start`, and transcodes it to the output encoding.
+    fn end_line(&self, start: usize, out: &mut CopyRows) -> Result<()> {
+        out.bytes.push(b'\n');
+        let encoding = self.options.encoding.unwrap_or(self.settings.encoding);
+        if !encoding.is_utf8() {
+            let utf8 = out.bytes.split_off(start);
+            encoding.encode(&String::from_utf8_lossy(&utf8), &mut out.bytes)?;
+        }
+        Ok(())
+    }
+
+    fn force_quote(&self, at: usize) -> bool {
+        match &self.options.force_quote {
+            CopyColumns::None => false,
+            CopyColumns::All => true,
+            CopyColumns::Some(columns) => columns.contains(&at),
+        }
+    }
+
+    fn separate(&self, at: usize, out: &mut CopyRows) {
+        if at > 0 {
+            out.bytes.push(self.options.delimiter);
+        }
+    }
+
+    /// Appends `self.field`, escaped or quoted as the format requires.
+    fn escaped(&self, force_quote: bool, out: &mut CopyRows) {
+        if self.options.format == CopyFormat::Csv {
+            return self.quoted(force_quote, &mut out.bytes);
+        }
+        // Most fields need no escape.
+        let delimiter = self.options.delimiter;
+        let is_special = |byte: u8| byte < b' ' || byte == b'\\' || byte == delimiter;
+        if !self.field.iter().any(|byte| is_special(*byte)) {
+            return out.bytes.extend_from_slice(&self.field);
+        }
+        for byte in &self.field {
+            let escape = match byte {
+                b'\\' => b'\\',
+                8 => b'b',
+                12 => b'f',
+                b'\n' => b'n',
+                b'\r' => b'r',
+                b'\t' => b't',
+                11 => b'v',
+                byte if *byte == self.options.delimiter => *byte,
+                byte => {
+                    out.bytes.push(*byte);
+                    continue;
+                }
+            };
+            out.bytes.extend_from_slice(&[b'\\', escape]);
+        }
+    }
+
+    fn quoted(&self, force: bool, out: &mut Vec<u8>) {
+        let options = &self.options;
+        let special = |byte: &u8| {
+            *byte == options.delimiter || *byte == options.quote || *byte == b'\n' || *byte == b'\r'
+        };
+        let is_end_marker = self.columns.len() == 1 && self.field == b"\\.";
+        if !force
+            && !is_end_marker
+            && self.field != options.null.as_bytes()
+            && !self.field.iter().any(special)
+        {
+            out.extend_from_slice(&self.field);
+            return;
+        }
+        out.push(options.quote);
+        for byte in &self.field {
+            if *byte == options.quote || *byte == options.escape {
+                out.push(options.escape);
+            }
+            out.push(*byte);
+        }
+        out.push(options.quote);
+    }
+}

@@ -1,0 +1,11 @@
+//! Converts between bytes and records in PostgreSQL's formats, without access to stored data.
+
+mod binary;
+pub(crate) mod encoder;
+pub(super) mod encoding;
+#[cfg(any(fuzzing, clippy))]
+pub(crate) mod fuzzing;
+pub(super) mod header;
+pub(super) mod parser;
+pub(super) mod record;
+pub(crate) mod spool;

@@ -1,0 +1,219 @@
+//! `COPY schedule FROM STDIN`: recognises the type of a file, and turns it into the parts of a COPY.
+//!
+//! An SSIM file and messages are one part each, which stays spooled. The crate `rotabase_sheets` reads a CSV file or a workbook
+//! into typed rows, with one part for each sheet ([`SheetInput`]).
+
+use std::io::Read as _;
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::projection::Count;
+use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyOptions, CopyTarget, ScheduleLoad};
+use rotabase_queries::types::datetime;
+use rotabase_sheets::{
+    DateOrder, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored, TimeMode,
+    Topic,
+};
+
+use super::conversion::sheets::sheet::SheetInput;
+use super::formats::encoding::utf8;
+use super::formats::spool::{Spooled, disk_error};
+use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
+use crate::state::blocking::blocking_for;
+use crate::state::node::copy_progress::Entry;
+use crate::state::session::running;
+use crate::statement::read::wait_until_latest;
+use crate::transaction::Access;
+use crate::transaction::newest_snapshot;
+
+/// Returns whether the client is asked for a binary transfer, without which psql truncates a workbook. A text format keeps the
+/// line `\.` working, which ends the data within a script.
+pub(super) fn is_binary(load: &ScheduleLoad) -> bool {
+    load.format.as_deref().is_none_or(|name| Format::find(name) == Some(Format::Workbook))
+}
+
+/// Recognises a file, and reads its sheets if it has any.
+pub(super) async fn read(
+    access: &mut Access,
+    (copy, load): (&CopyFrom, &ScheduleLoad),
+    spooled: Spooled,
+    entry: Arc<Entry>,
+    statement: &running::Statement,
+) -> Result<CompleteCopy> {
+    let mut head = Vec::new();
+    let limit = u64::try_from(HEAD_BYTES).unwrap_or(u64::MAX);
+    spooled.reader()?.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
+    let format = load.format.as_deref().and_then(Format::find).unwrap_or_else(|| Format::of(&head));
+    access.import_report = Some(Report::new(format));
+    if Format::of(&head) == Format::Workbook && !is_binary(load) {
+        return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
+            .with_hint("Omit FORMAT, or use FORMAT xlsx."));
+    }
+    let ignored = ignored_options(&copy.options, load, format);
+    let (parts, mut notices) = match format {
+        Format::Csv | Format::Workbook => {
+            read_sheets(access, (copy, load), (format, spooled), statement).await?
+        }
+        Format::Ssim | Format::Messages => {
+            check_privileges(access, &CopyFrom { target: CopyTarget::Ssim, ..copy.clone() })?;
+            let target =
+                if format == Format::Ssim { CopyTarget::Ssim } else { copy.target.clone() };
+            // These files are always merged with the stored legs.
+            let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
+            let part = CopyPart {
+                copy: CopyFrom { target, options, ..copy.clone() },
+                input: PartInput::Spooled(spooled),
+            };
+            (
+                vec![part],
+                vec![Topic::Reading.message(
+                    SqlState::SUCCESSFUL_COMPLETION,
+                    format!("read the file as {}", format.noun()),
+                )],
+            )
+        }
+        _ => return Err(SqlError::internal(format!("no reader for {}", format.noun()))),
+    };
+    notices.extend(ignored);
+    Ok(CompleteCopy { parts, notices, entry })
+}
+
+/// Returns a warning about the options that have no meaning for a file's type.
+fn ignored_options(options: &CopyOptions, load: &ScheduleLoad, format: Format) -> Option<SqlError> {
+    let is_sheet = matches!(format, Format::Csv | Format::Workbook);
+    let ignored = [
+        ("TIME_MODE", options.messages.utc.is_some() && !is_sheet),
+        ("DATE_ORDER", load.date_order.is_some() && !is_sheet),
+        ("CARRIER", load.carrier.is_some() && !is_sheet),
+        ("DATE or PERIOD", load.days.is_some() && !is_sheet),
+        ("LAYOUT", load.layout.is_some() && !is_sheet),
+        ("ON_CONFLICT ignore", options.on_conflict == CopyConflict::Ignore && !is_sheet),
+        ("DELIMITER", load.delimiter.is_some() && format != Format::Csv),
+        ("ON_ERROR", options.messages.skips_errors == Some(true) && format == Format::Ssim),
+        ("SENT_ON", options.messages.sent_on.is_some() && format != Format::Messages),
+        ("OVERWRITE", options.ssim.overwrite && format == Format::Messages),
+        ("REPLACE", options.ssim.replace && format != Format::Ssim),
+        ("STRICT", options.ssim.strict && format != Format::Ssim),
+    ];
+    let ignored: Vec<&str> =
+        ignored.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(name, _)| name).collect();
+    (!ignored.is_empty()).then(|| {
+        error!(WARNING, "these options are ignored for {}: {}", format.noun(), ignored.join(", "))
+    })
+}
+
+fn sheet_options(access: &Access, options: &CopyOptions, load: &ScheduleLoad) -> Result<Options> {
+    let date_order = |name: &String| {
+        DateOrder::find(name).ok_or_else(|| {
+            error!(INVALID_PARAMETER_VALUE, "COPY DATE_ORDER \"{name}\" not recognized")
+                .with_hint("Valid values are dmy, mdy and ymd.")
+        })
+    };
+    Ok(Options {
+        delimiter: load.delimiter,
+        time_mode: options
+            .messages
+            .utc
+            .map(|is_utc| if is_utc { TimeMode::Utc } else { TimeMode::Local }),
+        date_order: load.date_order.as_ref().map(date_order).transpose()?,
+        // Month first is the default, so it is no evidence about the user's files.
+        session_date_order: (access.settings.shared().date_style.order == datetime::DateOrder::Dmy)
+            .then_some(DateOrder::Dmy),
+        carrier: load.carrier.clone(),
+        days: load.days.clone(),
+        horizon: options.ssim.horizon.clone(),
+        layout: load.layout.as_deref().map(Layout::parse).transpose()?.unwrap_or_default(),
+        skips_errors: options.messages.skips_errors == Some(true),
+        assumes_answers: load.assumes_answers == Some(true),
+    })
+}
+
+async fn read_sheets(
+    access: &mut Access,
+    (copy, load): (&CopyFrom, &ScheduleLoad),
+    (format, spooled): (Format, Spooled),
+    statement: &running::Statement,
+) -> Result<(Vec<CopyPart>, Vec<SqlError>)> {
+    let options = sheet_options(access, &copy.options, load)?;
+    wait_until_latest(access, statement).await?;
+    let (snapshot, cancel) = (newest_snapshot(access)?, statement.cancel());
+    let encoding = copy.options.encoding.unwrap_or(access.settings.shared().encoding);
+    // Tail assignments raise an airplane's revision. If a new fleet began at the exported revisions, it would count as changed
+    // since the export.
+    let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
+    let mut memory = PoolShare::new(&access.resources.memory_pool);
+    let read = move || {
+        let stored = Stored {
+            zones: snapshot.time_zone_names()?.into_iter().collect(),
+            registrations: snapshot.registrations()?,
+        };
+        let (mut reader, mut report) = (spooled.reader()?, Report::new(format));
+        let mut meter = |bytes| cancel.check().and_then(|()| memory.resize(bytes));
+        let import = match format {
+            Format::Workbook => rotabase_sheets::read(
+                Input::Workbook(&mut reader),
+                &options,
+                stored,
+                &mut meter,
+                &mut report,
+            ),
+            _ => rotabase_sheets::read(
+                Input::Csv(&mut utf8(Box::new(reader), encoding)?),
+                &options,
+                stored,
+                &mut meter,
+                &mut report,
+            ),
+        };
+        Ok((import, report, memory))
+    };
+    let (import, report, mut memory) = blocking_for(statement, read).await?;
+    let report = access.import_report.insert(report).clone();
+    let Import { sheets, messages } = import.map_err(|error| statement.explain(error))?;
+    memory.resize(sheets.iter().map(Rows::bytes).sum())?;
+    let memory = Arc::new(memory);
+    let part = |rows: Rows| {
+        let ignores_revisions =
+            copy.options.ssim.overwrite || is_new_fleet && rows.table.name == "airplanes";
+        let copy = sheet_copy(access, copy, &rows)?;
+        check_privileges(access, &copy)?;
+        Ok(CopyPart {
+            copy,
+            input: PartInput::Sheet(Arc::new(SheetInput::new(
+                rows,
+                &report,
+                ignores_revisions,
+                access.database.stamp_sources(),
+                &memory,
+            ))),
+        })
+    };
+    Ok((sheets.into_iter().map(part).collect::<Result<_>>()?, messages))
+}
+
+/// Returns the COPY that stores the rows of a sheet.
+fn sheet_copy(access: &Access, copy: &CopyFrom, rows: &Rows) -> Result<CopyFrom> {
+    let name = rows.table.target();
+    let target = match name {
+        "leg_rotations" => CopyTarget::LegRotations(Vec::new()),
+        _ => CopyTarget::Table {
+            table: access.database.shared().relation(name)?,
+            columns: Vec::new(),
+        },
+    };
+    // Repeating an assignment is not a conflict.
+    let on_conflict = if matches!(name, "leg_rotations" | "airplane_rotations") {
+        CopyConflict::Refuse
+    } else if rows.export.is_beside_legs && copy.options.on_conflict == CopyConflict::Refuse {
+        // The sheet of legs has just added the legs that the timetable edits.
+        CopyConflict::Update
+    } else {
+        copy.options.on_conflict
+    };
+    Ok(CopyFrom {
+        target,
+        options: CopyOptions { on_conflict, ..copy.options.clone() },
+        ..copy.clone()
+    })
+}

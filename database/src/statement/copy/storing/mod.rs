@@ -1,0 +1,5 @@
+//! Runs the conversion of each part of a COPY, and submits its commands.
+
+pub(super) mod parts;
+pub(super) mod store;
+pub(super) mod stream;

@@ -1,0 +1,85 @@
+//! The complete input of a COPY, with one part for each target, and the privileges that a part needs.
+
+use std::sync::Arc;
+
+use rotabase_queries::catalog::PUBLIC;
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyTarget};
+use rotabase_queries::tables::Target;
+
+use crate::state::node::copy_progress::Entry;
+use crate::state::roles::Privilege;
+use crate::statement::copy::conversion::sheets::sheet::SheetInput;
+use crate::statement::copy::formats::spool::Spooled;
+use crate::statement::write::target_of;
+use crate::transaction::Access;
+
+/// A COPY whose input has arrived. It can be stored more than once.
+pub(crate) struct CompleteCopy {
+    pub(crate) parts: Vec<CopyPart>,
+    /// The notices that state how the file was read.
+    pub(crate) notices: Vec<SqlError>,
+    pub(crate) entry: Arc<Entry>,
+}
+
+/// The input for one target. A workbook has several.
+pub(crate) struct CopyPart {
+    pub(crate) copy: CopyFrom,
+    pub(crate) input: PartInput,
+}
+
+pub(crate) enum PartInput {
+    Spooled(Spooled),
+    Sheet(Arc<SheetInput>),
+}
+
+impl CompleteCopy {
+    /// Returns whether later parts must see the earlier ones, which takes a transaction.
+    pub(crate) fn has_several_parts(&self) -> bool {
+        self.parts.len() > 1
+    }
+}
+
+pub(crate) fn check_privileges(access: &Access, copy: &CopyFrom) -> Result<()> {
+    let names = &access.names;
+    match &copy.target {
+        CopyTarget::Table { table, .. } => {
+            names.check_write(Privilege::Insert, target_of(table)?)?;
+            if copy.options.on_conflict == CopyConflict::Update {
+                names.check_privilege(
+                    Privilege::Update,
+                    table.schema().schema,
+                    table.schema().name,
+                )?;
+            }
+            Ok(())
+        }
+        CopyTarget::Schedule(_) => {
+            let may_write = |table: &Target| {
+                [Privilege::Insert, Privilege::Update]
+                    .into_iter()
+                    .any(|it| names.check_write(it, *table).is_ok())
+            };
+            if Target::ALL.iter().any(may_write) {
+                Ok(())
+            } else {
+                names.check_write(Privilege::Insert, Target::Legs)
+            }
+        }
+        CopyTarget::Ssim | CopyTarget::Messages => {
+            names.check_privilege(Privilege::Insert, PUBLIC, "legs")
+        }
+        CopyTarget::LegRotations(_) => names.check_privilege(Privilege::Update, PUBLIC, "legs"),
+    }
+}
+
+/// Returns the table that a COPY writes to.
+pub(crate) fn table_of(target: &CopyTarget) -> &'static str {
+    match target {
+        CopyTarget::Table { table, .. } => table.schema().name,
+        CopyTarget::Schedule(_)
+        | CopyTarget::Ssim
+        | CopyTarget::Messages
+        | CopyTarget::LegRotations(_) => "legs",
+    }
+}

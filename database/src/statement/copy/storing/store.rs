@@ -1,0 +1,162 @@
+//! Submits the commands of a COPY, chunk by chunk.
+//!
+//! The commands are computed from a snapshot. Outside a transaction, a load that conflicts with a concurrent write is
+//! recomputed, as an UPDATE is.
+
+use std::collections::BTreeSet;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_raft::{AttemptError, Request, WriteError};
+
+use super::stream::{CommandSource, CommandStream};
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+use crate::state::sqlstate;
+use crate::statement::copy::commands::chunk::{Chunk, with_line};
+use crate::statement::copy::conversion::converter::ReadRows;
+use crate::transaction::Access;
+use crate::transaction::open_write::{
+    Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
+};
+use crate::transaction::{Commands, submit};
+
+/// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
+pub(crate) async fn store(
+    access: &mut Access,
+    source: &CommandSource<'_>,
+    statement: &running::Statement,
+) -> Result<ReadRows> {
+    if access.transaction.open().is_some() {
+        // A second pass would see the chunks that the first has added to the transaction.
+        let finds_refusals = source.lists_refusals(access);
+        let input = CommandStream::read(access, source, finds_refusals, statement).await?;
+        let decided = decide_in_transaction(access, input, statement).await;
+        return decided.map_err(|error| statement.explain(error));
+    }
+    let error = match in_one_write(access, statement, Load(source)).await {
+        Ok(rows) => return Ok(rows),
+        Err(SubmitError::Write(error)) => sqlstate::write_error(error),
+        Err(SubmitError::Sql(error)) if names_record(&error) && source.lists_refusals(access) => {
+            let listed = Box::pin(find_bad_records(access, source, statement)).await;
+            listed.err().filter(names_record).unwrap_or(error)
+        }
+        Err(SubmitError::Sql(error)) => error,
+    };
+    Err(statement.explain(error))
+}
+
+/// Returns whether an error concerns a record of the input. Only those errors have a context, which is their line.
+fn names_record(error: &SqlError) -> bool {
+    error.context.is_some()
+}
+
+/// Reads the source of a failed load again, and fails with all its bad records, including the refused ones. A load that
+/// succeeds does not pay for this check.
+async fn find_bad_records(
+    access: &mut Access,
+    source: &CommandSource<'_>,
+    statement: &running::Statement,
+) -> Result<()> {
+    let mut input = CommandStream::read(access, source, true, statement).await?;
+    while statement.wait(input.waiting.recv()).await?.is_some() {}
+    input.ended().await.map(drop)
+}
+
+/// A load outside a transaction. Each attempt reads the source once.
+struct Load<'s>(&'s CommandSource<'s>);
+
+impl Attempt for Load<'_> {
+    type Done = ReadRows;
+    const IS_BULK: bool = true;
+
+    fn waits(&self) -> bool {
+        true
+    }
+
+    async fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> AttemptResult<ReadRows> {
+        let mut input =
+            CommandStream::read(access, self.0, false, statement).await.map_err(failed)?;
+        match decide(access, &mut input, statement).await {
+            Ok(()) => input.ended().await.map_err(failed),
+            Err(moved @ AttemptError::Moved(_)) => {
+                // Wait for the reading thread to end, because the next attempt reads the same source again.
+                let _ = input.ended().await;
+                Err(moved)
+            }
+            Err(mut failure) => {
+                drop(access.parts.close());
+                // After a conflict, the next attempt also reserves the aggregates of the remaining input.
+                while let Some(chunk) =
+                    statement.wait(input.waiting.recv()).await.map_err(failed)?
+                {
+                    if let AttemptError::Late(subjects) = &mut failure {
+                        let ids: BTreeSet<_> = chunk.requests.iter().map(|it| it.id).collect();
+                        subjects.extend(ids.into_iter().map(|id| (id, None)));
+                    }
+                }
+                // Errors in the input take precedence over write errors.
+                input.ended().await.map_err(failed)?;
+                Err(failure)
+            }
+        }
+    }
+}
+
+/// Submits the chunks as they arrive, up to the first failure.
+async fn decide(
+    access: &mut Access,
+    input: &mut CommandStream,
+    statement: &running::Statement,
+) -> AttemptResult<()> {
+    while let Some(chunk) = statement.wait(input.waiting.recv()).await.map_err(failed)? {
+        let Chunk { requests, lines, leg_ids } = chunk;
+        let subjects: Vec<_> = requests.iter().map(Request::subject).collect();
+        let commands = Commands { requests, leg_ids, ..Commands::default() };
+        match submit(access, commands, statement).await {
+            Ok(_) => {}
+            Err(SubmitError::Write(error @ WriteError::Refused { request, .. })) => {
+                let is_stale = has_changed(access, &subjects[request], &input.basis, statement);
+                if is_stale.await.map_err(failed)? {
+                    return Err(AttemptError::Late(subjects));
+                }
+                return Err(failed(with_line(
+                    error,
+                    input.table,
+                    input.line_noun,
+                    &lines,
+                    &access.cause,
+                )));
+            }
+            Err(error) => return Err(classify(error, || subjects)),
+        }
+    }
+    Ok(())
+}
+
+async fn decide_in_transaction(
+    access: &mut Access,
+    mut input: CommandStream,
+    statement: &running::Statement,
+) -> Result<ReadRows> {
+    let mut refused = None;
+    while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
+        if refused.is_some() {
+            continue;
+        }
+        let Chunk { requests, lines, leg_ids } = chunk;
+        let commands = Commands { requests, leg_ids, ..Commands::default() };
+        refused = match submit(access, commands, statement).await {
+            Ok(_) => None,
+            Err(SubmitError::Write(error)) => {
+                Some(with_line(error, input.table, input.line_noun, &lines, &access.cause))
+            }
+            Err(SubmitError::Sql(error)) => Some(error),
+        };
+    }
+    let loaded = input.ended().await?;
+    refused.map_or(Ok(loaded), Err)
+}
