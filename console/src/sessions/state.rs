@@ -40,6 +40,8 @@ pub struct ConsoleOptions {
     pub proofs: [PasswordPolicy; 2],
     /// For development: a directory from which to serve the assets instead of the embedded ones.
     pub directory: Option<PathBuf>,
+    /// Whether the database is the temporary one of `rotabase check`, which has one user and one node.
+    pub is_temporary: bool,
 }
 
 /// The state that all requests share.

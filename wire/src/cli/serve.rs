@@ -235,7 +235,8 @@ impl ConsoleServer {
     ) -> Result<Self, CliError> {
         let listener = bind(free_port(config.http)).await?;
         let port = listener.local_addr().map_or(0, |address| address.port());
-        let console = Console::new(database.clone(), console_options(config), random, port);
+        let options = ConsoleOptions { is_temporary: true, ..console_options(config) };
+        let console = Console::new(database.clone(), options, random, port);
         let metrics = Arc::new(Metrics::default());
         let health = start_health(database, &metrics);
         let http =
@@ -342,6 +343,7 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
         trusted_proxies: config.trusted_proxies().unwrap_or_default(),
         proofs: [config.auth_local, config.auth_remote].map(proof),
         directory: config.console_directory.clone(),
+        is_temporary: false,
     }
 }
 

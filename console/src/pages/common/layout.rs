@@ -201,6 +201,9 @@ fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
         }
     };
     let is_technical = visit.is_administrator() || head.pages.is_empty();
+    let is_temporary = visit.console.options().is_temporary;
+    let technical_pages =
+        || TECHNICAL_PAGES.into_iter().filter(|(path, _)| !is_temporary || *path != "/cluster");
     html! {
         header.head.in-scenario[visit.scenario.is_some()] {
             a.brand href=(visit.link("/")) { "Rotabase" }
@@ -213,18 +216,23 @@ fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
                     }
                     (entry(*page))
                 }
-                @if visit.is_administrator() { (entry(("/users", "Users"))) }
-                @if is_technical { @for page in TECHNICAL_PAGES { (entry(page)) } }
+                @if visit.is_administrator() && !is_temporary { (entry(("/users", "Users"))) }
+                @if is_technical { @for page in technical_pages() { (entry(page)) } }
             }
             (head.scenarios.menu(visit, path))
             span #health role="status" { (head.alarm) }
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
+            @if is_temporary {
+                a.state href=(visit.link("/data")) title="Your files stay unchanged, and all edits are lost when rotabase check stops." {
+                    "Edits are temporary: export to keep them"
+                }
+            }
             details #account {
                 summary.role title="User menu" { (visit.login.role) }
                 div {
                     ul {
-                        @if !head.is_replica { li { (entry(("/password", "Change password"))) } }
-                        @if !is_technical { @for page in TECHNICAL_PAGES { li { (entry(page)) } } }
+                        @if !head.is_replica && !is_temporary { li { (entry(("/password", "Change password"))) } }
+                        @if !is_technical { @for page in technical_pages() { li { (entry(page)) } } }
                     }
                     form method="post" action=(Address::in_plan("/logout")) { button type="submit" { "Log out" } }
                 }
