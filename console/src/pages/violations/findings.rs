@@ -7,7 +7,7 @@ use maud::Markup;
 use rotabase_engine::sort::SharedSort as _;
 use serde::Deserialize;
 
-use crate::changes::Pattern;
+use crate::changes::{Pattern, given_name};
 use crate::error::Result;
 use crate::format::Address;
 use crate::pages::common::{SortColumn, Times, listing};
@@ -176,12 +176,14 @@ pub(super) struct Group {
 /// Extracts a facet's value and label from a tally.
 type Value = fn(&Tally) -> (&str, &str);
 
-/// Counts violations by airport, airplane and rotation.
+/// Counts violations by airport, airplane and rotation. Rotations without a given name are omitted.
 pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
     let all: [(&str, &str, Value); 3] = [
         ("airport", "Airports", |it| (&it.airport, &it.airport)),
         ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
-        ("rotation", "Rotations", |it| (&it.rotation, &it.rotation_name)),
+        ("rotation", "Rotations", |it| {
+            (&it.rotation, given_name(&it.rotation_name).unwrap_or_default())
+        }),
     ];
     all.into_iter()
         .map(|(name, title, value)| {
@@ -191,7 +193,7 @@ pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
             }
             let mut values: Vec<_> = counts
                 .into_iter()
-                .filter(|((value, _), _)| !value.is_empty())
+                .filter(|((_, shown), _)| !shown.is_empty())
                 .map(|((value, shown), count)| (value.to_owned(), shown.to_owned(), count))
                 .collect();
             values.sort_shared_by_key(|(_, _, count)| std::cmp::Reverse(*count));

@@ -10,6 +10,7 @@ use serde::Deserialize;
 use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
 use super::fixes::FIXABLE;
 use super::{findings, series_fix, unchecked};
+use crate::changes::given_name;
 use crate::error::Result;
 use crate::format::{Address, counted, grouped, time};
 use crate::pages::common::{KINDS, Reader, Times, layout, listing, named, saved, sign};
@@ -141,16 +142,6 @@ fn periods(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Mark
     }
 }
 
-/// Renders a name so that a line does not break inside a date, as in `RB100 FRA 2026-11-02`.
-fn with_whole_dates(name: &str) -> Markup {
-    html! {
-        @for (index, word) in name.split(' ').enumerate() {
-            @if index > 0 { " " }
-            @if word.len() == 10 && time::day_number(word).is_some() { span.tight { (word) } } @else { (word) }
-        }
-    }
-}
-
 fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup {
     let selected = match group.name {
         "airport" => &filter.airport,
@@ -162,7 +153,7 @@ fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup
         html! {
             li {
                 a href=(filter.address(visit).with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
-                    span { (with_whole_dates(named(shown))) } " " b { (grouped(*count)) }
+                    span { (shown) } " " b { (grouped(*count)) }
                 }
             }
         }
@@ -213,7 +204,7 @@ fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: R
         ("other", &nearest.other),
     ]);
     let some = |(first, count): &(String, u64)| {
-        html! { @if *count > 0 { (with_whole_dates(named(first))) } @if *count > 1 { " +" (grouped(count - 1)) } }
+        html! { @if *count > 0 { (first) } @if *count > 1 { " +" (grouped(count - 1)) } }
     };
     html! {
         tr {
@@ -240,7 +231,10 @@ fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: R
                 @if series.count > 1 { a href=(filter.address(visit).with("series", &series.key)) title="List each day" { (grouped(series.count)) } }
                 @else { "1" }
             }
-            td { span.tight { (some(&series.aircraft)) } div.quiet title="Rotation" { (some(&series.rotations)) } }
+            td {
+                span.tight { (some(&series.aircraft)) }
+                @if given_name(&series.rotations.0).is_some() { div.quiet title="Rotation" { (some(&series.rotations)) } }
+            }
             td.quiet { a href=(cause) data-part="view" { "Show cause" } }
         }
     }

@@ -6,7 +6,7 @@ use super::forms::shuttle;
 const LAST_CHANGE: &str = "SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1";
 
 #[test]
-fn storage_parts_have_labels_and_rotation_names_keep_their_dates_whole() {
+fn storage_parts_have_labels_and_violations_omit_generated_rotation_names() {
     let (server, client) = shuttle();
     let cluster = client.get("/cluster").body;
     assert!(
@@ -18,12 +18,9 @@ fn storage_parts_have_labels_and_rotation_names_keep_their_dates_whole() {
         &server,
         "UPDATE rotations SET name = 'RB100 FRA 2026-11-02'; UPDATE airports SET minimum_ground_time = '2:00'",
     );
-    let page = client.get("/violations").body;
-    assert_eq!(
-        page.matches("RB100 FRA <span class=\"tight\">2026-11-02</span>").count(),
-        2,
-        "{page}"
-    );
+    client.open("/violations").shows(&["D-AAAA"]).lacks("FRA 2026-11-02");
+    asked(&server, "UPDATE rotations SET name = 'Shuttle'");
+    assert_eq!(client.open("/violations").text().matches("Shuttle").count(), 2);
 }
 
 #[test]
