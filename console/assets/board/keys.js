@@ -1,4 +1,4 @@
-// Keyboard shortcuts. They apply only while the board has focus, so they do not interfere with typing elsewhere.
+// Keyboard shortcuts. They apply only while the board or its toolbar has focus, so they do not interfere with typing elsewhere.
 
 import { goToNow, showDays, showMonth, showPicked, showSeason, zoom } from './go.js';
 import { revealLane } from './reveal.js';
@@ -95,6 +95,17 @@ async function goToViolation(board, step) {
     board.say(`Violation ${rest.toLocaleString('en')} of ${board.findings.all.length.toLocaleString('en')}`);
 }
 
+/**
+ * Returns whether a key can be a shortcut. A click leaves the focus on a button or on the page's body. Fields, open menus
+ * and dialogs keep all their keys, and a button keeps those that press it.
+ * @param {Board} board @param {KeyboardEvent} event
+ */
+function isForBoard(board, { target, key }) {
+    if (target === board.surface) return true;
+    if (key === 'Enter' || key === ' ' || document.querySelector('dialog[open], :popover-open')) return false;
+    return target === document.body || (target instanceof HTMLButtonElement && target.matches('#board > :not(.table) *'));
+}
+
 /** @param {Board} board */
 export function attachKeys(board) {
     board.key('ArrowRight', 'next leg in the row', () => go(board, leg => along(board, leg, 1)));
@@ -129,12 +140,13 @@ export function attachKeys(board) {
         const help = document.querySelector('a.help');
         if (help instanceof HTMLElement) help.click();
     });
-    board.surface.addEventListener('keydown', event => {
-        if (event.defaultPrevented || event.target !== board.surface) return;
+    document.addEventListener('keydown', event => {
+        if (event.defaultPrevented || !isForBoard(board, event)) return;
         // The newest handler runs first and returns false to pass the key to an older one.
         const uses = board.keys.get(nameOf(event)) ?? [];
         if (!uses.length) return;
         event.preventDefault();
+        board.surface.focus({ preventScroll: true });
         for (const { run } of uses) if (run() !== false) return;
     });
 }

@@ -140,6 +140,10 @@ function attachZone(board) {
         select.value = look.zone.name;
     };
     select.addEventListener('change', () => setMode(board, select.value !== 'UTC', select.value));
+    // After a choice with the mouse, the list would take the letters of shortcuts.
+    let isClicked = false;
+    for (const name of ['pointerdown', 'keydown']) select.addEventListener(name, () => (isClicked = name === 'pointerdown'));
+    select.addEventListener('change', () => isClicked && board.surface.focus({ preventScroll: true }));
     board.addEventListener('lines', fill);
     board.key('Z', 'time zone', () => select.focus());
     fill();
