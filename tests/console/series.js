@@ -1,7 +1,7 @@
 // The days of a series, and its times across clock changes.
 
 import { DAY, MINUTE, Zone } from '../board/time.js';
-import { laterPeriod, missingDays, periodOf } from '../plan/dialogs/calendar.js';
+import { laterPeriod, missingDays, periodOf, startingOn } from '../plan/dialogs/calendar.js';
 import { shifted } from '../plan/dialogs/timing.js';
 import { same } from './server.js';
 
@@ -22,6 +22,7 @@ function gapsAreNotNewDays() {
     const fortnightly = days(0, 14, 28);
     const period = periodOf(fortnightly, fortnightly[0]);
     same(missingDays(period, { ...period, rate: 1 }, fortnightly, new Set(fortnightly)), { gaps: [], added: days(7, 21) }, 'weekly');
+    same(startingOn(period, period.firstDay + 3).firstDay, fortnightly[1], 'a later start keeps the weeks');
 }
 
 function shiftsFollowTheClock() {

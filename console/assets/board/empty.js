@@ -94,10 +94,10 @@ async function loading(board) {
     const [row] = await board.remote.rows("SELECT current_setting('port', true)").catch(() => []);
     const port = row?.[0] ? ` port=${row[0]}` : '';
     const command = `psql "host=${location.hostname}${port} user=${board.me?.user ?? 'rotabase'} dbname=rotabase" `
-        + "-c \"\\copy ssim FROM 'schedule.ssim'\"";
+        + "-c \"\\copy schedule FROM 'schedule.ssim'\"";
     const code = make('pre', { tabindex: '0' }, command);
     return [make('h2', {}, 'No legs yet.'),
-        make('p', {}, 'Import a schedule, or create its first flight.'),
-        make('div', { class: 'row' }, make('a', { href: `${BASE}/data`, class: 'button main' }, 'Import an SSIM file'), ...action(board, 'I', 'New leg')),
+        make('p', {}, 'Import an SSIM file or a spreadsheet, or create the first flight.'),
+        make('div', { class: 'row' }, make('a', { href: `${BASE}/data`, class: 'button main' }, 'Import a schedule'), ...action(board, 'I', 'New leg')),
         ...SCENARIO || !board.me.superuser ? [] : [make('p', {}, 'For very large files use psql:'), code, copyButton(command, code)]];
 }

@@ -53,7 +53,7 @@ export class History {
         const causes = make('div', { class: 'causes' });
         const history = button(SCENARIO ? 'History in the plan' : 'History', () => this.toggle(), 'H');
         history.hidden = !this.board.me?.grants.history;
-        const buttons = make('div', { class: 'row links' }, history, button('SQL', () => this.#toggleSql()));
+        const buttons = make('div', { class: 'row links' }, history, ...this.board.me?.superuser ? [button('SQL', () => this.#toggleSql())] : []);
         if (leg.rotation && (leg.isShared || this.#isWrong(leg))) this.#readCauses(leg, causes).catch(error => this.board.fail(error));
         if (this.#isOpen) this.#read(leg);
         else if (this.#isSql) this.#showSql(leg);

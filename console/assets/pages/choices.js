@@ -133,7 +133,12 @@ export class Choices {
         if (earlier === 'layout') this.#patches.delete(radio.name);
         else if (earlier) this.#field(earlier).value = '';
         if (parameter === 'layout') this.#add(radio.name, JSON.parse(radio.value));
-        else this.#field(parameter).value = radio.value;
+        else {
+            this.#field(parameter).value = radio.value;
+            // Another question must not keep showing the value that this answer replaces.
+            question?.removeAttribute('data-answered');
+            this.dropAnswers(parameter);
+        }
         question?.setAttribute('data-answered', parameter);
     }
 

@@ -137,7 +137,7 @@ class ImportForm {
         this.outcome.toggleAttribute('inert', true);
         try {
             const query = queryOf(fields, { ...await factsOf(file), layout: JSON.stringify(this.choices.layout()), preview: String(isPreview),
-                new_scenario: scenario, file: file.name });
+                ask: 'true', new_scenario: scenario, file: file.name });
             this.show(await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }));
         } catch (error) {
             if (this.running === request) await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
@@ -174,6 +174,24 @@ class ImportForm {
         radio.focus();
     }
 
+    /** Repeats the preview without the columns that have a question. */
+    ignoreMarked() {
+        for (const select of this.outcome.querySelectorAll('select')) {
+            if (select.closest('.asked')) this.choices.select(select);
+        }
+        return this.send(true);
+    }
+
+    /** Shows the field for an answer only if a question leads to it, or if no question shows its value. */
+    showAnswerFields() {
+        for (const label of this.options.querySelectorAll('[data-answer]')) {
+            const { name, value } = /** @type {HTMLInputElement | HTMLSelectElement} */ (label.querySelector('[name]'));
+            const isAsked = this.outcome.querySelector(`button[data-parameter=${name}]`);
+            const isInQuestion = this.outcome.querySelector(`[data-answered=${name}]`);
+            label.toggleAttribute('hidden', !isAsked && (!value || Boolean(isInQuestion)));
+        }
+    }
+
     /** @param {Element} result */
     show(result) {
         const [state, type, board] = ['state', 'type', 'board'].map(name => result.getAttribute(`data-${name}`));
@@ -184,7 +202,11 @@ class ImportForm {
         }
         this.choices.complete(result);
         this.outcome.replaceChildren(result);
-        this.decision.hidden = state !== 'tried';
+        this.showAnswerFields();
+        const hasQuestions = result.hasAttribute('data-asks');
+        this.decision.hidden = state !== 'tried' && !hasQuestions;
+        for (const button of this.decision.querySelectorAll('#accept, #try')) button.toggleAttribute('disabled', state !== 'tried');
+        find('#unanswered', HTMLElement).hidden = !hasQuestions;
         this.options.hidden = state === 'loaded';
         if (state === 'tried' && !this.options.contains(document.activeElement)) find('#accept', HTMLElement).focus({ preventScroll: true });
         if (state !== 'loaded') return;
@@ -253,6 +275,7 @@ function attachChoices(upload) {
     upload.outcome.addEventListener('click', ({ target }) => {
         const name = target instanceof HTMLButtonElement && target.getAttribute('data-parameter');
         if (name) find(`#choices [name=${name}]`, HTMLElement).focus();
+        if (target instanceof Element && target.id === 'ignore') upload.ignoreMarked();
     });
     find('#reuse', HTMLElement).addEventListener('click', () => {
         upload.remembered.hidden = true;

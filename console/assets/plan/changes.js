@@ -245,7 +245,7 @@ export class Changes {
         report(this.board, isWarning ? 'warning' : 'success', [...parts, ...warnings].join(' · '), [
             ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
             ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),
-            ...change.statements.length ? [{ name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) }] : [],
+            ...change.statements.length && this.board.me?.superuser ? [{ name: 'SQL', run: () => withDialogs(this.board, dialogs => dialogs.showStatements(this.board, change)) }] : [],
         ]);
         change.onCommitted?.(answer);
         await this.#reload(answer);

@@ -13,7 +13,7 @@ import { counted } from './words.js';
 /**
  * A leg or a rotation before or after a change. The values are SQL text, with an empty string for NULL.
  * @typedef {Record<'rotation'|'flight'|'day'|'from'|'to'|'departure'|'arrival'|'aircraft_type'|'service_type', string>
- *    & { aircraft: Aircraft[], offsets: [string, string], flight_parts: [string, string, string] }} LegState
+ *    & { aircraft: Aircraft[], offsets: [string, string], flight_parts: [string, string, string], has_departed: boolean }} LegState
  * @typedef {Record<'name'|'legs'|'first_departure'|'last_arrival', string> & { aircraft: Aircraft[] }} RotationState
  */
 /** @typedef {{ planned_type: string, registration: string, aircraft_type: string, legs: number }} Mismatch */
@@ -28,6 +28,7 @@ import { counted } from './words.js';
  * The effects of a change. `facts` describe it, with the losses first. The lists hold only the first entries, and `drawn`
  * those nearest to the view. `reload` lists the rotations to reload, and is null if the board must reload everything.
  * @typedef {{ counts: Counts, facts: { text: string, is_loss: boolean }[], unassigned: number, legs: ChangedLeg[], drawn: ChangedLeg[],
+ *    departed: Record<'cancelled'|'unassigned'|'others', number>,
  *    rotations: { before: RotationState|null, after: RotationState|null }[],
  *    violations: Violation[], mismatches: Mismatch[], reload: string[]|null }} Effects
  */

@@ -1,15 +1,19 @@
 // Loads the dialogs on first use, so that they do not delay the first bar.
 
 import { report } from './messages.js';
+import { loadKnownZones } from './zones.js';
 
 /** @typedef {typeof import('./dialogs/index.js')} Dialogs */
 
 /** @type {Dialogs|null} */
 let loaded = null;
 
-/** Loads the dialogs. */
-export async function loadDialogs() {
-    loaded ??= await import('./dialogs/index.js');
+/**
+ * Loads the dialogs and their time zones.
+ * @param {import('../board/board.js').Board} board
+ */
+export async function loadDialogs(board) {
+    [loaded] = await Promise.all([import('./dialogs/index.js'), loadKnownZones(board)]);
     return loaded;
 }
 
@@ -21,5 +25,5 @@ export async function loadDialogs() {
 export function withDialogs(board, run) {
     const reload = { name: 'Reload', run: () => location.reload() };
     if (loaded) run(loaded);
-    else loadDialogs().then(run, () => report(board, 'error', 'The dialog could not be loaded from the server.', [reload]));
+    else loadDialogs(board).then(run, () => report(board, 'error', 'The dialog could not be loaded from the server.', [reload]));
 }

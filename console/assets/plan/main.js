@@ -17,6 +17,7 @@ import { Painter } from './paint.js';
 import { PeriodDrag } from './periods.js';
 import { RotationDrag } from './rotations.js';
 import { Undo } from './undo.js';
+import { loadKnownZones } from './zones.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./actions.js').Actions} Actions */
@@ -134,7 +135,8 @@ function attachUndo(board, changes, history, access) {
  */
 function attachDialogs(board, actions, changes, access) {
     // A failure is reported when a dialog is needed.
-    const load = () => void (access.refusal || loadDialogs().catch(() => null));
+    const load = () => void (access.refusal || loadDialogs(board).catch(() => null));
+    board.addEventListener('ready', () => void (access.refusal || loadKnownZones(board).catch(() => null)), { once: true });
     board.addEventListener('pick', load);
     for (const name of ['pointerdown', 'keydown']) board.surface.addEventListener(name, load);
     board.surface.addEventListener('contextmenu', event => {

@@ -6,7 +6,7 @@ use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
 
 use super::effects::series::ViolationSeries;
-use super::effects::summary::Fact;
+use super::effects::summary::{Departed, Fact};
 use super::effects::{Detail, Effects};
 use super::save::{Applied, Ending, Transaction, preview_or_save};
 use crate::error::{Result, SqlResult};
@@ -46,6 +46,7 @@ pub(crate) struct Preview {
     pub(crate) violations: ViolationSeries,
     /// Empty unless the action is summarised.
     pub(crate) facts: Vec<Fact>,
+    pub(crate) departed: Departed,
     pub(crate) checksum: String,
     /// The confirmation of an outdated preview that this one replaces.
     pub(crate) rejected: Option<Confirmation>,
@@ -123,9 +124,10 @@ impl Action {
         let effects = Effects::read(session, detail).await?;
         let violations = effects.violation_series(session).await?;
         let checksum = checksum(&(&self.statements, rows, &probes, &violations));
-        let (facts, seen) = (effects.facts, Some(checksum.clone()));
+        let Effects { facts, departed, .. } = effects;
+        let seen = Some(checksum.clone());
         Ok(Applied::new(
-            Preview { rows, probes, violations, facts, checksum, rejected: None },
+            Preview { rows, probes, violations, facts, departed, checksum, rejected: None },
             seen,
         ))
     }

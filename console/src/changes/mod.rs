@@ -19,6 +19,7 @@ pub(crate) use difference::{
 pub(crate) use disconnect::{describe_save, finish_saves, record_failure};
 pub(crate) use effects::counts::Counts;
 pub(crate) use effects::series::{DaysBySeries, Pattern, ViolationSeries};
+pub(crate) use effects::summary::Departed;
 pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};

@@ -39,6 +39,9 @@ pub(crate) struct ImportOptions {
     horizon: String,
     /// The day on which messages were sent.
     sent_on: String,
+    /// Whether every question refuses the file, as in the import form. Otherwise a question with a customary answer
+    /// takes that answer, with a warning.
+    ask: bool,
     /// Whether to skip the messages or the rows that have errors.
     skip: bool,
     /// `dmy`, `mdy` or `ymd`, for dates that do not show their order.
@@ -86,8 +89,8 @@ impl ImportOptions {
             is_text.then(|| format!("ENCODING '{encoding}'")),
             date_literal("horizon", &self.horizon)?.map(|date| format!("HORIZON {date}")),
             flag(self.skip && format != Format::Ssim, "ON_ERROR ignore"),
-            // A file that an earlier release loaded through the console must keep loading.
-            flag(true, "ON_AMBIGUITY warn"),
+            // A file that an earlier release loaded through these routes must keep loading.
+            flag(!self.ask, "ON_AMBIGUITY warn"),
         ];
         match format {
             Format::Ssim => options.push(flag(self.replace, "REPLACE")),

@@ -57,6 +57,18 @@ export function periodOf(days, day) {
     return { firstDay, lastDay, weekdays: DAILY.filter(number => near.some(it => weekday(it) + 1 === number)), rate };
 }
 
+/**
+ * Returns a period that starts on another day. A fortnightly one starts on the next day that keeps its weeks.
+ * @param {Period} period @param {number} firstDay
+ * @returns {Period}
+ */
+export function startingOn(period, firstDay) {
+    if (period.rate === 1) return { ...period, firstDay };
+    const remaining = daysOf(period).filter(day => day >= firstDay);
+    const candidates = remaining.map(day => ({ ...period, firstDay: day }));
+    return candidates.find((it, at) => daysOf(it).join() === remaining.slice(at).join()) ?? { ...period, firstDay };
+}
+
 /** @param {readonly number[]} weekdays @param {number} days */
 export const laterWeekdays = (weekdays, days) => weekdays.map(it => ((((it - 1 + days) % 7) + 7) % 7) + 1);
 

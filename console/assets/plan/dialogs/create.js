@@ -17,6 +17,7 @@ import { fitting } from './repair.js';
 import { Scope } from './series.js';
 import { READ_MAX, insertLegs, readLegs, withIds } from './stored.js';
 import { Stations, offsetAt, shownDay } from './timing.js';
+import { ZoneFields } from './zone-fields.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../../board/lines.js').Line} Line */
@@ -80,8 +81,8 @@ export function openNew(board, changes, selected, { line: clicked, time, isSerie
     const type = line?.type ?? before?.type ?? (types.size === 1 ? [...types][0] : null) ?? '';
     if (!before) return openCreate(board, changes, { title: 'New leg', line, isSeries, leg: { type, day: localDay(time ?? board.span[0] + 2 * board.scale.perPixel) } });
     const departure = Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before)) / STEP) * STEP;
-    const leg = { carrier: before.carrier, from: before.to, departure, departureOffset: before.arrivalOffset, type };
-    const station = new Stations(board, []).of(before.to, before.arrivalOffset);
+    const leg = { carrier: before.carrier, from: before.to, departure, type };
+    const station = new Stations(board).of(before.to);
     return openCreate(board, changes, { title: 'New leg', line, leg: { ...leg, day: dayOf(departure, offsetAt(station, departure)) } });
 }
 
@@ -119,9 +120,10 @@ export function openReturn(board, changes, legs) {
     if (!source) return null;
     const line = board.lineOf(source);
     const departure = source.arrival + minimumTurn(board, line, source);
+    const { carrier, type, service, from: to, to: from } = source;
     const leg = {
-        ...source, number: source.number + 1, suffix: '', from: source.to, to: source.from, departure, arrival: departure + source.arrival - source.departure,
-        departureOffset: source.arrivalOffset, arrivalOffset: source.departureOffset, day: dayOf(departure, source.arrivalOffset),
+        carrier, number: source.number + 1, type, service, from, to, departure, arrival: departure + source.arrival - source.departure,
+        day: dayOf(departure, offsetAt(new Stations(board).of(from), departure)),
     };
     return openCreate(board, changes, { title: `Return flight of ${routeName(source)}`, leg, source, line, rotation: source.rotation });
 }
@@ -236,7 +238,7 @@ export function openCreate(board, changes, start) {
     const delay = tick(`Delay ${next ? flightOf(next) : ''} as far as needed, and propagate the delay`, true, { name: 'delay' });
     const optional = next ? [delay.label] : source ? [] : [back.tick.label, back.fields];
     return new Form(board, changes, start.title, [...fields.elements, ...optional, ...scope.elements, fields.hint, target.overlaps.element], async () => {
-        const values = await fields.read();
+        const values = fields.read();
         if (typeof values === 'string') return values;
         const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
         if (typeof period === 'string') return period;
@@ -271,19 +273,22 @@ export function openCreate(board, changes, start) {
 function openCopySeveral(board, changes, legs) {
     const earliest = legs.reduce((a, b) => (shownDay(b) < shownDay(a) ? b : a));
     const length = legs.reduce((day, leg) => Math.max(day, shownDay(leg)), 0) - shownDay(earliest) + 1;
-    const stations = new Stations(board, []);
+    const stations = new Stations(board);
     const start = stations.repeated(earliest, length);
     const date = dateInput('date', isoDay(shownDay(start)));
     date.autofocus = true;
     const [scope, target] = [new Scope(board, [], { purpose: 'add', start, date: field('First date of the copies', date) }), new Target(board, null)];
     const subject = make('p', { class: 'subject' });
-    return new Form(board, changes, `Copy ${selectionName(legs)}`, [subject, ...scope.elements, target.element, target.overlaps.element], async () => {
+    const zones = new ZoneFields(board);
+    return new Form(board, changes, `Copy ${selectionName(legs)}`, [subject, ...scope.elements, zones.element, target.element, target.overlaps.element], async () => {
         const first = shownDay(earliest);
         subject.textContent = `The selection starts on ${dayName(first, true)}. The copies keep their departure times.`;
         const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
         if (typeof period === 'string') return period;
         const days = typeof period === 'number' ? [period] : daysOf(period);
         if (legs.length * days.length >= READ_MAX) return 'This would add too many legs. Select fewer legs or days.';
+        const missingZone = zones.ask(legs.flatMap(leg => [leg.from, leg.to]));
+        if (missingZone) return missingZone;
         const sources = await readLegs(board, withIds(legs.map(leg => leg.id)));
         if (sources.length < legs.length) return 'Some of these legs no longer exist.';
         const firstLegs = new Map([...sources].reverse().map(leg => [flightKey(leg), leg]));

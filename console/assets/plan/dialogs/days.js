@@ -30,7 +30,7 @@ export class OperatingDays {
     }
 
     /**
-     * Returns the statements that cancel legs, those that add legs and a warning about unfilled gaps, or a prompt.
+     * Returns the statements that cancel legs, those that add legs, their airports and a warning about unfilled gaps, or a prompt.
      * @param {import('./series.js').Selection} selection
      * @param {StoredLeg} leg the leg that the form shows
      * @param {(copy: Member) => StoredLeg} edit applies the form's other fields to a new leg
@@ -55,20 +55,20 @@ export class OperatingDays {
         const skipped = this.#gaps.input.checked ? 0 : gaps.filter(isNew).length;
         return {
             warning: skipped ? `The new weekdays get no leg on ${skipped} of their ${counted(skipped + added.filter(isNew).length, 'date')}, which are in gaps of the series. “Also add” fills all gaps.` : '',
+            airports: legs.flatMap(it => [it.from, it.to]),
             cancellations: cancelled.length ? cancel([...cancelled, ...isWhole ? alsoCancelled : []]) : [],
             additions: legs.length ? [insertLegs(legs), ...this.#aircraft.value === 'fit' ? fitting(legs.map(it => ({ ...it, leg: it }))) : []] : [],
         };
     }
 
     /**
-     * Returns the leg of a new day and the rest of its through flight. They repeat the nearest day of the series, whose
-     * UTC offsets apply at airports without a time zone.
+     * Returns the leg of a new day and the rest of its through flight. They repeat the nearest day of the series.
      * @param {number} day @param {StoredLeg} leg @param {readonly Member[]} members @param {readonly StoredLeg[]} others
      */
     #flightOn(day, leg, members, others) {
-        const stations = new Stations(this.board, []);
+        const stations = new Stations(this.board);
         // A leg whose offset contradicts the time zone has another local time than its series.
-        const regular = members.filter(it => it.isSame && offsetAt(stations.of(it.from, it.departureOffset), it.departure) === it.departureOffset);
+        const regular = members.filter(it => it.isSame && offsetAt(stations.of(it.from), it.departure) === it.departureOffset);
         const [near] = regular.sort((a, b) => Math.abs(a.occurrence - day) - Math.abs(b.occurrence - day));
         const source = { ...near ?? leg, ...near?.initial, type: leg.type, service: leg.service };
         const rest = others.filter(it => it.day === source.day && it.sequence !== source.sequence);

@@ -11,6 +11,7 @@ import { Overlaps } from './overlaps.js';
 import { NO_LEGS, Scope } from './series.js';
 import { withIds } from './stored.js';
 import { offsetAt, shownDay } from './timing.js';
+import { ZoneFields } from './zone-fields.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
@@ -50,13 +51,6 @@ function update(legs, edited, more = []) {
 }
 
 /**
- * Returns the assignments of the UTC offsets at new airports. The database derives an offset only from a time zone.
- * @param {Edited} edited @param {LegFields} fields
- */
-const offsets = (edited, { stations }) => /** @type {const} */ ([[edited.from, 'departure'], [edited.to, 'arrival']])
-    .flatMap(([code, end]) => (code && typeof stations.of(code) === 'number' ? [`${end}_utc_offset = ${stations.of(code)}`] : []));
-
-/**
  * Describes the edited fields that another user has also changed since the form opened.
  * @param {readonly (Leg & { initial: Leg })[]} legs @param {Edited} edited @param {LegFields} fields
  */
@@ -74,7 +68,7 @@ function conflictOf(legs, edited, fields) {
  * @param {readonly { leg: import('./series.js').Member, departure: number }[]} moves @param {LegFields} fields
  */
 function contradictionOf(moves, { isUtc, hasNewStd, stations }) {
-    const zoned = (/** @type {Leg} */ leg, /** @type {number} */ time) => offsetAt(stations.of(leg.from, leg.departureOffset), time);
+    const zoned = (/** @type {Leg} */ leg, /** @type {number} */ time) => offsetAt(stations.of(leg.from, leg), time);
     const error = (/** @type {Leg} */ leg) => zoned(leg, leg.departure) - leg.departureOffset;
     const odd = isUtc || !hasNewStd ? [] : moves.filter(({ leg }) => leg.isSame && leg.model && error(leg.initial) !== error(leg.model));
     const [first] = odd;
@@ -89,8 +83,8 @@ function contradictionOf(moves, { isUtc, hasNewStd, stations }) {
  */
 function editedCopy(copy, edited, values, fields) {
     const leg = { ...copy, ...edited, ...fields.timesInSeries(values, copy) };
-    const origin = fields.stations.of(leg.from, edited.from ? undefined : copy.departureOffset);
-    const destination = fields.stations.of(leg.to, edited.to ? undefined : copy.arrivalOffset);
+    const origin = fields.stations.of(leg.from, copy);
+    const destination = fields.stations.of(leg.to, copy);
     return { ...leg, departureOffset: offsetAt(origin, leg.departure), arrivalOffset: offsetAt(destination, leg.arrival) };
 }
 
@@ -109,9 +103,10 @@ export function openEdit(board, changes, selected, preset) {
     const scope = new Scope(board, selected, { purpose: 'edit', preset, date: field('Date', date) });
     const [fields, overlaps, operating] = [new LegFields(board, leg, () => shownDay(leg), true), new Overlaps(board), new OperatingDays(board)];
     scope.onConvert = days => fields.convert(days);
-    const elements = [scope.subject, ...fields.elements, fields.hint, ...scope.elements, ...operating.elements, overlaps.element];
+    const zones = new ZoneFields(board);
+    const elements = [scope.subject, ...fields.elements, fields.hint, ...scope.elements, ...operating.elements, zones.element, overlaps.element];
     return new Form(board, changes, 'Edit leg or series', elements, async () => {
-        const values = await fields.read();
+        const values = fields.read();
         if (typeof values === 'string') return values;
         const day = scope.isSeries ? shownDay(leg) : readDay(date.value);
         if (day === null) return 'Enter the date.';
@@ -129,10 +124,14 @@ export function openEdit(board, changes, selected, preset) {
         if (typeof placed === 'string') return placed;
         const days = await operating.statements(selection, current, copy => editedCopy(copy, edited, values, fields));
         if (typeof days === 'string') return days;
+        // A leg's own UTC offsets may not hold on other dates. The leg's fields have asked for its new airports.
+        const onNewDates = isMoved ? [values.from, values.to] : days.airports;
+        const missingZone = zones.ask(onNewDates.filter(code => code !== edited.from && code !== edited.to));
+        if (missingZone) return missingZone;
         // A new date and its times take one statement, because the database warns if they are far apart.
-        const written = edited.day === undefined ? [...update(legs, edited, offsets(edited, fields)), ...place(placed.moves)]
-            : [hold(current), ...update(legs, edited, [...offsets(edited, fields), ...placed.moves.flatMap(assignmentsOf)])];
-        const statements = [...days.cancellations, ...written, ...placed.after, ...days.additions];
+        const written = edited.day === undefined ? [...update(legs, edited), ...place(placed.moves)]
+            : [hold(current), ...update(legs, edited, placed.moves.flatMap(assignmentsOf))];
+        const statements = [...days.cancellations, ...written, ...placed.after, ...fields.stations.offsetUpdates(moves, edited), ...days.additions];
         if (!statements.length) return legs.length ? 'Change a field.' : NO_LEGS;
         const onSaved = () => selection.cancelled.some(it => it.id === leg.id) && board.pick([]);
         const warning = [conflictOf([{ ...current, initial: leg }, ...legs], edited, fields), contradictionOf(moves, fields), days.warning].join(' ').trim();

@@ -53,8 +53,8 @@ async function blockTime(board, from, to) {
  * minimum ground time too.
  * @param {Board} board
  * @param {import('../../board/lines.js').Line|null} line
- * @param {Pick<Leg, 'to'|'arrival'|'arrivalOffset'|'type'|'carrier'|'rotation'>} before
- * @param {Pick<Leg, 'from'|'departure'|'departureOffset'>} next
+ * @param {Pick<Leg, 'to'|'arrival'|'type'|'carrier'|'rotation'> & Partial<Leg>} before
+ * @param {Pick<Leg, 'from'|'departure'> & Partial<Leg>} next
  */
 async function plan(board, line, before, next) {
     const [from, to] = [before.to, next.from];
@@ -64,8 +64,8 @@ async function plan(board, line, before, next) {
     const slack = next.departure - before.arrival - block - minimumAt(from) - minimumAt(to);
     const earliest = before.arrival + minimumAt(from);
     const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
-    const stations = new Stations(board, [[from, before.arrivalOffset], [to, next.departureOffset]]);
-    const [departureOffset, arrivalOffset] = [offsetAt(stations.of(from), departure), offsetAt(stations.of(to), departure + block)];
+    const stations = new Stations(board);
+    const [departureOffset, arrivalOffset] = [offsetAt(stations.of(from, before), departure), offsetAt(stations.of(to, next), departure + block)];
     const day = dayOf(departure, departureOffset);
     const [row] = await board.remote.rows(FREE_NUMBER, [before.carrier, day]);
     const leg = {
@@ -101,15 +101,14 @@ export async function openFerry(board, changes, flight) {
         const [near] = await readLegs(board, `id = coalesce((SELECT id FROM airplane_legs WHERE registration = ${quoted(registration)}
             ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`);
         const line = allLines(board.schedule).find(it => it.registration === registration) ?? null;
-        const stations = new Stations(board, []);
-        await stations.load([from, to], dayOf(free.start));
-        const offset = (/** @type {string} */ code) => offsetAt(stations.of(code), free.start);
-        const before = { to: from, arrival: free.start, arrivalOffset: offset(from), type: line?.type ?? '', carrier: near?.carrier ?? '', rotation: null };
-        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end, departureOffset: offset(to) });
+        const before = { to: from, arrival: free.start, type: line?.type ?? '', carrier: near?.carrier ?? '', rotation: null };
+        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end });
         const block = duration((leg.arrival - leg.departure) / MINUTE);
         const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
             : isEstimate ? estimateNotice(block) : '';
-        openCreate(board, changes, { title: 'Insert ferry flight', leg, line, notice });
+        // The form determines the UTC offsets, and asks for a missing time zone.
+        const { departureOffset: _departure, arrivalOffset: _arrival, ...initial } = leg;
+        openCreate(board, changes, { title: 'Insert ferry flight', leg: initial, line, notice });
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         board.fail(error);

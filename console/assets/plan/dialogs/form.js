@@ -72,6 +72,7 @@ export class Form {
         this.options = options;
         this.save = make('button', { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' }, options.save ?? 'Save');
         const statements = make('details', {}, make('summary', {}, 'SQL'), this.#sql);
+        statements.hidden = !board.me?.superuser;
         const buttons = make('div', { class: 'buttons' }, button('Close', () => this.close()), this.save);
         this.form = make('form', { novalidate: '' }, make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements), buttons);
         this.form.addEventListener('submit', event => {

@@ -7,6 +7,7 @@ import { MINUTE, dayOf, duration } from '../../board/time.js';
 import { movedDeparture } from '../moments.js';
 import { field, fieldRow, selectInput, textInput } from './fields.js';
 import { Stations, arrivalOf, instantOf, offsetAt, readTime, shifted, shownDay, timeText } from './timing.js';
+import { ZoneFields } from './zone-fields.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
@@ -78,8 +79,8 @@ export class LegFields {
         this.isEdit = isEdit;
         this.leg = leg;
         this.firstDate = firstDate;
-        const ends = /** @type {const} */ ([[leg.from, leg.departureOffset], [leg.to, leg.arrivalOffset]]);
-        this.stations = new Stations(board, ends.flatMap(([code, offset]) => (code && offset !== undefined ? [[code, offset]] : [])));
+        this.stations = new Stations(board, leg);
+        this.zones = new ZoneFields(board);
         this.#block = leg.departure && leg.arrival ? leg.arrival - leg.departure : null;
         this.flight = textInput('flight', flightText(leg), { autofocus: '', class: 'code', placeholder: 'RB154' });
         this.from = textInput('from', leg.from ?? '', { class: 'code', maxlength: '3' });
@@ -95,6 +96,7 @@ export class LegFields {
         this.elements = [
             fieldRow(field('Flight', this.flight), field('From', this.from), field('To', this.to),
                 field('STD', this.std), field('STA', this.sta)),
+            this.zones.element,
             fieldRow(field('Aircraft type', this.type), field('Service type', this.service), field('Leg of the flight', this.sequence),
                 field('Block time', this.blockTime)),
         ];
@@ -131,7 +133,7 @@ export class LegFields {
      * @param {Leg} [leg] a leg that keeps its own STD and block time, unless the user has changed them
      */
     times({ from, to, std, sta }, day, leg) {
-        const origin = this.stations.of(from, leg?.from === from ? leg.departureOffset : undefined);
+        const origin = this.stations.of(from, leg);
         const departure = leg && day === shownDay(leg) && !this.hasNewStd ? leg.departure : instantOf(std, day, origin);
         if (this.keepsBlockTime) return { departure, arrival: departure + (leg ? leg.arrival - leg.departure : this.#block ?? 0) };
         const first = instantOf(std, this.firstDate(), this.stations.of(from));
@@ -174,14 +176,16 @@ export class LegFields {
 
     /**
      * Returns the values, or a prompt for the first invalid field.
-     * @returns {Promise<Values|string>}
+     * @returns {Values|string}
      */
-    async read() {
+    read() {
         const flight = readFlight(this.flight);
         const [from, to, type] = [codeOf(this.from), codeOf(this.to), codeOf(this.type)];
         if (!flight) return 'Enter the airline code and the flight number, such as RB154.';
         if (![from, to].every(code => /^[A-Z]{3}$/.test(code))) return 'Enter both stations as three-letter codes.';
-        await this.stations.load([from, to], this.firstDate());
+        // An edited leg has UTC offsets at its own airports.
+        const missingZone = this.zones.ask([from, to].filter(code => !this.isEdit || (code !== this.leg.from && code !== this.leg.to)));
+        if (missingZone) return missingZone;
         this.#keepBlockTime();
         const [std, sta] = [this.#readStd(), readTime(this.sta.value, this.isUtc)];
         if (!std || !sta) return `Enter the ${std ? 'STA' : 'STD'} as 09:45. Add +1 for the next day.`;
@@ -191,7 +195,7 @@ export class LegFields {
             const offset = this.stations.of(code);
             return typeof offset === 'number' ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`] : [];
         });
-        this.hint.textContent = assumed.length && !this.isUtc ? `No time zone is registered, so local time is ${assumed.join(' and ')}.` : '';
+        this.hint.textContent = assumed.length && !this.isUtc ? `No time zone is registered, so local time is the leg's own: ${assumed.join(' and ')}.` : '';
         if (std.days && readTime(this.std.value, this.isUtc)?.days === null) {
             this.hint.append(` The STD is on the day ${std.days > 0 ? 'after' : 'before'} the date shown. For the same day, enter ${this.std.value.trim()} +0.`);
         }

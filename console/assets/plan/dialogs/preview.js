@@ -102,18 +102,27 @@ export function legSection(board, title, legs, total) {
     ];
     const columns = all.filter(([, text, isOptional]) => !isOptional || legs.some(({ before, after }) => before && after && text(before) !== text(after)));
     const rows = legs.map(({ before, after }) => columns.map(([, text]) => transition(before && text(before), after && text(after))));
-    const heading = make('h3', { class: legs[0]?.loss ? 'warned' : '' }, `${title} (${total.toLocaleString('en')})`);
+    const heading = make('h3', { class: legs.every(it => it.loss || it.before?.has_departed) ? 'warned' : '' }, title);
     return total ? [heading, table(title, columns.map(([name]) => name), rows, total)] : [];
 }
 
 /**
- * Returns the tables of the cancelled and the unassigned legs.
+ * Returns the listed legs of one table.
+ * @param {Effects['legs']} legs @param {import('../effects.js').ChangedLeg['loss']} loss @param {boolean} hasDeparted
+ */
+const legsWith = (legs, loss, hasDeparted) => legs.filter(it => it.loss === loss && Boolean(it.before?.has_departed) === hasDeparted);
+
+/**
+ * Returns the tables of the departed, the cancelled and the unassigned legs.
  * @param {Board} board
  * @param {Effects} effects
  */
-export const lossesOf = (board, { counts, legs, unassigned }) => [
-    ...legSection(board, 'Cancelled legs', legs.filter(it => it.loss === 'cancelled'), counts.legs.cancelled),
-    ...legSection(board, 'Legs that become unassigned', legs.filter(it => it.loss === 'unassigned'), unassigned),
+export const lossesOf = (board, { counts, legs, unassigned, departed }) => [
+    ...legSection(board, 'Departed legs that are cancelled', legsWith(legs, 'cancelled', true), departed.cancelled),
+    ...legSection(board, 'Departed legs that become unassigned', legsWith(legs, 'unassigned', true), departed.unassigned),
+    ...legSection(board, 'Departed legs that change', legsWith(legs, null, true), departed.others),
+    ...legSection(board, 'Cancelled legs', legsWith(legs, 'cancelled', false), counts.legs.cancelled - departed.cancelled),
+    ...legSection(board, 'Legs that become unassigned', legsWith(legs, 'unassigned', false), unassigned - departed.unassigned),
 ];
 
 /**
@@ -122,7 +131,7 @@ export const lossesOf = (board, { counts, legs, unassigned }) => [
  * @param {Effects} effects
  */
 export function changesOf(board, effects) {
-    const { counts, legs, unassigned } = effects;
-    const lost = counts.legs.cancelled + unassigned;
-    return [...lossesOf(board, effects), ...legSection(board, lost ? 'Other changed legs' : 'Changed legs', legs.filter(it => !it.loss), counts.legs.total - lost)];
+    const { counts, legs, unassigned, departed } = effects;
+    const lost = counts.legs.cancelled + unassigned + departed.others;
+    return [...lossesOf(board, effects), ...legSection(board, lost ? 'Other changed legs' : 'Changed legs', legsWith(legs, null, false), counts.legs.total - lost)];
 }

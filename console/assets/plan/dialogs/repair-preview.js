@@ -34,7 +34,7 @@ function ferryFlightsOf(flights, add) {
         return [flight.registration, `${flight.from}–${flight.to}`, free ? periodTimes(free) : 'Never', action];
     });
     const title = 'Needed ferry flights';
-    return rows.length ? [make('h3', {}, `${title} (${rows.length})`), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)] : [];
+    return rows.length ? [make('h3', {}, title), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)] : [];
 }
 
 /**
@@ -48,13 +48,11 @@ export function repairPreview(board, effects, { notices }, addFerry) {
     const flown = effects.legs.filter(it => !it.loss);
     return outcomesOf(notices, 'repair').flatMap(outcome => {
         const { moved, opened, delayed, delay_minutes, ferry_flights, remaining } = outcome;
-        const delays = delayed.count ? `, ${delayed.count.toLocaleString('en')} delayed by ${duration(delay_minutes)}` : '';
-        const legs = `${counted(moved, 'leg')} moved, ${opened.count.toLocaleString('en')} unassigned${delays}`;
         return [
-            make('p', {}, `${legs}; ${counted(remaining.count, 'violation remains', 'violations remain')}`),
+            ...opened.count ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')] : [],
             ...lossesOf(board, effects),
             ...ferryFlightsOf(ferry_flights.items, addFerry),
-            ...legSection(board, 'Delays', flown.filter(it => it.before?.departure !== it.after?.departure), delayed.count),
+            ...legSection(board, `Delays of ${duration(delay_minutes)} in total`, flown.filter(it => it.before?.departure !== it.after?.departure), delayed.count),
             ...legSection(board, 'Changes of aircraft', flown.filter(it => it.before?.aircraft[0]?.registration !== it.after?.aircraft[0]?.registration), moved),
             ...list('Remaining violations', linesOf(remaining, it => it)),
             ...skippedOf(outcome),
@@ -63,15 +61,15 @@ export function repairPreview(board, effects, { notices }, addFerry) {
 }
 
 /**
- * Returns the totals of a fitting, and the table of the changed legs.
+ * Returns the number of legs that a fitting leaves unassigned, and the table of the changed legs.
  * @param {Board} board
  * @param {Effects} effects
  * @param {Answer} answer
  */
 export function fitPreview(board, effects, { notices }) {
     const outcomes = outcomesOf(notices, 'fit').flatMap(outcome => {
-        const left = outcome.still_open ? `; no place for ${counted(outcome.still_open, 'leg')}` : '';
-        return [make('p', { class: left ? 'warned' : '' }, `${counted(outcome.assigned, 'leg')} assigned, ${outcome.moved.toLocaleString('en')} moved${left}`), ...skippedOf(outcome)];
+        const left = outcome.still_open ? [make('p', { class: 'warned' }, `No aircraft fits ${counted(outcome.still_open, 'leg')}.`)] : [];
+        return [...left, ...skippedOf(outcome)];
     });
     return [...outcomes, ...changesOf(board, effects)];
 }

@@ -27,7 +27,7 @@ const FERRY_COST = 500;
 
 /** The choices for the longest delay, and the initial one, in minutes. */
 const DELAYS = [0, 15, 30, 60, 120, 180, 360, 720];
-const DEFAULT_DELAY = 60;
+const DEFAULT_DELAY = 180;
 
 /** Returns the start of the next minute. */
 const nextMinute = () => Math.ceil(Date.now() / 60e3) * MINUTE;

@@ -2,7 +2,7 @@
 
 import { flightOf } from '../../board/bar.js';
 import { look } from '../../board/theme.js';
-import { MINUTE, clock, dayName, zoneAt } from '../../board/time.js';
+import { MINUTE, clock, dayName } from '../../board/time.js';
 import { dateActions } from '../dates.js';
 import { laterRotations } from '../hand.js';
 import { movedDeparture, readMoment, shiftName } from '../moments.js';
@@ -13,7 +13,7 @@ import { selectionName } from './leg.js';
 import { Overlaps } from './overlaps.js';
 import { NO_LEGS, Scope } from './series.js';
 import { withIds } from './stored.js';
-import { shifted, shownDay, shownOffset } from './timing.js';
+import { Stations, shifted, shownDay, shownOffset } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
@@ -66,12 +66,13 @@ export function openRetime(board, changes, legs, preset = null) {
         }
         // Several flights keep their distances.
         const moment = isOne ? typed : { by: minutesTo(board, leg, typed) };
-        const placed = await overlaps.resolve(selection.legs.map(it => {
+        const moves = selection.legs.map(it => {
             const departure = departureInSeries(board, it, moment);
             return { leg: it, departure, arrival: departure + it.arrival - it.departure, rotation: it.rotation, occurrence: it.occurrence, line: board.lineOf(it) };
-        }));
+        });
+        const placed = await overlaps.resolve(moves);
         if (typeof placed === 'string') return placed;
-        const statements = [...place(placed.moves), ...placed.after];
+        const statements = [...place(placed.moves), ...placed.after, ...new Stations(board).offsetUpdates(moves)];
         if (!statements.length) return selection.legs.length ? 'No legs would move.' : NO_LEGS;
         const title = `${isOne ? flightOf(leg) : selectionName(legs)} retimed ${momentName(moment, leg.from)}`;
         if (scope.isSeries || !overlaps.element.hidden) return { title: title + selection.days, statements, moves: [] };
@@ -80,11 +81,20 @@ export function openRetime(board, changes, legs, preset = null) {
 }
 
 /**
+ * Returns the time zone of a leg's departure, or null if the leg has only its UTC offset.
+ * @param {Board} board @param {Leg} leg
+ */
+function departureZone(board, leg) {
+    const station = new Stations(board).of(leg.from, leg);
+    return typeof station === 'number' ? null : station;
+}
+
+/**
  * Returns a leg's new departure. It moves as far as its model, so a clock change between the two legs adds no hour.
  * @param {Board} board @param {import('./series.js').Member} leg @param {Moment} moment
  */
 function departureInSeries(board, leg, moment) {
-    const [{ model }, zone] = [leg, zoneAt(board.airports, leg.from)];
+    const [{ model }, zone] = [leg, departureZone(board, leg)];
     if ('by' in moment || !model) return movedDeparture(leg, moment, zone);
     const departureOffset = shownOffset(board, moment.isUtc, model.from, model.departure, model.departureOffset);
     return shifted(leg.initial.departure, movedDeparture({ ...model, departureOffset }, moment, null) - model.departure, moment.isUtc ? 0 : zone ?? 0);
@@ -97,7 +107,7 @@ function departureInSeries(board, leg, moment) {
  * @param {Moment} moment
  */
 const minutesTo = (board, leg, moment) =>
-    Math.round((movedDeparture(leg, moment, zoneAt(board.airports, leg.from)) - leg.departure) / MINUTE);
+    Math.round((movedDeparture(leg, moment, departureZone(board, leg)) - leg.departure) / MINUTE);
 
 /**
  * Returns a condition that matches a leg and the following legs of its aircraft after a shift.

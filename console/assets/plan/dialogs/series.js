@@ -3,9 +3,9 @@
 
 import { make } from '../../board/page.js';
 import { look } from '../../board/theme.js';
-import { dayName, isoDay, weekday } from '../../board/time.js';
+import { DAY, dayName, isoDay, weekday } from '../../board/time.js';
 import { counted, nameOfLeg } from '../words.js';
-import { daysOf, laterPeriod, laterWeekdays, missedDay, missingDays, periodName, periodOf, readPeriod } from './calendar.js';
+import { daysOf, laterPeriod, laterWeekdays, missedDay, missingDays, periodName, periodOf, readPeriod, startingOn } from './calendar.js';
 import { Suggestion, dateInput, field, fieldRow, modeInput, readDay, selectInput, tick, weekdayTicks } from './fields.js';
 import { selectionName } from './leg.js';
 import { READ_MAX, readLegs, withIds } from './stored.js';
@@ -66,6 +66,8 @@ export class Scope {
      * @type {Flights|null}
      */
     #opened = null;
+    /** The time at which the form opened. Earlier legs have departed. */
+    #now = Date.now() * 1000;
     /** The name of the selected legs. */
     subject = make('p', { class: 'subject' });
     #hint = make('p', { class: 'hint' });
@@ -158,6 +160,11 @@ export class Scope {
         return this.purpose === 'edit' && this.isSeries && this.#choice !== 'days';
     }
 
+    /** Whether the form changes the whole series or a row of Flights, and does not start with a leg that the user chose. */
+    get #isWhole() {
+        return this.#definesSeries ? this.#choice === 'series' : this.purpose !== 'add' && Boolean(this.preset);
+    }
+
     /** Returns the period of the series, or a prompt if it is invalid. */
     async period() {
         await this.filled;
@@ -183,7 +190,7 @@ export class Scope {
         if (flights.legs.size >= READ_MAX) return 'These flights have too many legs. Select fewer flights.';
         const period = await this.period();
         if (typeof period === 'string') return period;
-        const before = this.#definesSeries ? this.#defaultPeriod() : null;
+        const before = this.#definesSeries ? this.#replacedPeriod(period) : null;
         this.#offerMissedDays(before ?? period, period);
         const days = new Set(daysOf(period));
         const found = this.#members(flights, first, selected, new Set([...days, ...before ? daysOf(before) : []]));
@@ -205,7 +212,7 @@ export class Scope {
     #offerMissedDays(before, after) {
         for (const [end, input, verb] of /** @type {const} */ ([['firstDay', this.from, 'starts after'], ['lastDay', this.to, 'ends before']])) {
             const day = missedDay(before, after, end);
-            if (day === undefined) this.#missed[end].hide();
+            if (day === undefined || day < (this.#today() ?? -Infinity)) this.#missed[end].hide();
             else this.#missed[end].show(`The period ${verb} ${dayName(day)}.`, `Include ${dayName(day)}`, [[input, isoDay(day)]]);
         }
     }
@@ -243,21 +250,55 @@ export class Scope {
     }
 
     /**
-     * Returns the first leg's series in a time mode. It starts with that leg, unless the form edits the whole series.
+     * Returns the first leg's series in a time mode. It starts with that leg, unless the form covers the whole series.
      * @param {boolean} isLocal
      */
     #seriesIn(isLocal) {
         const [[leg], opened] = [this.legs, this.#opened];
         if (!leg || !opened) return [];
-        const from = this.purpose === 'edit' && this.#choice === 'series' ? -Infinity : this.#initial(leg).day;
+        const from = this.#isWhole ? -Infinity : this.#initial(leg).day;
         return [...opened.legs.values()].filter(it => it.day >= from && opened[isLocal ? 'local' : 'utc'][leg.id]?.[it.id]);
+    }
+
+    /**
+     * Returns the day on which a whole series that is running starts: today, or tomorrow if today's STD has passed. Returns
+     * null unless some of its legs have departed and others have not.
+     */
+    #today() {
+        const series = this.#isWhole ? this.#seriesIn(look.isLocal) : [];
+        const at = series.findIndex(it => it.departure >= this.#now);
+        const [last, next] = [series[at - 1], series[at]];
+        if (!last || !next) return null;
+        return Math.max(shownDay(last) + 1, shownDay(next) - Math.floor((next.departure - this.#now) / DAY));
+    }
+
+    /**
+     * Returns the period of the series' legs on and after a day.
+     * @param {number} firstDay
+     */
+    #periodFrom(firstDay) {
+        const days = this.#seriesIn(look.isLocal).map(it => shownDay(it)).filter(day => day >= firstDay);
+        return periodOf(days, days[0] ?? firstDay);
+    }
+
+    /**
+     * Returns the part of the series that the form's period replaces. Departed legs belong to it only if that period covers them.
+     * @param {Period} entered
+     */
+    #replacedPeriod(entered) {
+        const today = this.#today();
+        return today !== null && entered.firstDay < today ? this.#periodFrom(entered.firstDay) : this.#defaultPeriod();
     }
 
     /** Returns the period with which the fields start, or null if it is not known. */
     #defaultPeriod() {
-        const [leg] = this.legs;
-        if (this.preset && !this.#definesSeries) return laterPeriod(this.preset, shownDay(this.start) - this.start.day);
+        const [[leg], today] = [this.legs, this.#today()];
+        if (this.preset && !this.#definesSeries) {
+            const row = laterPeriod(this.preset, shownDay(this.start) - this.start.day);
+            return today !== null && row.firstDay < today && today <= row.lastDay ? startingOn(row, today) : row;
+        }
         if (!leg || !this.#opened) return null;
+        if (today !== null) return startingOn(this.#periodFrom(today), today);
         // A return flight can depart on the day after its leg.
         return laterPeriod(periodOf(this.#seriesIn(look.isLocal).map(it => shownDay(it)), shownDay(leg)), shownDay(this.start) - shownDay(leg));
     }
@@ -272,11 +313,14 @@ export class Scope {
         if (!this.#edited.has(this.to)) this.to.value = isoDay(period.lastDay);
         if (!this.#edited.has(this.rate)) this.rate.value = String(period.rate);
         if (!this.#edited.has(this.ticks.element)) this.ticks.days = [...period.weekdays];
-        const own = new Set(this.#seriesIn(look.isLocal));
-        const more = this.preset && !this.#definesSeries ? 0 : this.#seriesIn(!look.isLocal).filter(it => !own.has(it)).length;
-        const listed = this.preset && this.#definesSeries ? daysOf(this.preset).length : own.size;
+        const firstDay = this.#today() ?? -Infinity;
+        const [own, inOtherMode] = [look.isLocal, !look.isLocal].map(isLocal => this.#seriesIn(isLocal).filter(it => shownDay(it) >= firstDay));
+        const more = this.preset && !this.#definesSeries ? 0 : inOtherMode.filter(it => !own.includes(it)).length;
+        const listed = this.preset && this.#definesSeries ? daysOf(this.preset).filter(day => day >= firstDay).length : own.length;
+        const skipsDeparted = Number.isFinite(firstDay) && period.firstDay >= firstDay;
         this.#hint.textContent = [
-            listed < own.size ? `These are ${counted(own.size, 'leg')}, from several rows of Flights. For your row alone, choose “${CHOICES.edit.days}”.` : '',
+            skipsDeparted ? 'Departed legs stay unchanged, unless you enter an earlier start.' : '',
+            listed < own.length ? `These are ${counted(own.length, 'leg')}, from several rows of Flights. For your row alone, choose “${CHOICES.edit.days}”.` : '',
             this.#definesSeries ? 'Days that you remove are cancelled, and new days are added.' : this.purpose === 'add' ? '' : 'Legs on other days stay unchanged.',
             more ? `Across a clock change, choose ${look.isLocal ? 'UTC' : 'local time'} below to include ${counted(more, 'more leg')}.` : '',
         ].join(' ').trim();

@@ -3,6 +3,8 @@
 import { look } from '../../board/theme.js';
 import { DAY, MINUTE, clock, dayOf, zoneAt } from '../../board/time.js';
 import { localInstant } from '../moments.js';
+import { chosenZones, knownZone } from '../zones.js';
+import { withIds } from './stored.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
@@ -16,10 +18,6 @@ import { localInstant } from '../moments.js';
  */
 
 const TIME = /^(\d{1,2}):?(\d\d)\s*(z|utc)?\s*(?:([+\-−])\s*(\d))?$/i;
-
-/** Selects the UTC offset of the leg that departs from, or arrives at, an airport nearest to a day. */
-const NEAREST_OFFSET = `SELECT CASE WHEN departure_airport = $1 THEN departure_utc_offset ELSE arrival_utc_offset END
-    FROM legs WHERE $1 IN (departure_airport, arrival_airport) ORDER BY abs(day_of_origin - date '1970-01-01' - $2::int) LIMIT 1`;
 
 /**
  * Parses `0945`, `09:45`, `0945Z` or `01:30 +1`. Returns null for invalid input.
@@ -102,24 +100,33 @@ export function arrivalOf(time, day, station, departure) {
     return instantOf(time, date, station);
 }
 
-/** The clocks of airports. An airport without a time zone gets the UTC offset of its nearest leg. */
+/**
+ * The clocks of airports, with the precedence of an import: a stored time zone, then a leg's own UTC offset, then the known
+ * or chosen time zone. A leg whose offset agrees with that zone follows its clock changes.
+ */
 export class Stations {
     /**
      * @param {Board} board
-     * @param {[string, number][]} offsets known UTC offsets by airport
+     * @param {Partial<Leg>} [leg] the leg whose offsets apply by default
      */
-    constructor(board, offsets) {
+    constructor(board, leg = {}) {
         this.board = board;
-        this.offsets = new Map(offsets);
+        this.leg = leg;
     }
 
     /**
-     * Returns an airport's clock, which is UTC until [load] has found another.
+     * Returns an airport's clock for a leg. It is UTC until the user has chosen a missing time zone.
      * @param {string} code
-     * @param {number} [offset] the offset of a leg at this airport, which applies if the airport has no time zone
+     * @param {Partial<Leg>} [leg]
+     * @returns {Station}
      */
-    of(code, offset) {
-        return zoneAt(this.board.airports, code) ?? offset ?? this.offsets.get(code) ?? 0;
+    of(code, leg = this.leg) {
+        const stored = zoneAt(this.board.airports, code);
+        if (stored) return stored;
+        const usual = knownZone(code) ?? zoneAt(chosenZones, code);
+        const [time, offset] = code === leg.from ? [leg.departure, leg.departureOffset] : code === leg.to ? [leg.arrival, leg.arrivalOffset] : [];
+        if (time === undefined || offset === undefined) return usual ?? 0;
+        return usual?.offset(time) === offset ? usual : offset;
     }
 
     /**
@@ -129,24 +136,32 @@ export class Stations {
      * @param {Leg} [first] the first leg of the flight, whose local date the day of origin follows
      */
     repeated(leg, days, first = leg) {
-        const later = (/** @type {Leg} */ it) => shifted(it.departure, days * DAY, look.isLocal ? this.of(it.from) : 0);
-        const localDay = (/** @type {number} */ time) => dayOf(time, offsetAt(this.of(first.from), time));
+        const later = (/** @type {Leg} */ it) => shifted(it.departure, days * DAY, look.isLocal ? this.of(it.from, it) : 0);
+        const localDay = (/** @type {number} */ time) => dayOf(time, offsetAt(this.of(first.from, first), time));
         const [departure, day] = [later(leg), leg.day + localDay(later(first)) - localDay(first.departure)];
         const arrival = departure + leg.arrival - leg.departure;
-        const [departureOffset, arrivalOffset] = [offsetAt(this.of(leg.from, leg.departureOffset), departure), offsetAt(this.of(leg.to, leg.arrivalOffset), arrival)];
+        const [departureOffset, arrivalOffset] = [offsetAt(this.of(leg.from, leg), departure), offsetAt(this.of(leg.to, leg), arrival)];
         return { ...leg, day, departure, arrival, departureOffset, arrivalOffset, rotation: null };
     }
 
     /**
-     * Looks up the UTC offsets of the airports that have no time zone.
-     * @param {string[]} codes
-     * @param {number} day
+     * Returns the statements that set the UTC offsets of legs after their times or airports have changed. The database
+     * derives an offset only from a stored time zone.
+     * @param {readonly { leg: Leg, departure: number, arrival: number }[]} moves
+     * @param {{ from?: string, to?: string }} [edited] the new airports
      */
-    async load(codes, day) {
-        for (const code of codes) {
-            if (this.board.airports.get(code)?.zone || this.offsets.has(code)) continue;
-            const [row] = await this.board.remote.rows(NEAREST_OFFSET, [code, day]);
-            this.offsets.set(code, Number(row?.[0] ?? 0));
+    offsetUpdates(moves, edited = {}) {
+        /** @type {Map<string, string[]>} */
+        const legsByAssignments = new Map();
+        for (const { leg, ...times } of moves) {
+            const assignments = /** @type {const} */ ([['from', 'departure'], ['to', 'arrival']]).flatMap(([airport, end]) => {
+                const code = edited[airport] ?? leg[airport];
+                const offset = offsetAt(this.of(code, leg), times[end]);
+                const isUnchanged = code === leg[airport] && (times[end] === leg[end] || offset === leg[`${end}Offset`]);
+                return isUnchanged || zoneAt(this.board.airports, code) ? [] : [`${end}_utc_offset = ${offset}`];
+            }).join(', ');
+            if (assignments) legsByAssignments.set(assignments, [...legsByAssignments.get(assignments) ?? [], leg.id]);
         }
+        return [...legsByAssignments].map(([assignments, ids]) => ({ sql: `UPDATE legs SET ${assignments}\n  WHERE ${withIds(ids)}`, rows: ids.length }));
     }
 }

@@ -10,11 +10,11 @@ use serde::Serialize;
 use super::counts::LegCounts;
 use super::rotations::{Aircraft, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
-use super::summary::Placements;
+use super::summary::{Departed, Placements};
 use crate::format::minutes;
-use crate::sessions::{TextRow, values};
+use crate::sessions::{TextRow, inspected, values};
 
-/// The maximum number of listed legs for each [`Loss`] and without one, and of listed groups of type mismatches.
+/// The maximum number of legs in each list of changed legs, and of listed groups of type mismatches.
 const LISTED_MAX: usize = 50;
 
 /// The maximum number of changed legs that the board draws.
@@ -23,7 +23,7 @@ const DRAWN_MAX: usize = 2_000;
 const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || suffix, day_of_origin,
         departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type, service_type,
         departure_utc_offset, arrival_utc_offset, operating_carrier, leg_sequence, itinerary_variation,
-        carrier, flight_number, suffix
+        carrier, flight_number, suffix, departure_time < now()
     FROM legs WHERE id = ANY ($1::uuid[])";
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
@@ -48,11 +48,13 @@ struct Leg {
     #[serde(skip)]
     others: [String; 3],
     aircraft: Vec<Aircraft>,
+    has_departed: bool,
 }
 
 impl Leg {
     /// Converts a row of [`LEGS`] to the leg's id and its values.
     fn of(mut row: TextRow, side: usize, rotations: &Rotations) -> (String, Self) {
+        let [has_departed] = values(row.split_off(18));
         let flight_parts = values(row.split_off(15));
         let others = values(row.split_off(12));
         let offsets = values(row.split_off(10));
@@ -73,6 +75,7 @@ impl Leg {
             offsets,
             others,
             aircraft,
+            has_departed: has_departed == "t",
         };
         (id, leg)
     }
@@ -149,8 +152,10 @@ pub(super) struct TypeMismatch {
 #[derive(Default)]
 pub(super) struct LegChanges {
     pub(super) counts: LegCounts,
-    /// The first changed legs by departure. Each loss has its own list, so that other changes cannot displace it.
-    listed: BTreeMap<Option<Loss>, Ranking>,
+    /// The first changed legs by departure. There is one list for each loss and for whether the leg has departed, so
+    /// that other changes cannot displace them.
+    listed: BTreeMap<(Option<Loss>, bool), Ranking>,
+    pub(super) departed: Departed,
     /// The changed legs nearest to the board's view.
     pub(super) drawn: Ranking,
     /// Whether the change can add or resolve a duplicate flight number.
@@ -167,13 +172,37 @@ impl LegChanges {
         rotations: &Rotations,
         drawn_around: Option<i64>,
     ) -> Result<Self, SqlError> {
-        // A leg that is in such a rotation in only one state is among the written legs.
-        let reassigned = rotations.with_other_aircraft();
-        let carried = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;
-        let mut ids: Vec<String> = carried.into_iter().flatten().flatten().collect();
-        ids.extend(written.legs.iter().map(ToString::to_string));
+        let ids = affected_ids(session, written, rotations).await?;
+        Self::compare(session, &ids, rotations, drawn_around).await
+    }
+
+    /// Counts the changed legs that have departed, without comparing the others.
+    pub(super) async fn count_departed(
+        session: &mut Session,
+        written: &WrittenRows,
+        rotations: &Rotations,
+    ) -> Result<Departed, SqlError> {
+        const ANY_DEPARTED: &str = "SELECT 1 FROM legs WHERE departure_time < now() LIMIT 1";
+        const DEPARTED: &str =
+            "SELECT id FROM legs WHERE id = ANY ($1::uuid[]) AND departure_time < now()";
+        let affects_legs = !written.legs.is_empty() || !rotations.with_other_aircraft().is_empty();
+        if !affects_legs || inspected(session, Side::Before, ANY_DEPARTED, &[]).await?.is_empty() {
+            return Ok(Departed::default());
+        }
+        let ids = affected_ids(session, written, rotations).await?;
+        let departed = by_keys(session, Side::Before, DEPARTED, &ids).await?;
+        let ids: Vec<String> = departed.into_iter().flatten().flatten().collect();
+        Ok(Self::compare(session, &ids, rotations, None).await?.departed)
+    }
+
+    async fn compare(
+        session: &mut Session,
+        ids: &[String],
+        rotations: &Rotations,
+        drawn_around: Option<i64>,
+    ) -> Result<Self, SqlError> {
         let mut changes = Self::default();
-        for ids in distinct(ids).chunks(KEYS_MAX) {
+        for ids in ids.chunks(KEYS_MAX) {
             let mut states: BTreeMap<String, [Option<Leg>; 2]> = BTreeMap::new();
             for (index, side) in SIDES.into_iter().enumerate() {
                 for row in by_keys(session, side, LEGS, ids).await? {
@@ -228,8 +257,16 @@ impl LegChanges {
         };
         self.counts.total += 1;
         self.placements.unassigned += usize::from(leg.loss == Some(Loss::Unassigned));
+        let has_departed = leg.before.as_ref().is_some_and(|it| it.has_departed);
+        if has_departed {
+            match leg.loss {
+                Some(Loss::Cancelled) => self.departed.cancelled += 1,
+                Some(Loss::Unassigned) => self.departed.unassigned += 1,
+                None => self.departed.others += 1,
+            }
+        }
         let departure = minutes(departure);
-        rank(self.listed.entry(leg.loss).or_default(), LISTED_MAX, departure, leg);
+        rank(self.listed.entry((leg.loss, has_departed)).or_default(), LISTED_MAX, departure, leg);
         if let Some(around) = drawn_around {
             rank(&mut self.drawn, DRAWN_MAX, (departure - around).abs(), leg);
         }
@@ -278,4 +315,18 @@ impl LegChanges {
             *self.mismatches.entry(new).or_default() += 1;
         }
     }
+}
+
+/// Returns the ids of the written legs, and of the legs whose rotation changes its aircraft.
+async fn affected_ids(
+    session: &mut Session,
+    written: &WrittenRows,
+    rotations: &Rotations,
+) -> Result<Vec<String>, SqlError> {
+    // A leg that is in such a rotation in only one state is among the written legs.
+    let reassigned = rotations.with_other_aircraft();
+    let carried = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;
+    let mut ids: Vec<String> = carried.into_iter().flatten().flatten().collect();
+    ids.extend(written.legs.iter().map(ToString::to_string));
+    Ok(distinct(ids))
 }

@@ -19,7 +19,7 @@ use self::counts::{Counts, RotationCounts};
 use self::legs::{ChangedLeg, LegChanges, TypeMismatch};
 use self::rotations::{ChangedRotation, Rotations};
 use self::series::{Occurrence, ViolationSeries};
-use self::summary::{Additions, Fact};
+use self::summary::{Additions, Departed, Fact};
 use self::violations::ViolationChanges;
 use crate::error::SqlResult;
 use crate::sessions::inspected;
@@ -36,7 +36,7 @@ const RELOADED_ROTATIONS_MAX: usize = 250;
 /// The parts of [`Effects`] that a caller needs. Comparing legs takes most of the time.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Detail {
-    /// Only the violations.
+    /// Only the violations and the numbers of departed legs.
     Violations,
     /// Also the summary, unless the change is too large or the role cannot read the rotations and airplanes.
     Summary,
@@ -57,6 +57,7 @@ pub(crate) struct Effects {
     pub(crate) facts: Vec<Fact>,
     /// The number of legs that are left unassigned.
     unassigned: usize,
+    pub(crate) departed: Departed,
     legs: Vec<ChangedLeg>,
     /// The changed legs for the board to draw, nearest first.
     drawn: Vec<ChangedLeg>,
@@ -96,6 +97,11 @@ impl Effects {
             ViolationChanges::read(session, &written, rotations.as_ref(), designators).await?;
         let (has_summary, legs, rotations) =
             (legs.is_some(), legs.unwrap_or_default(), rotations.unwrap_or_default());
+        let departed = if has_summary {
+            legs.departed
+        } else {
+            LegChanges::count_departed(session, &written, &rotations).await?
+        };
         let (rotation_counts, changed_rotations) = rotations.changes();
         let is_local = written.airplanes.is_empty()
             && written.airports.is_empty()
@@ -118,11 +124,12 @@ impl Effects {
         Ok(Self {
             summary: has_summary.then(|| summary::summary(&counts, &legs.placements, &additions)),
             facts: if has_summary {
-                summary::facts(&counts, &legs.placements, &additions)
+                summary::facts(&counts, departed, &legs.placements, &additions)
             } else {
                 Vec::new()
             },
             unassigned: legs.placements.unassigned,
+            departed,
             counts,
             mismatches: legs.mismatches(),
             legs: legs.listed(),

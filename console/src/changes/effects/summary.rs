@@ -26,7 +26,7 @@ const VIOLATIONS: [(&str, &str, &str); 5] = [
 #[derive(Debug, Serialize)]
 pub(crate) struct Fact {
     pub(crate) text: String,
-    /// Whether it counts cancelled legs, unassigned legs or rotations, or new violations.
+    /// Whether it counts departed or cancelled legs, unassigned legs or rotations, or new violations.
     pub(crate) is_loss: bool,
 }
 
@@ -37,6 +37,22 @@ pub(super) struct Placements {
     pub(super) reassigned: usize,
     pub(super) moved: usize,
     pub(super) aircraft: Reassignments,
+}
+
+/// The numbers of changed legs whose departure, before the change, is in the past. No leg counts twice.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(crate) struct Departed {
+    pub(super) cancelled: usize,
+    pub(super) unassigned: usize,
+    pub(super) others: usize,
+}
+
+impl Departed {
+    /// Returns the first line of a preview, unless no departed leg changes.
+    pub(crate) fn phrase(self) -> Option<String> {
+        let legs = self.cancelled + self.unassigned + self.others;
+        (legs > 0).then(|| format!("{} affected", counted(legs, "departed leg")))
+    }
 }
 
 /// The numbers of new objects that [`Counts`] does not distinguish.
@@ -118,7 +134,7 @@ fn of_objects(counts: &Counts, placements: &Placements, additions: &Additions) -
         (legs.edited, "leg", "edited"),
     ];
     // A leg can count in several kinds, so their sum is not the total.
-    let is_total_evident = lost.iter().chain(&kept).all(|it| it.0 == 0 || it.0 == legs.total);
+    let is_total_evident = lost.iter().chain(&kept).any(|it| it.0 == legs.total);
     let [added, deleted] = additions.periods;
     let others = [
         (if is_total_evident { 0 } else { legs.total }, "leg", "in total"),
@@ -150,7 +166,12 @@ pub(super) fn summary(counts: &Counts, placements: &Placements, additions: &Addi
 }
 
 /// Lists everything that a change affects, with the losses first.
-pub(super) fn facts(counts: &Counts, placements: &Placements, additions: &Additions) -> Vec<Fact> {
+pub(super) fn facts(
+    counts: &Counts,
+    departed: Departed,
+    placements: &Placements,
+    additions: &Additions,
+) -> Vec<Fact> {
     let [mut losses, mut others] = of_objects(counts, placements, additions);
     losses.extend(phrases(&[(
         additions.rotations_without_aircraft,
@@ -167,6 +188,7 @@ pub(super) fn facts(counts: &Counts, placements: &Placements, additions: &Additi
     } else if violations.new.is_empty() {
         others.push("no new violation".to_owned());
     }
-    let losses = losses.into_iter().map(|text| Fact { text, is_loss: true });
+    let losses =
+        departed.phrase().into_iter().chain(losses).map(|text| Fact { text, is_loss: true });
     losses.chain(others.into_iter().map(|text| Fact { text, is_loss: false })).collect()
 }

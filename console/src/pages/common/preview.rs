@@ -46,6 +46,7 @@ impl Preview {
         let note = self.rejected.as_ref().map_or(reason, |it| &it.note);
         html! {
             @if !self.facts.is_empty() { ul.effects { @for it in &self.facts { li.loss[it.is_loss] { (it.text) } " " } } }
+            @else if let Some(departed) = self.departed.phrase() { ul.effects { li.loss { (departed) } " " } }
             @if self.facts.is_empty() || !self.violations.is_empty() { (violations(&self.violations)) }
             div.fields {
                 input type="hidden" name="seen" value=(self.checksum);

@@ -43,7 +43,7 @@ async fn body(visit: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load == "t" {
                         (import_form(visit, !is_empty, may_start == "t" && visit.scenario.is_none()))
-                        details hidden[visit.scenario.is_some()] {
+                        details hidden[visit.scenario.is_some() || !visit.is_administrator()] {
                             summary { "For very large files use psql" }
                             pre.plan { "psql \"" (connection) "\" -c \"\\copy schedule FROM 'schedule.ssim'\"" }
                         }
@@ -76,19 +76,19 @@ fn import_form(visit: &AuthenticatedRequest, has_legs: bool, offers_scenario: bo
                         option value="xlsx" { "Workbook" }
                         @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
                     } }
-                    label data-for="table" { span { "Times without a mode" } select name="time_mode" {
+                    label data-answer { span { "Times without a mode" } select name="time_mode" {
                         option value="" { "Not stated" }
                         option value="utc" { "UTC" }
                         option value="local" { "Local time" }
                     } }
-                    label data-for="table" { span { "Order of dates" } select name="date_order" {
+                    label data-answer { span { "Order of dates" } select name="date_order" {
                         option value="" { "Detect" }
                         option value="dmy" { "Day first" }
                         option value="mdy" { "Month first" }
                         option value="ymd" { "Year first" }
                     } }
-                    label data-for="table" { span { "Carrier, if missing" } input name="carrier" size="4" maxlength="3" autocomplete="off" spellcheck="false"; }
-                    label data-for="table" {
+                    label data-answer { span { "Carrier, if missing" } input name="carrier" size="4" maxlength="3" autocomplete="off" spellcheck="false"; }
+                    label data-answer {
                         span { "Date or period, if missing" }
                         input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
                     }
@@ -119,6 +119,7 @@ fn import_form(visit: &AuthenticatedRequest, has_legs: bool, offers_scenario: bo
                 button.main #accept type="submit" { "Import" } " "
                 @if offers_scenario && has_legs { button #try type="button" title="Review the file's changes, and merge them later" { "Load into a new scenario" } " " }
                 button #leave type="button" { "Discard file" } " "
+                span #unanswered.quiet { "Answer the questions first." }
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
             }
             datalist #time-zones {}

@@ -391,6 +391,10 @@ fn build_preview_starts_with_the_rotations_without_aircraft() {
     browser.wait_for_text("Build rotations");
     browser.press("Build rotations");
     browser.wait_for_text("get their rows on the board after saving");
-    let first = browser.wait("document.querySelector('.effects .loss:first-child')?.textContent");
-    assert_eq!(first, "60 rotations without aircraft");
+    let losses = browser
+        .wait("[...document.querySelectorAll('.effects .loss')].map(it => it.textContent).join()");
+    assert!(
+        losses.as_str().unwrap().contains("departed legs affected,60 rotations without aircraft"),
+        "{losses}"
+    );
 }

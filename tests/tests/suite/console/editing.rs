@@ -72,10 +72,9 @@ fn first_leg_is_created_on_an_empty_board() {
     enter_values(&browser, &values);
     preview(&browser, "Enter the STA");
     enter_values(&browser, &[("sta", "06:15"), ("date", "2030-05-01")]);
-    browser.wait_for_text("No time zone is registered");
     assert_eq!(save_as_previewed(&server, &browser, "1 leg added"), [1, 0, 0]);
     assert_eq!(asked(&server, "SELECT carrier, suffix FROM legs"), "X1|A");
-    assert_eq!(flight(&server, 7), "2030-05-01|FRAJFK|01 22:30|02 06:15||J|");
+    assert_eq!(flight(&server, 7), "2030-05-01|FRAJFK|01 20:30|02 10:15||J|");
     assert_eq!(tone(&browser), "success");
     bar(&browser, &first_leg(&server, 7));
 }

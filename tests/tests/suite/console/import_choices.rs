@@ -1,13 +1,13 @@
 //! Tests of the import form's questions, remembered choices and registration of airports.
 
-use rotabase_tests::browser::Browser;
+use rotabase_tests::browser::{Browser, key};
 use rotabase_tests::server::Server;
 use serde_json::json;
 use tempfile::TempDir;
 
 use super::files::upload;
 use super::import_page::choose;
-use super::{Client, asked, empty, enter, enter_as};
+use super::{Client, asked, empty, enter, enter_as, keep_picture};
 
 const DEPARTURES: &str =
     "SELECT flight_number, to_char(departure_time, 'MM-DD HH24:MI') FROM legs ORDER BY 1, 2";
@@ -16,6 +16,12 @@ const AIRPORTS: &str = "SELECT code, minimum_ground_time, time_zone FROM airport
 
 /// A file that states neither its time mode nor the order of its dates.
 const AMBIGUOUS: &str = "Flight,Date,From,To,STD,STA\nRB1,02/12/2026,FRA,MUC,08:00,09:00\n";
+
+const IS_DISABLED: &str = "document.querySelector('#decision:not([hidden]) #accept').disabled";
+
+/// A file with a cancelled flight, and with times that no column takes.
+const WITH_STATUS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Status,Boarding
+RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,07:30\nRB2,2026-11-02,MUC,FRA,10:00,11:00,Cancelled,09:30\n";
 
 fn data_page() -> (Server, Browser, TempDir) {
     let server = Server::start();
@@ -59,6 +65,9 @@ fn questions_are_shown_as_choices_whose_answers_can_be_changed() {
     };
     lacks_sql();
     answer(&browser, "mdy");
+    selected("mdy");
+    browser.wait(IS_DISABLED);
+    answer(&browser, "utc");
     selected("mdy,utc");
     browser.wait_for_text("Thu 12 Feb");
     lacks_sql();
@@ -69,6 +78,39 @@ fn questions_are_shown_as_choices_whose_answers_can_be_changed() {
     assert_eq!(browser.wait("document.querySelector('[name=time_mode]').value"), "local");
     accept_first(&browser);
     assert_eq!(asked(&server, DEPARTURES), "1|12-02 07:00");
+}
+
+#[test]
+fn import_is_disabled_until_each_question_has_an_answer() {
+    let (server, browser, directory) = data_page();
+    browser.resize(1366, 800);
+    choose(&browser, &directory, "week.csv", WITH_STATUS);
+    browser.wait(IS_DISABLED);
+    keep_picture(&browser, "questions");
+    let counts = "return ['.question', '.question :checked', '.mapping .asked', '[data-answer]:not([hidden])']
+        .map(it => document.querySelectorAll(it).length)";
+    assert_eq!(browser.run(counts), json!([1, 0, 1, 0]));
+    browser.fill("[name=note]", &key::ENTER.to_string());
+    answer(&browser, "skip");
+    browser.wait(IS_DISABLED);
+    browser.press("Ignore the marked columns");
+    figures(&browser, "1 row, 1 new, 0 changed, 0 unchanged");
+    keep_picture(&browser, "answered");
+    assert!(!browser.text().contains("parts are ignored"));
+    browser.run("scrollTo(0, 0)");
+    browser.wait("document.querySelector('#accept').getBoundingClientRect().bottom < innerHeight");
+    accept_first(&browser);
+    assert_eq!(asked(&server, DEPARTURES), "1|11-02 08:00");
+}
+
+#[test]
+fn the_route_of_the_form_warns_of_each_assumed_answer() {
+    let (server, client) = empty();
+    for path in ["/data/load?format=auto&preview=true", "/data/load?format=auto"] {
+        let text = client.submit_form(path, WITH_STATUS).shows(&["may exclude rows"]).text();
+        assert_eq!(text.matches("was assumed").count(), 2, "{text}");
+    }
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "2");
 }
 
 #[test]

@@ -29,6 +29,7 @@ mod retiming;
 mod review_pages;
 mod round_trips;
 mod routing;
+mod running_season;
 mod scenario_decisions;
 mod scenarios;
 mod series;
@@ -169,6 +170,14 @@ fn empty() -> (Server, Client) {
 /// Opens the console's page at `path`.
 fn open_page(server: &Server, browser: &Browser, path: &str) {
     browser.open(&format!("http://127.0.0.1:{}{path}", server.http));
+}
+
+/// Saves a screenshot if the variable `WEEK_PICTURES` names a directory.
+fn keep_picture(browser: &Browser, name: &str) {
+    if let Some(directory) = std::env::var_os("WEEK_PICTURES") {
+        let path = std::path::Path::new(&directory).join(format!("{name}.png"));
+        std::fs::write(path, browser.picture()).unwrap();
+    }
 }
 
 /// Makes the browser save its downloads in `directory`.

@@ -253,6 +253,7 @@ fn losses_come_first_and_are_listed_in_a_large_change() {
     let change = json!({ "statements": [{ "sql": CHANGE }], "preview": true, "effects": true, "drawn_around": "2026-11-13T00:00Z" });
     let effects = &client.post("/api/change", &change).json()["effects"];
     let facts = [
+        ("3 departed legs affected", true),
         ("2 legs cancelled", true),
         ("1 leg left unassigned", true),
         ("1 new station mismatch", true),

@@ -92,7 +92,7 @@ pub(super) fn numbers_in(text: &str) -> [usize; 3] {
         let Some((count, rest)) = part.split_once(' ') else { continue };
         let Ok(count) = count.replace(',', "").parse::<usize>() else { continue };
         if rest.starts_with("leg") {
-            numbers[0] = count;
+            numbers[0] = numbers[0].max(count);
         } else if rest.starts_with("new ") {
             numbers[1] += count;
         } else if rest.ends_with(" resolved") {

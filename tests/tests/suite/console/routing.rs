@@ -83,7 +83,7 @@ fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
         browser.wait("document.querySelector('.fixes button')?.getBoundingClientRect().toJSON()");
     browser.point((place["x"].as_f64().unwrap() + 9.0, place["y"].as_f64().unwrap() + 9.0));
     browser.wait_for_text(
-        "Preview: 2 legs change aircraft (D-A → D-B) · 1 maintenance conflict resolved",
+        "Preview: 2 departed legs affected · 2 legs change aircraft (D-A → D-B) · 1 maintenance conflict resolved",
     );
     assert_eq!(asked(&server, TAILS), "1A 2A 3A 4A 5B 6B");
     await_saving(&browser, || browser.click(".fixes button.is-shown"));
@@ -107,9 +107,10 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
     browser.press("Take out of service");
     browser.wait("document.querySelector('dialog[open]')");
     preview(&browser, "1 maintenance period added");
-    browser.wait_for_text("Legs that become unassigned");
+    browser.wait_for_text("A longer delay may leave fewer legs unassigned");
+    assert_eq!(browser.wait("document.querySelector('[name=max_delay]').value"), "180");
     set_time(&browser, "end", "2026-11-02T12:00");
-    browser.wait_for_text("2 legs moved, 0 unassigned; 0 violations remain");
+    preview(&browser, "2 departed legs affected · 2 legs change aircraft");
     assert_eq!(asked(&server, PERIODS), "");
     save(&browser);
     assert_eq!(asked(&server, PERIODS), "D-A||08:00:00|12:00:00|Out of service");
@@ -129,11 +130,11 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
     select(&server, &browser, 3);
     open_with(&browser, "a");
     set_time(&browser, "end", "2026-11-02T14:20");
-    browser.wait_for_text("0 legs moved, 0 unassigned, 1 delayed by 0:20; 0 violations remain");
+    browser.wait_for_text("Delays of 0:20 in total");
     set_time(&browser, "end", "2026-11-02T20:00");
-    browser.wait_for_text("0 legs moved, 1 unassigned; 1 violation remains");
+    preview(&browser, "1 leg left unassigned");
     let headings = "[...document.querySelectorAll('dialog[open] .details h3')].map(it => it.textContent).join()";
-    assert_eq!(browser.wait(headings), "Legs that become unassigned (1),Needed ferry flights (1)");
+    assert_eq!(browser.wait(headings), "Departed legs that become unassigned,Needed ferry flights");
     await_saving(&browser, || browser.press("Save and add"));
     preview(&browser, "1 leg added");
     save(&browser);
@@ -159,10 +160,10 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
     };
     look(&server, &browser, &format!("from={}", hours_from_now(-6)));
     open_with(&browser, "u");
-    browser.wait_for_text("2 legs assigned, 0 moved");
+    assert!(!preview(&browser, "2 legs change aircraft").contains("departed"));
     browser.wait_for_text("To include 2 departed legs, enter an earlier start.");
     set_time(&browser, "start", &hours_from_now(-6));
-    browser.wait_for_text("4 legs assigned, 0 moved");
+    preview(&browser, "2 departed legs affected · 4 legs change aircraft");
 }
 
 #[test]
@@ -179,8 +180,7 @@ fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
     browser.wait("document.querySelector('dialog[open]')");
     browser.wait_for_text("594 unassigned legs are outside this period.");
     browser.press("Include all");
-    preview(&browser, "600 legs");
-    browser.wait_for_text("600 legs assigned, 0 moved");
+    preview(&browser, "600 legs change aircraft");
     save(&browser);
     assert_eq!(
         asked(

@@ -2,7 +2,6 @@
 //! a screenshot of each step.
 
 use std::cell::Cell;
-use std::path::Path;
 
 use rotabase_tests::browser::Browser;
 use rotabase_tests::cluster::eventually;
@@ -14,7 +13,7 @@ use super::editing::enter_values;
 use super::empty_to_export::{download, open};
 use super::import_page::choose;
 use super::previews::{await_saving, open_with, preview, save_as_previewed, select};
-use super::{BOARD, asked, download_into, enter, look};
+use super::{BOARD, asked, download_into, enter, keep_picture, look};
 
 /// The round trips from the hub: flight, destination, days of operation and departure in minutes.
 const SEASON: [(u32, &str, &str, u32); 4] = [
@@ -59,13 +58,7 @@ struct Planner {
 impl Planner {
     fn picture(&self, name: &str) {
         let number = self.pictures.replace(self.pictures.get() + 1);
-        if let Some(directory) = std::env::var_os("WEEK_PICTURES") {
-            std::fs::write(
-                Path::new(&directory).join(format!("{number}-{name}.png")),
-                self.browser.picture(),
-            )
-            .unwrap();
-        }
+        keep_picture(&self.browser, &format!("{number}-{name}"));
     }
 
     /// Saves the open dialog, whose preview must contain `headline`.
@@ -148,7 +141,7 @@ impl Planner {
                 ("description", "C check"),
             ],
         );
-        browser.wait_for_text("0 unassigned; 0 violations remain");
+        assert!(!preview(browser, "no new violation").contains("unassigned"));
         self.picture("check");
         await_saving(browser, || browser.click("dialog[open] button[type=submit]"));
         let period = "SELECT starts_at, ends_at - starts_at FROM maintenance_periods";

@@ -23,8 +23,9 @@ use serde::Deserialize;
 use self::flights::Flights;
 use self::unassigned::Unassigned;
 use crate::changes::{
-    Applied, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction, ViolationSeries,
-    describe_save, overruled_by_transaction, preview_or_save, record_failure, scenarios,
+    Applied, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
+    ViolationSeries, describe_save, overruled_by_transaction, preview_or_save, record_failure,
+    scenarios,
 };
 use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
@@ -54,6 +55,7 @@ pub(super) struct FormParams {
 
 /// The changes that an import would make.
 struct Preview {
+    departed: Departed,
     violations: ViolationSeries,
     /// The flights before and after the import, unless there are too many.
     flights: Option<(Flights, Flights)>,
@@ -109,7 +111,7 @@ fn refused(refusal: &HttpError, report: Option<&Report>) -> Response {
     let opens_columns = !asks && refusal.error.context.is_none();
     let error = with_form_hint(wording::for_planners(refusal), report.map(|it| it.format));
     let result = html! {
-        section data-part data-state="refused" data-type=[report.map(file_type)] {
+        section data-part data-state="refused" data-asks[asks] data-type=[report.map(file_type)] {
             @if asks { h3 { "Answer the questions to see a preview" } }
             @if let Some(report) = report { (questions::render(report)) }
             @if !asks {
@@ -231,8 +233,8 @@ async fn apply(
         return Ok(Applied::new(Imported { rows, notices: Vec::new(), preview: None }, None));
     };
     let report = upload.report.lock().clone();
-    let violations =
-        Effects::read(session, Detail::Violations).await?.violation_series(session).await?;
+    let effects = Effects::read(session, Detail::Violations).await?;
+    let violations = effects.violation_series(session).await?;
     let (mut before, mut after, mut missing_airports) = (None, None, Vec::new());
     let mut unassigned = Unassigned::default();
     if has_legs(&report) {
@@ -251,6 +253,7 @@ async fn apply(
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
     let checksum = checksum(&(rows, counts, summary, series, &overruled, &unassigned, &violations));
     let preview = Preview {
+        departed: effects.departed,
         violations,
         flights,
         missing_airports,
@@ -280,7 +283,8 @@ fn render(
                 Ending::Previewed | Ending::Outdated => {
                     @if *ending == Ending::Outdated { (preview::outdated()) }
                     h3 { "Preview: the file has not been imported yet" }
-                    (questions::render(report))
+                    // The script adds the answered questions.
+                    div.questions {}
                 },
                 Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
                 Ending::Saved(Some(id)) => p.success {
@@ -332,18 +336,25 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     let text = |(count, noun, rest): (Option<u64>, &str, &str)| {
         Some(counted(count.filter(|it| *it > 0)?, noun) + rest)
     };
-    let losses: Vec<String> = losses.into_iter().filter_map(text).collect();
+    let departed = preview.and_then(|it| it.departed.phrase());
+    let losses: Vec<String> =
+        departed.into_iter().chain(losses.into_iter().filter_map(text)).collect();
     html! { @if !losses.is_empty() { ul.figures { @for it in losses { li.loss { b { (it) } } } } } }
 }
 
 fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: bool) -> Markup {
-    let others = notices.iter().filter(|it| !Topic::Question.is_of(&it.notice.error));
     // Collapse the format warnings of an SSIM file, which concern its author. Other warnings concern the planner.
-    let (collapsed, shown): (Vec<_>, Vec<_>) = others
+    let (collapsed, shown): (Vec<_>, Vec<_>) = notices
+        .iter()
         .partition(|it| report.format == Format::Ssim && it.notice.severity == Severity::Warning);
-    // The figures and the columns repeat most of each sheet's summary.
-    let (readings, shown): (Vec<_>, Vec<_>) =
-        shown.into_iter().partition(|it| Topic::Reading.is_of(&it.notice.error));
+    // The figures and the columns repeat most notices about sheets. One with a hint needs attention.
+    let is_harmless = |it: &&TypedNotice| {
+        let is_about_sheets = !report.sheets.is_empty() && it.outcome.is_none();
+        let is_plain_notice =
+            it.notice.severity != Severity::Warning && it.notice.error.hint.is_none();
+        Topic::Reading.is_of(&it.notice.error) || (is_about_sheets && is_plain_notice)
+    };
+    let (readings, shown): (Vec<_>, Vec<_>) = shown.into_iter().partition(is_harmless);
     html! {
         @for it in shown {
             @let error = &it.notice.error;

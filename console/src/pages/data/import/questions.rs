@@ -4,13 +4,16 @@ use maud::{Markup, html};
 use rotabase_engine::schedule::AirportCode;
 use rotabase_sheets::{Answer, Choice, Question, Report};
 
+use super::columns;
 use crate::exchange::import_options::parameter_of;
 use crate::pages::common::wording::capitalised;
 use crate::pages::data::missing_airports::time_zone_form;
 
-/// Renders the questions. The script adds those that the user has answered, so the container is never omitted.
+/// Renders the questions that the grid of columns does not ask. The script adds those that the user has answered, so
+/// the container is never omitted.
 pub(super) fn render(report: &Report) -> Markup {
-    html! { div.questions { @for it in &report.questions { (question(it)) } } }
+    let questions = report.questions.iter().filter(|it| !columns::asks(report, it));
+    html! { div.questions { @for it in questions { (question(it)) } } }
 }
 
 fn question(question: &Question) -> Markup {
@@ -21,20 +24,20 @@ fn question(question: &Question) -> Markup {
     html! {
         fieldset.question name=(title) data-sheet=[&question.sheet] {
             legend { (title) }
-            @for (at, it) in question.choices.iter().enumerate() { (choice(it, &title, question.is_assumed && at == 0)) }
+            @for it in &question.choices { (choice(it, &title)) }
         }
     }
 }
 
 /// Renders an answer as a radio button. An answer that only the user knows leads to its field instead.
-fn choice(Choice { text, answer, .. }: &Choice, group: &str, is_assumed: bool) -> Markup {
-    let text = html! { (capitalised(text)) @if is_assumed { " " span.badge { "assumed" } } };
+fn choice(Choice { text, answer, .. }: &Choice, group: &str) -> Markup {
+    let text = capitalised(text);
     html! {
         @match (answer, parameter_of(answer)) {
             (Answer::Zones(airports), _) => { p { (text) } (time_zone_form(airports.iter().map(AirportCode::as_str))) },
             (Answer::LayoutLike(_), _) => p { (text) " " code { (answer) } },
             (_, (parameter, Some(value))) => label {
-                input type="radio" name=(group) value=(value) data-parameter=(parameter) checked[is_assumed];
+                input type="radio" name=(group) value=(value) data-parameter=(parameter);
                 span { (text) }
             },
             (_, (parameter, None)) => p { (text) " " button type="button" data-parameter=(parameter) { "Enter the " (parameter) } },
