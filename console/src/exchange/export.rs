@@ -253,7 +253,8 @@ fn local_time(time: &str, offset: &str) -> String {
 /// origin in either time mode. `source` names the database in the export stamp.
 fn series_expression(name: &str, time_mode: TimeMode, source: &str) -> String {
     if name == STAMP {
-        let cells = STAMPED.map(|it| series_expression(it, time_mode, source)).join(", '|', ");
+        let cells =
+            STAMPED.map(|it| series_expression(it.name(), time_mode, source)).join(", '|', ");
         let row = "row_number() OVER (ORDER BY carrier, flight_number, suffix, series_number)";
         let mode = time_mode.name();
         return format!("concat('{mode}|{source}|', {row}, '|', count(*) OVER (), '|', {cells})");

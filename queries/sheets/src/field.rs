@@ -12,7 +12,7 @@ use crate::grid::{Cell, CellKind, GridColumn};
 use crate::layout::{ColumnLayout, column_key, column_letters};
 use crate::maintenance::infinite;
 use crate::options::DateOrder;
-use crate::tables::{Column, Kind};
+use crate::tables::{Column, ColumnId, Kind};
 use crate::values::dates::{self, Calendar};
 use crate::values::days::{self, DAYS};
 use crate::values::durations::{BLOCK_TIMES, GROUND_TIMES};
@@ -67,7 +67,7 @@ pub(crate) struct Field<'g> {
     pub(crate) values: Vec<Distinct<'g>>,
     cells: &'g GridColumn,
     /// The results of [`Self::fits`] so far.
-    fits: RefCell<Vec<(&'static str, Kind, bool)>>,
+    fits: RefCell<Vec<(ColumnId, Kind, bool)>>,
 }
 
 impl<'g> Field<'g> {
@@ -171,17 +171,22 @@ impl<'g> Field<'g> {
         2 * passed >= all
     }
 
+    /// Returns whether most values have a date.
+    pub(crate) fn is_dated(&self, calendar: &Calendar) -> bool {
+        self.is_mostly(|text| any_moment(text, calendar).is_some_and(|it| it.date.is_some()))
+    }
+
     /// Returns whether the values are mostly those of a column.
     pub(crate) fn fits(&self, column: &'static Column, calendar: &Calendar) -> bool {
         let known = self
             .fits
             .borrow()
             .iter()
-            .find(|it| (it.0, it.1) == (column.name, column.kind))
+            .find(|it| (it.0, it.1) == (column.id, column.kind))
             .map(|it| it.2);
         known.unwrap_or_else(|| {
             let fits = self.is_mostly(|text| self.admits(column, text, calendar));
-            self.fits.borrow_mut().push((column.name, column.kind, fits));
+            self.fits.borrow_mut().push((column.id, column.kind, fits));
             fits
         })
     }
@@ -190,7 +195,7 @@ impl<'g> Field<'g> {
         let number = || whole_number(text).parse::<i64>().ok();
         let is_bare_time = || TIMES.all.iter().any(|it| (it.read)(text, calendar).is_some());
         match column.kind {
-            Kind::Text if column.name == "time_zone" => zone::database_name(text).is_some(),
+            Kind::Text if column.id == ColumnId::TimeZone => zone::database_name(text).is_some(),
             Kind::Text | Kind::Name => true,
             Kind::Id => text.parse::<uuid::Uuid>().is_ok(),
             Kind::Number | Kind::Decimal => number().is_some(),
@@ -210,9 +215,11 @@ impl<'g> Field<'g> {
             Kind::Mark => {
                 text.chars().count() == 1 || (0..7).any(|day| days::mark(text, day).is_some())
             }
-            Kind::DatePart => match column.name {
-                "month" => number().is_some_and(|it| it <= 12) || dates::month(text).is_some(),
-                "day" => number().is_some_and(|it| it <= 31),
+            Kind::DatePart => match column.id {
+                ColumnId::Month => {
+                    number().is_some_and(|it| it <= 12) || dates::month(text).is_some()
+                }
+                ColumnId::Day => number().is_some_and(|it| it <= 31),
                 _ => is_digits(whole_number(text)),
             },
             Kind::Date => match any_moment(text, calendar) {

@@ -8,6 +8,7 @@ use crate::findings::quoted;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
+use crate::tables::ColumnId;
 use crate::values::codes::{self, FLIGHTS, Flight};
 
 pub(crate) struct Flights<'s> {
@@ -21,7 +22,7 @@ pub(crate) struct Flights<'s> {
 impl<'s> Flights<'s> {
     pub(crate) fn read(sheet: &'s Sheet<'s>) -> Result<Self> {
         const CARRIER: &str = "an airline's code such as RB";
-        let [flights] = sheet.parse_together(["flight_number"], &FLIGHTS)?;
+        let [flights] = sheet.parse_together([ColumnId::FlightNumber], &FLIGHTS)?;
         let invalid = |text: &str| {
             error!(INVALID_PARAMETER_VALUE, "CARRIER {} is not {CARRIER}", quoted(text))
         };
@@ -31,7 +32,7 @@ impl<'s> Flights<'s> {
             .as_deref()
             .map(|it| it.trim().parse().map_err(|_| invalid(it)))
             .transpose()?;
-        let mut carriers = sheet.parse("carrier", CARRIER, |text| text.parse().ok());
+        let mut carriers = sheet.parse(ColumnId::Carrier, CARRIER, |text| text.parse().ok());
         let lacking = |carriers: &Parsed<'_, Carrier>| {
             let lacks = |row: &&usize| {
                 flights.valid(**row).is_some_and(|it| it.carrier.is_none())
@@ -41,7 +42,7 @@ impl<'s> Flights<'s> {
         };
         if carrier.is_none() && carriers.field.is_none() && lacking(&carriers).is_some() {
             // The statistics of regulators name only the airline that flies.
-            carriers = sheet.parse("operating_carrier", CARRIER, codes::carrier);
+            carriers = sheet.parse(ColumnId::OperatingCarrier, CARRIER, codes::carrier);
         }
         match (lacking(&carriers), carrier, flights.field) {
             (Some(row), None, Some(field)) => ask_for_carrier(sheet, field, row),
@@ -56,7 +57,7 @@ impl<'s> Flights<'s> {
         Ok(Self {
             flights,
             carriers,
-            suffixes: sheet.parse("suffix", "a suffix such as A", |text| text.parse().ok()),
+            suffixes: sheet.parse(ColumnId::Suffix, "a suffix such as A", |text| text.parse().ok()),
             carrier,
         })
     }
@@ -103,8 +104,10 @@ impl<'s> Flights<'s> {
 
 /// Asks for the carrier that the flight in `row` lacks.
 fn ask_for_carrier(sheet: &Sheet<'_>, field: &Field<'_>, row: usize) {
-    let names =
-        sheet.fields.iter().find(|it| matches!(it.role, Role::Unfit(it) if it.name == "carrier"));
+    let names = sheet
+        .fields
+        .iter()
+        .find(|it| matches!(it.role, Role::Unfit(it) if it.id == ColumnId::Carrier));
     let choices = [Choice {
         text: "All such flights belong to one airline".to_owned(),
         answer: Answer::Carrier,
@@ -112,7 +115,8 @@ fn ask_for_carrier(sheet: &Sheet<'_>, field: &Field<'_>, row: usize) {
     .into_iter();
     let translated = names.and_then(|field| {
         let values = [(field.texts().next()?.text().to_owned(), "RB".to_owned())].into();
-        let choices = crate::ColumnLayout { values, ..crate::ColumnLayout::named("carrier") };
+        let choices =
+            crate::ColumnLayout { values, ..crate::ColumnLayout::named(ColumnId::Carrier.name()) };
         Some(
             sheet
                 .choice_for(

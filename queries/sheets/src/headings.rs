@@ -11,7 +11,7 @@ use crate::field::{Field, Role, any_moment};
 use crate::fleet::Fleet;
 use crate::grid::Grid;
 use crate::layout::{IGNORED, Layout};
-use crate::tables::{Column, Kind, TABLES, Table, Usage, WEEKDAY_COLUMNS};
+use crate::tables::{Column, ColumnId, Kind, TABLES, Table, TableId, Usage, WEEKDAY_COLUMNS};
 use crate::values::codes::is_national_registration;
 use crate::values::dates::Calendar;
 use crate::values::days::{LANGUAGES, day_named};
@@ -85,6 +85,9 @@ struct Rank {
     base: u8,
 }
 
+/// A match of the field at a position with a column.
+type Candidate = (Rank, usize, &'static Column);
+
 /// How well a sheet matches a table. A better match compares greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Fit {
@@ -124,58 +127,23 @@ impl Matcher<'_> {
         let mut ranks: Vec<Option<Rank>> = vec![None; roles.len()];
         let candidates = self.candidates(table);
         for (rank, at, column) in candidates.iter().filter(|it| it.0.tier <= Tier::Forced) {
-            if matches!(roles[*at], Role::Unused(_)) && user_of(&roles, column.name).is_none() {
+            if matches!(roles[*at], Role::Unused(_)) && user_of(&roles, column.id).is_none() {
                 (roles[*at], ranks[*at]) = (Role::Used(column), Some(*rank));
             }
         }
-        let mut ties = Vec::new();
-        for (rank, at, column) in &candidates {
-            if matches!(roles[*at], Role::Unused(None)) {
-                let user = user_of(&roles, column.name);
-                ties.extend(
-                    user.filter(|user| ranks[*user] == Some(*rank) && rank.tier < Tier::Forced)
-                        .map(|user| (user, *at)),
-                );
-                roles[*at] = match (rank.tier, user) {
-                    (Tier::Unfit, None) => Role::Unfit(column),
-                    (Tier::Near, None) => Role::Unused(Some(column)),
-                    (Tier::Exact | Tier::Loose | Tier::Unscheduled | Tier::Doubtful, Some(_)) => {
-                        Role::Twin(column)
-                    }
-                    _ => continue,
-                };
-            }
-        }
+        let ties = assign_unused(&candidates, &ranks, &mut roles);
         self.release_unneeded(table, &mut roles);
-        let used = || {
-            (0..roles.len()).filter_map(|at| {
-                if let Role::Used(column) = roles[at] { Some((at, column)) } else { None }
-            })
-        };
-        // A file with aircraft and rotations is a tail assignment, although two other tables have both columns too.
-        let counts = |(at, column): &(usize, &Column)| {
-            column.usage != Usage::ImportOnly
-                && column.name != "aircraft"
-                && ranks[*at].is_none_or(|it| it.tier < Tier::Forced)
-        };
-        let is_complete = table.missing(|name| user_of(&roles, name).is_some()).is_empty();
-        let fit = Fit {
-            known: used().filter(counts).count(),
-            is_complete,
-            unknown: Reverse(roles.len() - used().count()),
-        };
-        let doubtful = used()
-            .map(|(at, _)| at)
-            .filter(|at| ranks[*at].is_some_and(|it| it.tier == Tier::Doubtful))
-            .collect();
+        let is_doubtful = |at: &usize| ranks[*at].is_some_and(|it| it.tier == Tier::Doubtful);
+        let doubtful = (0..roles.len()).filter(is_doubtful).collect();
+        let fit = fit_of(table, &roles, &ranks);
         Assignment { table, roles, ties, doubtful, fit }
     }
 
     /// Returns all matches of a field and a column, with the best first.
-    fn candidates(&self, table: &'static Table) -> Vec<(Rank, usize, &'static Column)> {
+    fn candidates(&self, table: &'static Table) -> Vec<Candidate> {
         let mut candidates = Vec::new();
         let weekdays =
-            if table.column(WEEKDAY_COLUMNS[0]).is_some() { self.weekdays() } else { Vec::new() };
+            if table.get(ColumnId::Monday).is_some() { self.weekdays() } else { Vec::new() };
         for (at, field) in self
             .fields
             .iter()
@@ -186,7 +154,7 @@ impl Matcher<'_> {
             let own = folded(field.heading);
             for column in table.columns {
                 let is_named = match weekdays.get(at).filter(|_| column.kind == Kind::Mark) {
-                    Some(day) => day.is_some_and(|day| WEEKDAY_COLUMNS[day] == column.name),
+                    Some(day) => day.is_some_and(|day| WEEKDAY_COLUMNS[day] == column.id),
                     None => {
                         !own.is_empty()
                             && [column.name, column.title()].iter().any(|it| folded(it) == own)
@@ -328,7 +296,7 @@ impl Matcher<'_> {
             pattern.len() > 1 || field.is_mostly(|text| any_moment(text, self.calendar).is_some())
         };
         let tier = match column.kind {
-            Kind::Airport if has_side || column.name == "code" => Tier::Loose,
+            Kind::Airport if has_side || column.id == ColumnId::Code => Tier::Loose,
             Kind::Time(_) if has_side && is_clock() => Tier::Loose,
             Kind::Minutes => Tier::Near,
             Kind::Registration if pattern == ["registration"] => Tier::Near,
@@ -337,52 +305,112 @@ impl Matcher<'_> {
         field.fits(column, self.calendar).then_some(tier)
     }
 
-    /// Releases the columns that are useful only together with others which the sheet lacks.
+    /// Releases the columns that other columns replace, and those that are useful only with others which the sheet lacks.
     fn release_unneeded(&self, table: &Table, roles: &mut [Role]) {
-        let field = |name: &str| user_of(roles, name).map(|at| &self.fields[at]);
-        let has_parts = field("month").is_some() && field("day").is_some();
-        let is_dated =
-            |text: &str| any_moment(text, self.calendar).is_some_and(|it| it.date.is_some());
-        let has_date = has_parts
-            || field("day_of_origin").is_some()
-            || field("departure_time").is_some_and(|it| it.is_mostly(is_dated));
-        let stage = |name| field(name).map(|it| it.meaning.stage);
-        let (departure, arrival, block) =
-            (stage("departure_time"), stage("arrival_time"), stage("block_time"));
-        // Beside a scheduled and a plain departure, a plain arrival is not the scheduled one.
-        let is_like_arrival = |(field, role): (&Field<'_>, &Role)| {
-            matches!(role, Role::Twin(it) if it.name == "departure_time")
-                && Some(field.meaning.stage) == arrival
-        };
-        let is_arrival_worse = arrival > departure
-            && (arrival >= Some(Stage::Estimated)
-                || self.fields.iter().zip(&*roles).any(is_like_arrival));
-        let has_airports =
-            field("departure_airport").is_some() && field("arrival_airport").is_some();
-        for (role, field) in
-            roles.iter_mut().zip(self.fields).filter(|(_, it)| it.choices.column.is_none())
-        {
+        let has = |id| user_of(roles, id).is_some();
+        let has_date_parts = has(ColumnId::Month) && has(ColumnId::Day);
+        let has_airports = has(ColumnId::DepartureAirport) && has(ColumnId::ArrivalAirport);
+        let has_dated_departures =
+            self.used(roles, ColumnId::DepartureTime).is_some_and(|it| it.is_dated(self.calendar));
+        let has_date = has_date_parts || has(ColumnId::DayOfOrigin) || has_dated_departures;
+        let is_undated_legs = table.id == TableId::Legs && !has_date;
+        let unscheduled = self.unscheduled_end(roles);
+
+        for (role, field) in roles.iter_mut().zip(self.fields) {
             let Role::Used(column) = *role else { continue };
-            *role = match column.name {
-                "year" | "month" | "day" if !has_parts => Role::Unused(None),
-                "days_of_operation" if table.name == "legs" && !has_date => Role::Unused(None),
-                "route" if has_airports => Role::Twin(column),
-                "arrival_time" if is_arrival_worse && block.is_some() && block < arrival => {
-                    Role::Twin(column)
+            if field.choices.column.is_some() {
+                continue;
+            }
+            *role = match column.id {
+                ColumnId::Year | ColumnId::Month | ColumnId::Day if !has_date_parts => {
+                    Role::Unused(None)
                 }
-                "block_time"
-                    if field.meaning.stage >= Stage::Estimated
-                        && arrival.is_some()
-                        && arrival < block =>
-                {
-                    Role::Twin(column)
-                }
+                ColumnId::DaysOfOperation if is_undated_legs => Role::Unused(None),
+                ColumnId::Route if has_airports => Role::Twin(column),
+                id if Some(id) == unscheduled => Role::Twin(column),
                 _ => continue,
             };
         }
     }
+
+    /// If a sheet has both an arrival and a block time, and only one of them is part of the schedule, returns the other.
+    fn unscheduled_end(&self, roles: &[Role]) -> Option<ColumnId> {
+        let stage = |id| self.used(roles, id).map(|it| it.meaning.stage);
+        let arrival = stage(ColumnId::ArrivalTime)?;
+        let block_time = stage(ColumnId::BlockTime)?;
+        if block_time >= Stage::Estimated && block_time > arrival {
+            return Some(ColumnId::BlockTime);
+        }
+        let is_worse_than_departure =
+            stage(ColumnId::DepartureTime).is_none_or(|departure| arrival > departure);
+        // Beside a scheduled and a plain departure, a plain arrival is not the scheduled one.
+        let is_unscheduled =
+            arrival >= Stage::Estimated || self.has_second_departure(roles, arrival);
+        if is_unscheduled && is_worse_than_departure && arrival > block_time {
+            return Some(ColumnId::ArrivalTime);
+        }
+        None
+    }
+
+    /// Returns whether an unused column has departure times of a stage.
+    fn has_second_departure(&self, roles: &[Role], stage: Stage) -> bool {
+        self.fields.iter().zip(roles).any(|(field, role)| {
+            let is_departure = matches!(role, Role::Twin(it) if it.id == ColumnId::DepartureTime);
+            is_departure && field.meaning.stage == stage
+        })
+    }
+
+    fn used(&self, roles: &[Role], id: ColumnId) -> Option<&Field<'_>> {
+        user_of(roles, id).map(|at| &self.fields[at])
+    }
 }
 
-fn user_of(roles: &[Role], name: &str) -> Option<usize> {
-    roles.iter().position(|role| matches!(role, Role::Used(column) if column.name == name))
+/// Returns the position of the field that is used as a column.
+fn user_of(roles: &[Role], id: ColumnId) -> Option<usize> {
+    roles.iter().position(|role| matches!(role, Role::Used(column) if column.id == id))
+}
+
+/// Gives their roles to the candidates that are not used. Returns the pairs of a used field and an equally good one.
+fn assign_unused(
+    candidates: &[Candidate],
+    ranks: &[Option<Rank>],
+    roles: &mut [Role],
+) -> Vec<(usize, usize)> {
+    let mut ties = Vec::new();
+    for &(rank, at, column) in candidates {
+        if !matches!(roles[at], Role::Unused(None)) {
+            continue;
+        }
+        match user_of(roles, column.id) {
+            Some(user) if rank.tier < Tier::Forced => {
+                roles[at] = Role::Twin(column);
+                if ranks[user] == Some(rank) {
+                    ties.push((user, at));
+                }
+            }
+            None if rank.tier == Tier::Unfit => roles[at] = Role::Unfit(column),
+            None if rank.tier == Tier::Near => roles[at] = Role::Unused(Some(column)),
+            _ => {}
+        }
+    }
+    ties
+}
+
+/// Returns how well the used fields match a table. A field that the layout selects has no rank.
+fn fit_of(table: &Table, roles: &[Role], ranks: &[Option<Rank>]) -> Fit {
+    let (mut known, mut unknown) = (0, 0);
+    for (role, rank) in roles.iter().zip(ranks) {
+        let Role::Used(column) = role else {
+            unknown += 1;
+            continue;
+        };
+        // A file with aircraft and rotations is a tail assignment, although two other tables have both columns too.
+        let is_typical = column.usage != Usage::ImportOnly && column.id != ColumnId::Aircraft;
+        let cells_match = rank.is_none_or(|it| it.tier < Tier::Forced);
+        if is_typical && cells_match {
+            known += 1;
+        }
+    }
+    let is_complete = table.missing(|id| user_of(roles, id).is_some()).is_empty();
+    Fit { known, is_complete, unknown: Reverse(unknown) }
 }

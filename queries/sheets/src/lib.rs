@@ -31,6 +31,7 @@ mod format;
 pub mod formula;
 mod grid;
 mod headings;
+mod ids;
 pub mod known_airports;
 pub mod layout;
 mod legs;

@@ -9,6 +9,7 @@ use crate::layout::{ColumnLayout, invalid};
 use crate::parsed::Parsed;
 use crate::plain::AIRPORT;
 use crate::sheet::{First, Sheet};
+use crate::tables::ColumnId;
 use crate::time_modes::{UTC, own_base};
 use crate::values::codes;
 use crate::values::dates::date_text;
@@ -41,13 +42,13 @@ pub(crate) struct Periods<'s> {
 
 impl<'s> Periods<'s> {
     pub(crate) fn read(sheet: &'s Sheet<'s>, known: &Known) -> Result<Self> {
-        let dates = ["starts_at", "ends_at"].map(|name| {
-            sheet.parse(name, "a date with a time, such as 2026-11-23 08:05", |it| {
+        let dates = [ColumnId::StartsAt, ColumnId::EndsAt].map(|id| {
+            sheet.parse(id, "a date with a time, such as 2026-11-23 08:05", |it| {
                 infinite(it).or_else(|| moment(it, &sheet.calendar))
             })
         });
-        let clocks = sheet.parse_together(["start_time", "end_time"], &TIMES)?;
-        let airports = sheet.parse("airport", AIRPORT, codes::airport);
+        let clocks = sheet.parse_together([ColumnId::StartTime, ColumnId::EndTime], &TIMES)?;
+        let airports = sheet.parse(ColumnId::Airport, AIRPORT, codes::airport);
         let zones = Zones::new(sheet, airports.values.iter().flatten().copied(), &known.zones)?;
         // The clock can be in the heading of the date or in that of the time.
         let timed = |end: usize| -> Result<&Parsed<'s, Moment>> {
@@ -139,7 +140,7 @@ fn covers_last_day(
     }
     // A workbook has a time at midnight as a date.
     let is_exact = sheet.name.is_some()
-        && (sheet.has("id")
+        && (sheet.has(ColumnId::Id)
             || dates.iter().flat_map(|it| it.values.iter().flatten()).any(|it| it.clock.is_some()));
     let whole_day = |row: &usize| {
         Some((

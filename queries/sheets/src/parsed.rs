@@ -13,7 +13,7 @@ use crate::notation::{MIXED, Notation, Notations};
 use crate::options::DateOrder;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
-use crate::tables::Kind;
+use crate::tables::{ColumnId, Kind};
 use crate::values::dates::{date_text, has_order};
 use crate::values::is_placeholder;
 use crate::values::times::moment;
@@ -44,6 +44,11 @@ impl<'s, T> Parsed<'s, T> {
             .flat_map(|it| &it.values)
             .map(|it| Some(it).filter(is_text).and_then(|it| parse(it.text())));
         Self { sheet, field, values: values.collect(), expected }
+    }
+
+    /// Returns the values of a column that is not read.
+    pub(crate) fn absent(sheet: &'s Sheet<'s>) -> Self {
+        Self::new(sheet, None, "", |_| None)
     }
 
     /// Returns the value in a row, unless its cell is blank or a placeholder such as `NULL`.
@@ -152,14 +157,14 @@ fn state_of(field: &Field<'_>) -> SqlState {
 }
 
 impl<'s> Sheet<'s> {
-    /// Parses the table's column `name`, whose values have one notation.
+    /// Parses the table's column `id`, whose values have one notation.
     pub(crate) fn parse<T>(
         &'s self,
-        name: &str,
+        id: ColumnId,
         expected: &'static str,
         parse: impl FnMut(&'s str) -> Option<T>,
     ) -> Parsed<'s, T> {
-        Parsed::new(self, self.field(name), expected, parse)
+        Parsed::new(self, self.field(id), expected, parse)
     }
 
     /// Parses a field in the notation with a name.
@@ -203,14 +208,14 @@ impl<'s> Sheet<'s> {
         }
     }
 
-    /// Parses the table's columns `names`, which share a notation unless their layouts or units differ.
+    /// Parses the table's columns `ids`, which share a notation unless their layouts or units differ.
     pub(crate) fn parse_together<T: PartialEq, const N: usize>(
         &'s self,
-        names: [&str; N],
+        ids: [ColumnId; N],
         notations: &Notations<T>,
     ) -> Result<[Parsed<'s, T>; N]> {
-        let mut columns = names.map(|name| {
-            self.parse(name, notations.expected, |text| (notations.plain)(text, &self.calendar))
+        let mut columns = ids.map(|id| {
+            self.parse(id, notations.expected, |text| (notations.plain)(text, &self.calendar))
         });
         let mut open = Vec::new();
         for column in &mut columns {

@@ -17,7 +17,7 @@ use crate::maintenance::Periods;
 use crate::parsed::Parsed;
 use crate::rows::{Order, Rows, Value, flight_values};
 use crate::sheet::{First, Sheet};
-use crate::tables::{Column, Kind, Usage};
+use crate::tables::{Column, ColumnId, Kind, TableId, Usage};
 use crate::values::durations::GROUND_TIMES;
 use crate::values::{clock_text, codes, whole_number};
 use crate::{Budget, Known};
@@ -43,7 +43,7 @@ impl<'s> PlainColumns<'s> {
             .table
             .columns
             .iter()
-            .filter(|it| it.is_imported() && sheet.has(it.name) && is_plain(it));
+            .filter(|it| it.is_imported() && sheet.has(it.id) && is_plain(it));
         Ok(Self {
             columns: columns
                 .map(|column| Ok((column, parse(sheet, column, known)?)))
@@ -51,15 +51,15 @@ impl<'s> PlainColumns<'s> {
         })
     }
 
-    pub(crate) fn names(&self) -> impl Iterator<Item = &'static str> {
-        self.columns.iter().map(|(column, _)| column.name)
+    pub(crate) fn ids(&self) -> impl Iterator<Item = ColumnId> {
+        self.columns.iter().map(|(column, _)| column.id)
     }
 
     /// Appends the values of a row.
     pub(crate) fn push(&self, row: usize, values: &mut Vec<Value>) -> Result<()> {
         for (column, parsed) in &self.columns {
             // An unnamed rotation has an empty name.
-            let value = if column.usage == Usage::Required && column.name != "name" {
+            let value = if column.usage == Usage::Required && column.id != ColumnId::Name {
                 Some(parsed.required(row)?)
             } else {
                 parsed.get(row)?
@@ -79,12 +79,12 @@ fn parse<'s>(
     known: &mut Known,
 ) -> Result<Parsed<'s, Datum>> {
     let with =
-        |expected, parse: &dyn Fn(&str) -> Option<Datum>| sheet.parse(column.name, expected, parse);
+        |expected, parse: &dyn Fn(&str) -> Option<Datum>| sheet.parse(column.id, expected, parse);
     let code = |code: &dyn ToString| Datum::text(code.to_string());
     Ok(match column.kind {
         Kind::Name => names(sheet, column),
         Kind::Id => with("an id from an export", &|text| text.parse().ok().map(Datum::Uuid)),
-        Kind::Number if column.name == "revision" => {
+        Kind::Number if column.id == ColumnId::Revision => {
             with("a whole number", &|text| whole_number(text).parse().ok().map(Datum::Int8))
         }
         Kind::Number => {
@@ -117,14 +117,14 @@ fn names<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'s, Datum>
     let is_valid =
         |text: &&str| sheet.name.is_some() || !text.contains([char::REPLACEMENT_CHARACTER, '\0']);
     let mut parsed =
-        sheet.parse(column.name, EXPECTED, |text| Some(text).filter(is_valid).map(Datum::text));
+        sheet.parse(column.id, EXPECTED, |text| Some(text).filter(is_valid).map(Datum::text));
     for (datum, value) in
         parsed.values.iter_mut().zip(parsed.field.iter().flat_map(|it| &it.values))
     {
         let is_spaces = value.cell.kind != CellKind::Fault
             && value.text().is_empty()
             && !value.cell.text.is_empty();
-        if column.name == "name" && (datum.is_some() || is_spaces) {
+        if column.id == ColumnId::Name && (datum.is_some() || is_spaces) {
             *datum = Some(Datum::text(value.cell.text));
         } else if column.usage == Usage::Interpreted
             && codes::is_unassigned(value.text())
@@ -156,15 +156,12 @@ fn registrations<'s>(
             codes::optional_registration(whole_number(text))
         }
     };
-    let written = sheet
-        .field(column.name)
-        .into_iter()
-        .flat_map(Field::texts)
-        .filter_map(|it| read(it.text()));
-    if sheet.table.has_legs() || sheet.table.name == "airplanes" {
+    let written =
+        sheet.field(column.id).into_iter().flat_map(Field::texts).filter_map(|it| read(it.text()));
+    if sheet.table.has_legs() || sheet.table.id == TableId::Airplanes {
         known.fleet.add(written, is_required);
     }
-    sheet.parse(column.name, "a registration", |text| {
+    sheet.parse(column.id, "a registration", |text| {
         let Some(written) = read(text) else {
             let ignore =
                 || sheet.ignore(|| format!("{} as a registration (read as empty)", quoted(text)));
@@ -180,7 +177,7 @@ fn registrations<'s>(
 
 /// Reads the codes of aircraft types. If some values are names instead, it asks before it drops them.
 fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'s, Datum> {
-    let parsed = sheet.parse(column.name, "an aircraft type such as 320", |text| {
+    let parsed = sheet.parse(column.id, "an aircraft type such as 320", |text| {
         codes::aircraft_type(text).map(|it| Datum::text(it.as_str()))
     });
     let Some(field) = parsed.field.filter(|_| column.usage != Usage::Required) else {
@@ -214,11 +211,11 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
 }
 
 fn ground_times<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Result<Parsed<'s, Datum>> {
-    let [times] = sheet.parse_together([column.name], &GROUND_TIMES)?;
+    let [times] = sheet.parse_together([column.id], &GROUND_TIMES)?;
     for (time, value) in times.values.iter().zip(times.field.iter().flat_map(|it| &it.values)) {
         // `45:00` is 45 hours.
         if let Some(time) = time.filter(|time| {
-            *time >= DAY && value.text().contains(':') && !sheet.has("revision")
+            *time >= DAY && value.text().contains(':') && !sheet.has(ColumnId::Revision)
                 || value.cell.kind == CellKind::HiddenDays
         }) {
             times.doubt(value.row, || {
@@ -233,17 +230,20 @@ fn ground_times<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Result<Par
 pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>) -> Result<Rows> {
     let is_plain = |it: &Column| {
         !matches!(
-            (it.kind, it.name),
-            (Kind::Flight | Kind::Instant | Kind::Clock, _) | (_, "carrier" | "suffix")
+            (it.kind, it.id),
+            (Kind::Flight | Kind::Instant | Kind::Clock, _)
+                | (_, ColumnId::Carrier | ColumnId::Suffix)
         )
     };
     let plain = PlainColumns::read(sheet, known, is_plain)?;
-    let flights = sheet.has("flight_number").then(|| Flights::read(sheet)).transpose()?;
+    let flights = sheet.has(ColumnId::FlightNumber).then(|| Flights::read(sheet)).transpose()?;
     let periods =
-        sheet.table.column("starts_at").map(|_| Periods::read(sheet, known)).transpose()?;
-    let mut columns: Vec<&str> = plain.names().collect();
-    columns.extend(flights.iter().flat_map(|_| ["carrier", "flight_number", "suffix"]));
-    columns.extend(periods.iter().flat_map(|_| ["starts_at", "ends_at"]));
+        sheet.table.get(ColumnId::StartsAt).map(|_| Periods::read(sheet, known)).transpose()?;
+    let mut columns: Vec<ColumnId> = plain.ids().collect();
+    columns.extend(
+        flights.iter().flat_map(|_| [ColumnId::Carrier, ColumnId::FlightNumber, ColumnId::Suffix]),
+    );
+    columns.extend(periods.iter().flat_map(|_| [ColumnId::StartsAt, ColumnId::EndsAt]));
     let (mut rows, mut values) = (Rows::new(sheet.table, columns), Vec::new());
     sheet.each_row(|row| {
         values.clear();
@@ -267,7 +267,9 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     })?;
     let mut order: Vec<u32> = (0..).take(rows.lines.len()).collect();
     order.sort_by(|one, other| compare_values(rows.own(*one), rows.own(*other)));
-    if let (Some(code), Some(zone)) = (rows.position("code"), rows.position("time_zone")) {
+    if let (Some(code), Some(zone)) =
+        (rows.position(ColumnId::Code), rows.position(ColumnId::TimeZone))
+    {
         for own in order.iter().map(|row| rows.own(*row)) {
             let text = |at: usize| {
                 if let Value::Stated(Datum::Text(text)) = &own[at] { text.as_str() } else { "" }

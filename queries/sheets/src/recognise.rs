@@ -10,7 +10,7 @@ use crate::grid::Grid;
 use crate::headings::{Assignment, Matcher, heading_row};
 use crate::layout::{IGNORED, Layout, column_key, invalid, sheet_key};
 use crate::report::Topic;
-use crate::tables::{TABLES, Table};
+use crate::tables::{ColumnId, TABLES, Table, TableId};
 use crate::values::codes;
 use crate::values::dates::Calendar;
 use crate::words::folded;
@@ -91,11 +91,11 @@ pub(crate) fn recognise<'g>(
     }
     // An exported workbook has its flights in both forms.
     if found.iter().any(|it| {
-        it.table().is_some_and(|it| it.name == "legs")
-            && it.fields.iter().any(|it| it.column().is_some_and(|it| it.name == "id"))
+        it.table().is_some_and(|it| it.id == TableId::Legs)
+            && it.fields.iter().any(|it| it.column().is_some_and(|it| it.id == ColumnId::Id))
     }) {
         for sheet in
-            found.iter_mut().filter(|it| it.table().is_some_and(|it| it.name == "timetable"))
+            found.iter_mut().filter(|it| it.table().is_some_and(|it| it.id == TableId::Timetable))
         {
             sheet.edited_rows = sheet.find_edited_rows(calendar);
             match &sheet.edited_rows {

@@ -5,21 +5,21 @@ use rotabase_values::Datum;
 
 use crate::grid::index;
 use crate::stamps::Export;
-use crate::tables::Table;
+use crate::tables::{ColumnId, Table};
 
 /// The columns that the rows of legs begin with.
-pub(crate) const LEG_COLUMNS: [&str; 11] = [
-    "carrier",
-    "flight_number",
-    "suffix",
-    "day_of_origin",
-    "departure_airport",
-    "arrival_airport",
-    "departure_time",
-    "arrival_time",
-    "departure_utc_offset",
-    "arrival_utc_offset",
-    "leg_sequence",
+pub(crate) const LEG_COLUMNS: [ColumnId; 11] = [
+    ColumnId::Carrier,
+    ColumnId::FlightNumber,
+    ColumnId::Suffix,
+    ColumnId::DayOfOrigin,
+    ColumnId::DepartureAirport,
+    ColumnId::ArrivalAirport,
+    ColumnId::DepartureTime,
+    ColumnId::ArrivalTime,
+    ColumnId::DepartureUtcOffset,
+    ColumnId::ArrivalUtcOffset,
+    ColumnId::LegSequence,
 ];
 
 /// The value that a row gives to a column.
@@ -68,9 +68,9 @@ pub struct Rows {
     pub table: &'static Table,
     /// The position of the sheet, as in its [`SheetReport`](crate::SheetReport).
     pub sheet: usize,
-    /// The names of the columns. Besides those of the table's [target](Table::target), legs can have `rotation` with a
+    /// The columns. Besides those of the table's [target](Table::target), legs can have `rotation` with a
     /// name and `registration`.
-    pub columns: Vec<&'static str>,
+    pub columns: Vec<ColumnId>,
     /// The export from which the rows of a timetable stem.
     pub export: Export,
     /// The line of each row of the sheet.
@@ -89,7 +89,7 @@ pub(crate) enum Order {
 }
 
 impl Rows {
-    pub(crate) fn new(table: &'static Table, columns: Vec<&'static str>) -> Self {
+    pub(crate) fn new(table: &'static Table, columns: Vec<ColumnId>) -> Self {
         Self {
             table,
             sheet: 0,
@@ -119,8 +119,8 @@ impl Rows {
     }
 
     /// Returns the position of a column.
-    pub fn position(&self, name: &str) -> Option<usize> {
-        self.columns.iter().position(|it| *it == name)
+    pub fn position(&self, id: ColumnId) -> Option<usize> {
+        self.columns.iter().position(|it| *it == id)
     }
 
     /// Returns the values that a row of the sheet has by itself.

@@ -13,7 +13,7 @@ use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::options::Options;
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
-use crate::tables::{Column, Table, Usage};
+use crate::tables::{Column, ColumnId, Table, TableId, Usage};
 use crate::values::dates::Calendar;
 
 /// The words that begin a row of totals.
@@ -104,42 +104,37 @@ impl<'g> Sheet<'g> {
         // A merged cell repeats its value.
         let is_single = first.cell.kind != CellKind::Fault
             && values.clone().all(|it| it.text() == first.text());
+        let has_legs = self.table.has_legs();
         // A code has no spaces, whereas the name of a rotation can.
-        let has_code_key = matches!(self.table.name, "airports" | "airplanes");
-        let label = self
-            .fields
-            .iter()
-            .map(|it| it.value(row).text())
-            .find(|it| !it.is_empty())
-            .unwrap_or_default();
-        let is_total = |total: &&str| {
-            label.split_at_checked(total.len()).is_some_and(|(word, rest)| {
-                word.eq_ignore_ascii_case(total)
-                    && (rest.is_empty() || rest.starts_with([' ', ':']))
-            })
-        };
-        let is_incomplete = || {
-            read.iter().any(|it| {
-                it.column().is_some_and(|it| it.usage == Usage::Required)
-                    && it.value(row).text().is_empty()
-            })
-        };
-        let has_few_values = || {
-            self.table.has_legs()
-                && values.clone().filter(|it| it.text() != first.text()).count() <= 1
-        };
-        if TOTALS.iter().any(is_total) && (is_incomplete() || has_code_key || has_few_values()) {
-            Some("total")
-        } else if is_single
-            && read.len() > 1
-            && (self.table.has_legs() || has_code_key && first.text().contains(' '))
-        {
-            Some("a single value")
-        } else {
-            (self.table.name != "rotations"
-                && read.iter().all(|it| it.value(row).text() == it.heading))
-            .then_some("repeated headings")
+        let has_code_key = matches!(self.table.id, TableId::Airports | TableId::Airplanes);
+
+        if self.begins_like_total(row) {
+            let is_required =
+                |field: &Field<'_>| field.column().is_some_and(|it| it.usage == Usage::Required);
+            let is_incomplete =
+                read.iter().any(|it| is_required(it) && it.value(row).text().is_empty());
+            let other_values = values.filter(|it| it.text() != first.text()).count();
+            let is_too_short_for_leg = has_legs && other_values <= 1;
+            if is_incomplete || has_code_key || is_too_short_for_leg {
+                return Some("total");
+            }
         }
+        let is_phrase = has_code_key && first.text().contains(' ');
+        if is_single && read.len() > 1 && (has_legs || is_phrase) {
+            return Some("a single value");
+        }
+        let repeats_headings = read.iter().all(|it| it.value(row).text() == it.heading);
+        (repeats_headings && self.table.id != TableId::Rotations).then_some("repeated headings")
+    }
+
+    /// Returns whether the first value of a row begins with one of [`TOTALS`].
+    fn begins_like_total(&self, row: usize) -> bool {
+        let mut texts = self.fields.iter().map(|it| it.value(row).text());
+        let label = texts.find(|it| !it.is_empty()).unwrap_or_default();
+        TOTALS.iter().any(|total| {
+            let Some((word, rest)) = label.split_at_checked(total.len()) else { return false };
+            word.eq_ignore_ascii_case(total) && (rest.is_empty() || rest.starts_with([' ', ':']))
+        })
     }
 
     /// Fails if the fields of a CSV line have shifted.
@@ -191,13 +186,13 @@ impl<'g> Sheet<'g> {
         Ok(())
     }
 
-    /// Returns the field of the table's column `name`, if the sheet has it.
-    pub(crate) fn field(&self, name: &str) -> Option<&Field<'g>> {
-        self.fields.iter().find(|it| it.column().is_some_and(|column| column.name == name))
+    /// Returns the field of the table's column `id`, if the sheet has it.
+    pub(crate) fn field(&self, id: ColumnId) -> Option<&Field<'g>> {
+        self.fields.iter().find(|it| it.column().is_some_and(|column| column.id == id))
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
-        self.field(name).is_some()
+    pub(crate) fn has(&self, id: ColumnId) -> bool {
+        self.field(id).is_some()
     }
 
     /// Names a cell for a message.

@@ -19,36 +19,36 @@ use crate::legs::date;
 use crate::parsed::Parsed;
 use crate::recognise::Recognised;
 use crate::sheet::Sheet;
-use crate::tables::Kind;
+use crate::tables::{ColumnId, Kind};
 use crate::time_modes::own_base;
 use crate::values::dates::{Calendar, weekday};
 use crate::values::times::{TimeBase, moment};
 use crate::values::whole_number;
 
 /// The name of the column.
-pub const STAMP: &str = "export_stamp";
+pub const STAMP: &str = ColumnId::ExportStamp.name();
 
 /// The columns that a stamp repeats. They follow the time mode, the exporting database, the row's number and the number of
 /// rows. `|` separates all parts.
-pub const STAMPED: [&str; 18] = [
-    "carrier",
-    "flight_number",
-    "suffix",
-    "period_from",
-    "period_to",
-    "days_of_operation",
-    "frequency_rate",
-    "departure_airport",
-    "arrival_airport",
-    "departure_time",
-    "arrival_time",
-    "departure_day_offset",
-    "arrival_day_offset",
-    "aircraft_type",
-    "service_type",
-    "operating_carrier",
-    "departure_utc_offset",
-    "arrival_utc_offset",
+pub const STAMPED: [ColumnId; 18] = [
+    ColumnId::Carrier,
+    ColumnId::FlightNumber,
+    ColumnId::Suffix,
+    ColumnId::PeriodFrom,
+    ColumnId::PeriodTo,
+    ColumnId::DaysOfOperation,
+    ColumnId::FrequencyRate,
+    ColumnId::DepartureAirport,
+    ColumnId::ArrivalAirport,
+    ColumnId::DepartureTime,
+    ColumnId::ArrivalTime,
+    ColumnId::DepartureDayOffset,
+    ColumnId::ArrivalDayOffset,
+    ColumnId::AircraftType,
+    ColumnId::ServiceType,
+    ColumnId::OperatingCarrier,
+    ColumnId::DepartureUtcOffset,
+    ColumnId::ArrivalUtcOffset,
 ];
 
 struct Stamp<'t> {
@@ -71,15 +71,15 @@ impl<'t> Stamp<'t> {
         })
     }
 
-    fn cell(&self, name: &str) -> &'t str {
-        STAMPED.iter().position(|it| *it == name).map_or("", |at| self.cells[at])
+    fn cell(&self, id: ColumnId) -> &'t str {
+        STAMPED.iter().position(|it| *it == id).map_or("", |at| self.cells[at])
     }
 
     fn flight(&self) -> Option<FlightId> {
         Some(FlightId {
-            carrier: self.cell("carrier").parse().ok()?,
-            number: FlightNumber::new(self.cell("flight_number").parse().ok()?)?,
-            suffix: self.cell("suffix").parse().ok()?,
+            carrier: self.cell(ColumnId::Carrier).parse().ok()?,
+            number: FlightNumber::new(self.cell(ColumnId::FlightNumber).parse().ok()?)?,
+            suffix: self.cell(ColumnId::Suffix).parse().ok()?,
         })
     }
 
@@ -87,10 +87,10 @@ impl<'t> Stamp<'t> {
     fn differs(&self, field: &Field<'_>, row: usize, calendar: &Calendar) -> bool {
         let value = field.value(row);
         let Some(column) = field.column() else { return !value.text().is_empty() };
-        let (text, exported) = (value.text(), self.cell(column.name));
+        let (text, exported) = (value.text(), self.cell(column.id));
         let parsed = |text| moment(text, calendar).map(|it| (it.written(0), it.base));
         match column.kind {
-            _ if column.name == STAMP || !column.is_imported() => false,
+            _ if column.id == ColumnId::ExportStamp || !column.is_imported() => false,
             _ if value.cell.kind == CellKind::Fault => true,
             Kind::Time(_) if own_base(field).ok().flatten().as_ref() != Some(&self.base) => true,
             Kind::Date | Kind::Time(_) => parsed(text) != parsed(exported),
@@ -100,29 +100,40 @@ impl<'t> Stamp<'t> {
 
     fn series(&self) -> Option<ExportedSeries> {
         let calendar = Calendar::default();
-        let number = |name: &str| self.cell(name).parse::<i16>().ok().map(i64::from);
-        let day = |name| i32::try_from(date(self.cell(name), &calendar)?).ok();
-        let airport = |name| self.cell(name).parse().ok();
-        let time = |end: &str| {
-            let clock = moment(self.cell(&format!("{end}_time")), &calendar)?.clock?;
+        let number = |id| self.cell(id).parse::<i16>().ok().map(i64::from);
+        let day = |id| i32::try_from(date(self.cell(id), &calendar)?).ok();
+        let airport = |id| self.cell(id).parse().ok();
+        let time = |time, day_offset, utc_offset| {
+            let clock = moment(self.cell(time), &calendar)?.clock?;
             let is_local = self.base == TimeBase::Local;
-            let offset = if is_local { number(&format!("{end}_utc_offset"))? } else { 0 };
-            Some(number(&format!("{end}_day_offset"))? * DAY + clock - offset * MINUTE)
+            let offset = if is_local { number(utc_offset)? } else { 0 };
+            Some(number(day_offset)? * DAY + clock - offset * MINUTE)
         };
-        let weekdays = self.cell("days_of_operation").bytes().rev();
+        let weekdays = self.cell(ColumnId::DaysOfOperation).bytes().rev();
         Some(ExportedSeries {
             source: self.source.to_owned(),
             flight: self.flight()?,
             lines: Vec::new(),
             has_skipped_rows: false,
-            period: [day("period_from")?, day("period_to")?],
+            period: [day(ColumnId::PeriodFrom)?, day(ColumnId::PeriodTo)?],
             weekdays: weekdays.fold(0, |days, mark| days << 1 | u8::from(mark != b'.')),
-            weeks: self.cell("frequency_rate").parse().ok().filter(|it| *it > 0)?,
-            airports: [airport("departure_airport")?, airport("arrival_airport")?],
-            times: [time("departure")?, time("arrival")?],
-            aircraft_type: self.cell("aircraft_type").parse().ok(),
-            service_type: self.cell("service_type").parse().ok()?,
-            operating_carrier: self.cell("operating_carrier").parse().ok(),
+            weeks: self.cell(ColumnId::FrequencyRate).parse().ok().filter(|it| *it > 0)?,
+            airports: [airport(ColumnId::DepartureAirport)?, airport(ColumnId::ArrivalAirport)?],
+            times: [
+                time(
+                    ColumnId::DepartureTime,
+                    ColumnId::DepartureDayOffset,
+                    ColumnId::DepartureUtcOffset,
+                )?,
+                time(
+                    ColumnId::ArrivalTime,
+                    ColumnId::ArrivalDayOffset,
+                    ColumnId::ArrivalUtcOffset,
+                )?,
+            ],
+            aircraft_type: self.cell(ColumnId::AircraftType).parse().ok(),
+            service_type: self.cell(ColumnId::ServiceType).parse().ok()?,
+            operating_carrier: self.cell(ColumnId::OperatingCarrier).parse().ok(),
         })
     }
 }
@@ -194,12 +205,15 @@ pub struct Export {
 }
 
 pub(crate) fn parse<'s>(sheet: &'s Sheet<'s>) -> Parsed<'s, ExportedSeries> {
-    sheet.parse(STAMP, "an unchanged stamp from an export", |text| Stamp::parse(text)?.series())
+    sheet.parse(ColumnId::ExportStamp, "an unchanged stamp from an export", |text| {
+        Stamp::parse(text)?.series()
+    })
 }
 
 /// Returns whether a row is as it was exported.
 pub(crate) fn is_unedited(sheet: &Sheet<'_>, row: usize) -> bool {
-    let stamp = sheet.field(STAMP).and_then(|it| Stamp::parse(it.value(row).text()));
+    let stamp =
+        sheet.field(ColumnId::ExportStamp).and_then(|it| Stamp::parse(it.value(row).text()));
     stamp
         .is_some_and(|stamp| !sheet.read_fields().any(|it| stamp.differs(it, row, &sheet.calendar)))
 }
@@ -226,7 +240,8 @@ pub(crate) fn series(
 
 impl Recognised<'_> {
     fn stamps(&self) -> Option<&Field<'_>> {
-        let has_stamps = |field: &&Field<'_>| field.column().is_some_and(|it| it.name == STAMP);
+        let has_stamps =
+            |field: &&Field<'_>| field.column().is_some_and(|it| it.id == ColumnId::ExportStamp);
         self.fields.iter().find(has_stamps).filter(|it| !it.is_empty())
     }
 

@@ -3,7 +3,7 @@
 use Kind::{AircraftType, Airport, Date, Id, Instant, Minutes, Name, Number, Text, Time};
 use Usage::{Ignored, ImportOnly, Interpreted, Optional, ReadOnly, Required};
 
-use crate::stamps::STAMP;
+pub use crate::ids::{ColumnId, TableId};
 use crate::words::folded;
 
 /// The content of a column.
@@ -78,6 +78,8 @@ pub enum Usage {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct Column {
+    /// The identity.
+    pub id: ColumnId,
     /// The name in SQL and in a layout.
     pub name: &'static str,
     /// The heading in an exported workbook, followed by the other meanings that select the column, from the best to the
@@ -93,6 +95,8 @@ pub struct Column {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Table {
+    /// The identity.
+    pub id: TableId,
     /// The name in SQL, in a layout and in URLs.
     pub name: &'static str,
     /// The name on a page, and of an exported sheet.
@@ -101,43 +105,65 @@ pub struct Table {
     pub columns: &'static [Column],
 }
 
-/// Returns a column with the given fields.
+/// Returns a column of a report, which cannot be imported.
 pub const fn column(
     name: &'static str,
     headings: &'static [&'static str],
     kind: Kind,
     usage: Usage,
 ) -> Column {
-    Column { name, headings, kind, usage }
+    define(ColumnId::ExportOnly(name), headings, kind, usage)
 }
 
-/// Returns a table with the given fields.
+const fn define(
+    id: ColumnId,
+    headings: &'static [&'static str],
+    kind: Kind,
+    usage: Usage,
+) -> Column {
+    Column { id, name: id.name(), headings, kind, usage }
+}
+
+/// Returns the table of a report, which cannot be imported.
 pub const fn table(name: &'static str, title: &'static str, columns: &'static [Column]) -> Table {
-    Table { name, title, columns }
+    Table { id: TableId::ExportOnly(name), name, title, columns }
 }
 
-const VERSION: Column = column("version", &[], Number, Ignored);
-const REVISION: Column = column("revision", &["Revision"], Number, Optional);
-const FIRST_DEPARTURE: Column = column("first_departure", &["First departure"], Text, Ignored);
-const LAST_ARRIVAL: Column = column("last_arrival", &["Last arrival"], Text, Ignored);
-const GROUND_TIME: Column =
-    column("minimum_ground_time", &["Minimum ground time (min)", "Ground"], Minutes, Optional);
-const REGISTRATION: Column = column(
-    "registration",
+const fn importable(id: TableId, title: &'static str, columns: &'static [Column]) -> Table {
+    Table { id, name: id.name(), title, columns }
+}
+
+const VERSION: Column = define(ColumnId::Version, &[], Number, Ignored);
+const REVISION: Column = define(ColumnId::Revision, &["Revision"], Number, Optional);
+const FIRST_DEPARTURE: Column =
+    define(ColumnId::FirstDeparture, &["First departure"], Text, Ignored);
+const LAST_ARRIVAL: Column = define(ColumnId::LastArrival, &["Last arrival"], Text, Ignored);
+const GROUND_TIME: Column = define(
+    ColumnId::MinimumGroundTime,
+    &["Minimum ground time (min)", "Ground"],
+    Minutes,
+    Optional,
+);
+const REGISTRATION: Column = define(
+    ColumnId::Registration,
     &["Registration", "Aircraft registration", "Tail ID", "Aircraft ID", "Aircraft"],
     Kind::Registration,
     Required,
 );
-const AIRCRAFT_TYPE: Column = column(
-    "aircraft_type",
+const AIRCRAFT_TYPE: Column = define(
+    ColumnId::AircraftType,
     &["Aircraft type", "Fleet", "Fleet type", "Aircraft", "Type"],
     AircraftType,
     Optional,
 );
-const CARRIER: Column =
-    column("carrier", &["Carrier", "Flight carrier", "Carrier ID"], Kind::Carrier, Optional);
-const FLIGHT_NUMBER: Column = column(
-    "flight_number",
+const CARRIER: Column = define(
+    ColumnId::Carrier,
+    &["Carrier", "Flight carrier", "Carrier ID"],
+    Kind::Carrier,
+    Optional,
+);
+const FLIGHT_NUMBER: Column = define(
+    ColumnId::FlightNumber,
     &[
         "Flight number",
         "Carrier flight",
@@ -149,9 +175,10 @@ const FLIGHT_NUMBER: Column = column(
     Kind::Flight,
     Required,
 );
-const SUFFIX: Column = column("suffix", &["Suffix", "Flight suffix"], Kind::Letter, Optional);
-const DAY: Column = column(
-    "day_of_origin",
+const SUFFIX: Column =
+    define(ColumnId::Suffix, &["Suffix", "Flight suffix"], Kind::Letter, Optional);
+const DAY: Column = define(
+    ColumnId::DayOfOrigin,
     &[
         "Day of origin",
         "Departure date",
@@ -164,8 +191,8 @@ const DAY: Column = column(
     Date,
     Optional,
 );
-const FROM: Column = column(
-    "departure_airport",
+const FROM: Column = define(
+    ColumnId::DepartureAirport,
     &[
         "From",
         "Departure airport",
@@ -177,20 +204,20 @@ const FROM: Column = column(
     Airport,
     Required,
 );
-const TO: Column = column(
-    "arrival_airport",
+const TO: Column = define(
+    ColumnId::ArrivalAirport,
     &["To", "Arrival airport", "Arrival", "To airport", "Arrival airport ID", "Arrival ID"],
     Airport,
     Required,
 );
-const ROUTE: Column = column(
-    "route",
+const ROUTE: Column = define(
+    ColumnId::Route,
     &["Route", "Departure arrival", "From to", "Leg", "Flight route"],
     Kind::Route,
     Interpreted,
 );
-const STD: Column = column(
-    "departure_time",
+const STD: Column = define(
+    ColumnId::DepartureTime,
     &[
         "STD",
         "Departure",
@@ -202,11 +229,11 @@ const STD: Column = column(
         "Time",
         "Date time",
     ],
-    Time("departure_utc_offset"),
+    Time(ColumnId::DepartureUtcOffset.name()),
     Required,
 );
-const STA: Column = column(
-    "arrival_time",
+const STA: Column = define(
+    ColumnId::ArrivalTime,
     &[
         "STA",
         "Arrival",
@@ -216,36 +243,42 @@ const STA: Column = column(
         "To time",
         "To",
     ],
-    Time("arrival_utc_offset"),
+    Time(ColumnId::ArrivalUtcOffset.name()),
     Required,
 );
-const BLOCK_TIME: Column = column(
-    "block_time",
+const BLOCK_TIME: Column = define(
+    ColumnId::BlockTime,
     &["Block time", "Block", "Flight block", "Flight block time", "Flight time"],
     Kind::BlockTime,
     Interpreted,
 );
 const DEPARTURE_DAY: Column =
-    column("departure_day_offset", &["Departure day offset"], Number, Optional);
-const ARRIVAL_DAY: Column = column(
-    "arrival_day_offset",
+    define(ColumnId::DepartureDayOffset, &["Departure day offset"], Number, Optional);
+const ARRIVAL_DAY: Column = define(
+    ColumnId::ArrivalDayOffset,
     &["Arrival day offset", "Day offset", "Arrival day"],
     Number,
     Optional,
 );
 const SERVICE_TYPE: Column =
-    column("service_type", &["Service type", "Service"], Kind::Letter, Optional);
-const OPERATING_CARRIER: Column =
-    column("operating_carrier", &["Operating carrier", "Operating"], Kind::Carrier, Optional);
+    define(ColumnId::ServiceType, &["Service type", "Service"], Kind::Letter, Optional);
+const OPERATING_CARRIER: Column = define(
+    ColumnId::OperatingCarrier,
+    &["Operating carrier", "Operating"],
+    Kind::Carrier,
+    Optional,
+);
 const DEPARTURE_OFFSET: Column =
-    column("departure_utc_offset", &["Departure UTC offset (min)"], Kind::Offset, Optional);
+    define(ColumnId::DepartureUtcOffset, &["Departure UTC offset (min)"], Kind::Offset, Optional);
 const ARRIVAL_OFFSET: Column =
-    column("arrival_utc_offset", &["Arrival UTC offset (min)"], Kind::Offset, Optional);
-const LEG_SEQUENCE: Column = column("leg_sequence", &["Leg sequence"], Number, Optional);
-const VARIATION: Column = column("itinerary_variation", &["Itinerary variation"], Number, Optional);
-const ROTATION: Column = column("rotation", &["Rotation", "Line of flying"], Name, Interpreted);
-const DAYS: Column = column(
-    "days_of_operation",
+    define(ColumnId::ArrivalUtcOffset, &["Arrival UTC offset (min)"], Kind::Offset, Optional);
+const LEG_SEQUENCE: Column = define(ColumnId::LegSequence, &["Leg sequence"], Number, Optional);
+const VARIATION: Column =
+    define(ColumnId::ItineraryVariation, &["Itinerary variation"], Number, Optional);
+const ROTATION: Column =
+    define(ColumnId::Rotation, &["Rotation", "Line of flying"], Name, Interpreted);
+const DAYS: Column = define(
+    ColumnId::DaysOfOperation,
     &[
         "Days",
         "Operating days",
@@ -259,53 +292,60 @@ const DAYS: Column = column(
     Optional,
 );
 
-/// The names of the columns of a timetable that has one for each day of operation.
-pub(crate) const WEEKDAY_COLUMNS: [&str; 7] =
-    ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"];
+/// The columns of a timetable that has one for each day of operation.
+pub(crate) const WEEKDAY_COLUMNS: [ColumnId; 7] = [
+    ColumnId::Monday,
+    ColumnId::Tuesday,
+    ColumnId::Wednesday,
+    ColumnId::Thursday,
+    ColumnId::Friday,
+    ColumnId::Saturday,
+    ColumnId::Sunday,
+];
 
 /// The importable tables, each after those that it refers to.
 pub static TABLES: [Table; 9] = [
-    Table {
-        name: "airports",
-        title: "Airports",
-        columns: &[
-            column("code", &["Airport", "Code", "Airport ID"], Airport, Required),
+    importable(
+        TableId::Airports,
+        "Airports",
+        &[
+            define(ColumnId::Code, &["Airport", "Code", "Airport ID"], Airport, Required),
             GROUND_TIME,
-            column("time_zone", &["Time zone", "Zone"], Text, Optional),
+            define(ColumnId::TimeZone, &["Time zone", "Zone"], Text, Optional),
             REVISION,
             VERSION,
         ],
-    },
-    Table {
-        name: "rotations",
-        title: "Rotations",
-        columns: &[
-            column("name", &["Rotation"], Name, Required),
-            column("legs", &["Legs (read-only)"], Number, ReadOnly),
-            column("id", &["Rotation ID"], Id, Optional),
-            column("aircraft", &[], Text, Ignored),
+    ),
+    importable(
+        TableId::Rotations,
+        "Rotations",
+        &[
+            define(ColumnId::Name, &["Rotation"], Name, Required),
+            define(ColumnId::Legs, &["Legs (read-only)"], Number, ReadOnly),
+            define(ColumnId::Id, &["Rotation ID"], Id, Optional),
+            define(ColumnId::Aircraft, &[], Text, Ignored),
             REVISION,
             VERSION,
             FIRST_DEPARTURE,
             LAST_ARRIVAL,
         ],
-    },
-    Table {
-        name: "airplanes",
-        title: "Fleet",
-        columns: &[
+    ),
+    importable(
+        TableId::Airplanes,
+        "Fleet",
+        &[
             REGISTRATION,
             AIRCRAFT_TYPE,
             GROUND_TIME,
             REVISION,
-            column("rotation_id", &[], Id, ImportOnly),
+            define(ColumnId::RotationId, &[], Id, ImportOnly),
             VERSION,
         ],
-    },
-    Table {
-        name: "legs",
-        title: "Legs",
-        columns: &[
+    ),
+    importable(
+        TableId::Legs,
+        "Legs",
+        &[
             CARRIER,
             FLIGHT_NUMBER,
             SUFFIX,
@@ -317,14 +357,14 @@ pub static TABLES: [Table; 9] = [
             AIRCRAFT_TYPE,
             SERVICE_TYPE,
             OPERATING_CARRIER,
-            column("rotation_read_only", &["Rotation (read-only)"], Text, ReadOnly),
-            column("aircraft_read_only", &["Aircraft (read-only)"], Text, ReadOnly),
+            define(ColumnId::RotationReadOnly, &["Rotation (read-only)"], Text, ReadOnly),
+            define(ColumnId::AircraftReadOnly, &["Aircraft (read-only)"], Text, ReadOnly),
             DEPARTURE_OFFSET,
             ARRIVAL_OFFSET,
             LEG_SEQUENCE,
             VARIATION,
-            column("id", &["Leg ID"], Id, Optional),
-            column("rotation_id", &["Rotation ID"], Id, Optional),
+            define(ColumnId::Id, &["Leg ID"], Id, Optional),
+            define(ColumnId::RotationId, &["Rotation ID"], Id, Optional),
             REVISION,
             VERSION,
             Column { headings: &["Rotation", "Line of flying", "Rotation ID"], ..ROTATION },
@@ -334,21 +374,26 @@ pub static TABLES: [Table; 9] = [
             Column { usage: Interpreted, ..DAYS },
             ROUTE,
             BLOCK_TIME,
-            column("arrival_date", &["Arrival date", "Arrival day", "Arrival"], Date, Interpreted),
-            column("year", &["Year"], Kind::DatePart, Interpreted),
-            column("month", &["Month"], Kind::DatePart, Interpreted),
-            column("day", &["Day of month", "Day", "Date"], Kind::DatePart, Interpreted),
+            define(
+                ColumnId::ArrivalDate,
+                &["Arrival date", "Arrival day", "Arrival"],
+                Date,
+                Interpreted,
+            ),
+            define(ColumnId::Year, &["Year"], Kind::DatePart, Interpreted),
+            define(ColumnId::Month, &["Month"], Kind::DatePart, Interpreted),
+            define(ColumnId::Day, &["Day of month", "Day", "Date"], Kind::DatePart, Interpreted),
         ],
-    },
-    Table {
-        name: "timetable",
-        title: "Timetable",
-        columns: &[
+    ),
+    importable(
+        TableId::Timetable,
+        "Timetable",
+        &[
             CARRIER,
             FLIGHT_NUMBER,
             SUFFIX,
-            column(
-                "period_from",
+            define(
+                ColumnId::PeriodFrom,
                 &[
                     "Period from",
                     "From date",
@@ -363,14 +408,14 @@ pub static TABLES: [Table; 9] = [
                 Date,
                 Optional,
             ),
-            column(
-                "period_to",
+            define(
+                ColumnId::PeriodTo,
                 &["Period to", "To date", "Period to date", "To", "Operating to", "Last date"],
                 Date,
                 Optional,
             ),
             DAYS,
-            column("frequency_rate", &["Every n weeks"], Number, Optional),
+            define(ColumnId::FrequencyRate, &["Every n weeks"], Number, Optional),
             FROM,
             TO,
             STD,
@@ -385,74 +430,79 @@ pub static TABLES: [Table; 9] = [
             // A series has the numbers of an SSIM export, which can differ from those of its legs.
             Column { usage: ImportOnly, ..LEG_SEQUENCE },
             Column { usage: ImportOnly, ..VARIATION },
-            column("legs", &["Legs (read-only)"], Number, ReadOnly),
-            column(STAMP, &["Export stamp"], Text, Optional),
+            define(ColumnId::Legs, &["Legs (read-only)"], Number, ReadOnly),
+            define(ColumnId::ExportStamp, &["Export stamp"], Text, Optional),
             ROTATION,
             Column { usage: Interpreted, ..REGISTRATION },
             ROUTE,
             BLOCK_TIME,
-            column(WEEKDAY_COLUMNS[0], &["Monday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[1], &["Tuesday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[2], &["Wednesday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[3], &["Thursday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[4], &["Friday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[5], &["Saturday"], Kind::Mark, Interpreted),
-            column(WEEKDAY_COLUMNS[6], &["Sunday"], Kind::Mark, Interpreted),
+            define(ColumnId::Monday, &["Monday"], Kind::Mark, Interpreted),
+            define(ColumnId::Tuesday, &["Tuesday"], Kind::Mark, Interpreted),
+            define(ColumnId::Wednesday, &["Wednesday"], Kind::Mark, Interpreted),
+            define(ColumnId::Thursday, &["Thursday"], Kind::Mark, Interpreted),
+            define(ColumnId::Friday, &["Friday"], Kind::Mark, Interpreted),
+            define(ColumnId::Saturday, &["Saturday"], Kind::Mark, Interpreted),
+            define(ColumnId::Sunday, &["Sunday"], Kind::Mark, Interpreted),
         ],
-    },
-    Table {
-        name: "leg_rotations",
-        title: "Rotation legs",
-        columns: &[
-            column("rotation", &["Rotation", "Rotation ID"], Name, Required),
+    ),
+    importable(
+        TableId::LegRotations,
+        "Rotation legs",
+        &[
+            define(ColumnId::Rotation, &["Rotation", "Rotation ID"], Name, Required),
             CARRIER,
             FLIGHT_NUMBER,
             SUFFIX,
             FROM,
             Column { usage: Required, ..DAY },
         ],
-    },
-    Table {
-        name: "airplane_rotations",
-        title: "Tail assignment",
-        columns: &[
+    ),
+    importable(
+        TableId::AirplaneRotations,
+        "Tail assignment",
+        &[
             REGISTRATION,
-            column("rotation", &["Rotation"], Name, Optional),
-            column("rotation_id", &["Rotation ID"], Name, Optional),
+            define(ColumnId::Rotation, &["Rotation"], Name, Optional),
+            define(ColumnId::RotationId, &["Rotation ID"], Name, Optional),
             FIRST_DEPARTURE,
             LAST_ARRIVAL,
         ],
-    },
-    Table {
-        name: "maintenance_periods",
-        title: "Maintenance",
-        columns: &[
+    ),
+    importable(
+        TableId::MaintenancePeriods,
+        "Maintenance",
+        &[
             REGISTRATION,
-            column("airport", &["Airport"], Airport, Optional),
-            column(
-                "starts_at",
+            define(ColumnId::Airport, &["Airport"], Airport, Optional),
+            define(
+                ColumnId::StartsAt,
                 &["Start", "Start date", "Start date time", "Start time"],
                 Instant,
                 Required,
             ),
-            column("ends_at", &["End", "End date", "End date time", "End time"], Instant, Required),
-            column("description", &["Description", "Check"], Name, Optional),
-            column("id", &["Period ID"], Id, Optional),
+            define(
+                ColumnId::EndsAt,
+                &["End", "End date", "End date time", "End time"],
+                Instant,
+                Required,
+            ),
+            define(ColumnId::Description, &["Description", "Check"], Name, Optional),
+            define(ColumnId::Id, &["Period ID"], Id, Optional),
             REVISION,
-            column("start_time", &["Start time", "Start"], Kind::Clock, Interpreted),
-            column("end_time", &["End time", "End"], Kind::Clock, Interpreted),
+            define(ColumnId::StartTime, &["Start time", "Start"], Kind::Clock, Interpreted),
+            define(ColumnId::EndTime, &["End time", "End"], Kind::Clock, Interpreted),
         ],
-    },
-    Table {
-        name: "ground_time_rules",
-        title: "Ground time rules",
-        columns: &[
-            column("airport", &["Airport", "Code"], Airport, Required),
+    ),
+    importable(
+        TableId::GroundTimeRules,
+        "Ground time rules",
+        &[
+            define(ColumnId::Airport, &["Airport", "Code"], Airport, Required),
             Column { usage: Required, ..AIRCRAFT_TYPE },
             Column { usage: Required, ..GROUND_TIME },
             REVISION,
         ],
-    },
+    ),
 ];
 
 impl Kind {
@@ -503,19 +553,23 @@ impl Table {
         self.columns.iter().find(|column| column.name == name)
     }
 
+    pub(crate) fn get(&self, id: ColumnId) -> Option<&'static Column> {
+        self.columns.iter().find(|column| column.id == id)
+    }
+
     /// Returns whether the table's rows describe legs.
     pub fn has_legs(&self) -> bool {
-        matches!(self.name, "legs" | "timetable")
+        matches!(self.id, TableId::Legs | TableId::Timetable)
     }
 
     /// Returns the name of the COPY target that stores the rows.
     pub fn target(&self) -> &'static str {
-        if self.has_legs() { "legs" } else { self.name }
+        if self.has_legs() { TableId::Legs.name() } else { self.name }
     }
 
     /// Returns the position in [`TABLES`]. A table can refer only to those before it.
     pub fn rank(&self) -> usize {
-        TABLES.iter().position(|it| it.name == self.name).unwrap_or(TABLES.len())
+        TABLES.iter().position(|it| it.id == self.id).unwrap_or(TABLES.len())
     }
 
     /// Returns whether `sheet` is this table's name or title, in any spelling.
@@ -524,14 +578,14 @@ impl Table {
     }
 
     /// Returns the required columns that a sheet lacks. A route replaces the airports, and a block time the arrival.
-    pub(crate) fn missing(&self, has: impl Fn(&str) -> bool) -> Vec<&'static Column> {
-        let is_replaced = |name: &str| match name {
-            "departure_airport" | "arrival_airport" => has("route"),
-            "arrival_time" => has("block_time"),
-            "name" => has("id"),
+    pub(crate) fn missing(&self, has: impl Fn(ColumnId) -> bool) -> Vec<&'static Column> {
+        let is_replaced = |id| match id {
+            ColumnId::DepartureAirport | ColumnId::ArrivalAirport => has(ColumnId::Route),
+            ColumnId::ArrivalTime => has(ColumnId::BlockTime),
+            ColumnId::Name => has(ColumnId::Id),
             _ => false,
         };
         let required = self.columns.iter().filter(|column| column.usage == Required);
-        required.filter(|column| !has(column.name) && !is_replaced(column.name)).collect()
+        required.filter(|column| !has(column.id) && !is_replaced(column.id)).collect()
     }
 }

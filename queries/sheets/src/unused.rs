@@ -9,8 +9,7 @@ use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::notation::MIXED;
 use crate::report::Choice;
 use crate::sheet::{First, Sheet};
-use crate::stamps::STAMP;
-use crate::tables::{Column, Kind, Usage, WEEKDAY_COLUMNS};
+use crate::tables::{Column, ColumnId, Kind, Usage, WEEKDAY_COLUMNS};
 use crate::time_modes::ends_in_half_day;
 use crate::values::days::DAYS;
 use crate::values::times::TIMES;
@@ -40,7 +39,7 @@ fn is_false(text: &str) -> bool {
 impl Sheet<'_> {
     /// Asks for the required columns that the sheet lacks. Returns whether it has all.
     pub(crate) fn check_required(&self) -> bool {
-        let missing = self.table.missing(|name| self.has(name));
+        let missing = self.table.missing(|id| self.has(id));
         for column in &missing {
             let mut choices: Vec<Choice> = self.choices_for(column).collect();
             if choices.is_empty() {
@@ -184,7 +183,7 @@ impl Sheet<'_> {
 
     /// Lists the columns that are not stored, and asks about those that could change the meaning of a row.
     pub(crate) fn check_unused(&self) {
-        let is_export = self.has("revision") || self.has(STAMP);
+        let is_export = self.has(ColumnId::Revision) || self.has(ColumnId::ExportStamp);
         let asked = || self.findings.borrow().questions.len();
         for field in self.fields.iter().filter(|it| !it.is_empty()) {
             let reason = match field.role {
@@ -195,7 +194,7 @@ impl Sheet<'_> {
                 }
                 Role::Used(_) => "read-only".to_owned(),
                 Role::Ignored => "as the layout states".to_owned(),
-                Role::Twin(column) => self.field(column.name).map_or_else(
+                Role::Twin(column) => self.field(column.id).map_or_else(
                     || "not needed".to_owned(),
                     |it| format!("{} is used instead", it.name()),
                 ),
@@ -287,11 +286,13 @@ impl Sheet<'_> {
 
     /// Returns whether a column could have the days of operation of a sheet whose flights would otherwise be daily.
     fn may_have_missing_days(&self, field: &Field<'_>) -> bool {
-        let has_days =
-            ["day_of_origin", "day"].iter().chain(&WEEKDAY_COLUMNS).any(|it| self.has(it));
-        let is_dated =
-            |text: &str| any_moment(text, &self.calendar).is_some_and(|it| it.date.is_some());
-        if has_days || self.field("departure_time").is_some_and(|it| it.is_mostly(is_dated)) {
+        let has_days = [ColumnId::DayOfOrigin, ColumnId::Day]
+            .iter()
+            .chain(&WEEKDAY_COLUMNS)
+            .any(|it| self.has(*it));
+        if has_days
+            || self.field(ColumnId::DepartureTime).is_some_and(|it| it.is_dated(&self.calendar))
+        {
             return false;
         }
         // Shorter numbers are more often terminals or gates.
@@ -319,7 +320,7 @@ impl Sheet<'_> {
                 && (text.len() == 7 || !is_number(text) && text.len() > 2)
                 && !text.contains(':')
         };
-        let marks = || WEEKDAY_COLUMNS.iter().filter_map(|name| self.field(name));
+        let marks = || WEEKDAY_COLUMNS.iter().filter_map(|id| self.field(*id));
         let is_mark = |text: &str| marks().any(|it| it.texts().any(|it| it.text() == text));
         let (what, kinds): (&str, &[Kind]) = match field.role {
             Role::Unused(Some(column)) => {
@@ -335,7 +336,7 @@ impl Sheet<'_> {
                 ("halves of a day, which must be moved into the cells of the times", &[])
             }
             _ if self.table.has_legs()
-                && !self.has("days_of_operation")
+                && !self.has(ColumnId::DaysOfOperation)
                 && (field.is_mostly(is_days) || self.may_have_missing_days(field)) =>
             {
                 ("values that may be days of the week", &[Kind::Days])
@@ -348,7 +349,7 @@ impl Sheet<'_> {
         let is_offered = |column: &&'static Column| {
             (kinds.contains(&column.kind)
                 || matches!(column.kind, Kind::Time(_)) && kinds.len() > 1)
-                && !self.has(column.name)
+                && !self.has(column.id)
                 && field.fits(column, calendar)
         };
         let uses = self

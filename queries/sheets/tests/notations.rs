@@ -8,6 +8,7 @@ use jiff::{Timestamp, ToSpan as _};
 use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::test_runner::{Config, RngAlgorithm, TestRng, TestRunner};
+use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Format, Input, Options, Report, Stored, Value};
 use rotabase_values::Datum;
 use rotabase_values::datetime::zone;
@@ -201,15 +202,17 @@ fn read(file: &str) -> Option<Vec<Vec<String>>> {
         Err(error) => panic!("{file}is refused without a question: {error:?}"),
     };
     let rows = &import.sheets[0];
-    let names =
-        ["flight_number", "departure_airport", "arrival_airport", "departure_time", "arrival_time"];
+    let columns = [
+        ColumnId::FlightNumber,
+        ColumnId::DepartureAirport,
+        ColumnId::ArrivalAirport,
+        ColumnId::DepartureTime,
+        ColumnId::ArrivalTime,
+    ];
     let leg = |at| {
         let mut values = Vec::new();
         rows.read(at, &mut values);
-        names
-            .iter()
-            .filter_map(|name| Some(format!("{:?}", values[rows.position(name)?])))
-            .collect()
+        columns.iter().filter_map(|id| Some(format!("{:?}", values[rows.position(*id)?]))).collect()
     };
     Some((0..rows.count()).map(leg).collect())
 }

@@ -11,6 +11,7 @@ use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::projection::Count;
 use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyOptions, CopyTarget, ScheduleLoad};
 use rotabase_queries::types::datetime;
+use rotabase_sheets::tables::TableId;
 use rotabase_sheets::{
     DateOrder, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored, TimeMode,
     Topic,
@@ -175,7 +176,7 @@ async fn read_sheets(
     let memory = Arc::new(memory);
     let part = |rows: Rows| {
         let ignores_revisions =
-            copy.options.ssim.overwrite || is_new_fleet && rows.table.name == "airplanes";
+            copy.options.ssim.overwrite || is_new_fleet && rows.table.id == TableId::Airplanes;
         let copy = sheet_copy(access, copy, &rows)?;
         check_privileges(access, &copy)?;
         Ok(CopyPart {
@@ -194,16 +195,16 @@ async fn read_sheets(
 
 /// Returns the COPY that stores the rows of a sheet.
 fn sheet_copy(access: &Access, copy: &CopyFrom, rows: &Rows) -> Result<CopyFrom> {
-    let name = rows.table.target();
-    let target = match name {
-        "leg_rotations" => CopyTarget::LegRotations(Vec::new()),
+    let target = match rows.table.id {
+        TableId::LegRotations => CopyTarget::LegRotations(Vec::new()),
         _ => CopyTarget::Table {
-            table: access.database.shared().relation(name)?,
+            table: access.database.shared().relation(rows.table.target())?,
             columns: Vec::new(),
         },
     };
     // Repeating an assignment is not a conflict.
-    let on_conflict = if matches!(name, "leg_rotations" | "airplane_rotations") {
+    let on_conflict = if matches!(rows.table.id, TableId::LegRotations | TableId::AirplaneRotations)
+    {
         CopyConflict::Refuse
     } else if rows.export.is_beside_legs && copy.options.on_conflict == CopyConflict::Refuse {
         // The sheet of legs has just added the legs that the timetable edits.

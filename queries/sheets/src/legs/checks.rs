@@ -17,7 +17,7 @@ use crate::options::TimeMode;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
-use crate::tables::Kind;
+use crate::tables::{ColumnId, Kind, TableId};
 use crate::time_modes::{UTC, own_base};
 use crate::values::clock_text;
 use crate::values::dates::{date_text, weekday};
@@ -131,18 +131,18 @@ impl<'s> Checks<'s> {
         let mut checks = Self { sheet, checks: Vec::new(), other_base: None };
         for field in &sheet.fields {
             let (Role::Used(column) | Role::Twin(column)) = field.role else { continue };
-            let (used, is_twin) = (sheet.field(column.name), matches!(field.role, Role::Twin(_)));
+            let (used, is_twin) = (sheet.field(column.id), matches!(field.role, Role::Twin(_)));
             // Beside a scheduled time, a plain one is the actual time, unless it only has another clock.
             let is_alike = used.is_some_and(|it| {
                 it.meaning.stage == field.meaning.stage
                     || field.meaning.stage < Stage::Estimated && field.meaning.base.is_some()
             });
-            let tests = match (column.kind, column.name) {
+            let tests = match (column.kind, column.id) {
                 (Kind::BlockTime, _) if !is_twin && times.block_times.field.is_none() => {
                     tests(sheet.readings(field, &BLOCK_TIMES), test_block_time)
                 }
-                (Kind::Time(_), name) if is_twin && is_alike => {
-                    let (end, base) = (usize::from(name == "arrival_time"), own_base(field)?);
+                (Kind::Time(_), id) if is_twin && is_alike => {
+                    let (end, base) = (usize::from(id == ColumnId::ArrivalTime), own_base(field)?);
                     if let Some((day, base)) = dates
                         .day
                         .field
@@ -155,12 +155,12 @@ impl<'s> Checks<'s> {
                         test_time(stated, leg, end, base.as_ref())
                     })
                 }
-                (_, "day_of_origin") if is_twin && is_alike => tests(
+                (_, ColumnId::DayOfOrigin) if is_twin && is_alike => tests(
                     vec![Parsed::new(sheet, Some(field), "", |it| date(it, &sheet.calendar))],
                     test_date,
                 ),
-                (_, "day_of_origin") if !is_twin => vec![own_date_test(times.is_origin)],
-                (_, "day") if !is_twin && dates.day.field.is_some() => {
+                (_, ColumnId::DayOfOrigin) if !is_twin => vec![own_date_test(times.is_origin)],
+                (_, ColumnId::Day) if !is_twin && dates.day.field.is_some() => {
                     let test: Test<'s> =
                         Box::new(|leg| test_date(&dates.of_parts(leg.row).ok()??, leg));
                     vec![test]
@@ -200,7 +200,10 @@ impl<'s> Checks<'s> {
                 if let Some(row) = several {
                     let timetable = sheet.choice(
                         "The rows are a timetable, whose periods begin on their dates",
-                        Layout { table: Some("timetable".to_owned()), ..Layout::default() },
+                        Layout {
+                            table: Some(TableId::Timetable.name().to_owned()),
+                            ..Layout::default()
+                        },
                     );
                     let text = format!(
                         "each row has one date, but {} has several days, such as {}",
@@ -307,7 +310,7 @@ impl<'s> Checks<'s> {
                 continue;
             }
             let mut choices = vec![sheet.choice_to_ignore(field)];
-            if let Some(arrival) = sheet.field("arrival_time").filter(|_| is_block_time) {
+            if let Some(arrival) = sheet.field(ColumnId::ArrivalTime).filter(|_| is_block_time) {
                 let other = sheet.options.time_mode.map_or(TimeMode::Local, |it| {
                     if it == TimeMode::Utc { TimeMode::Local } else { TimeMode::Utc }
                 });

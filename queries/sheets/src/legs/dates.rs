@@ -9,6 +9,7 @@ use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
+use crate::tables::ColumnId;
 use crate::values::dates::{Calendar, date_text, month, weekday};
 use crate::values::times::{Moment, moment};
 use crate::values::whole_number;
@@ -69,24 +70,26 @@ impl<'s> Dates<'s> {
                 .map(|day| (day, None))
                 .or_else(|| calendar.dates(text).map(|(first, last)| (first, Some(last))))
         };
-        let has_own = ["day_of_origin", "day", "period_from"].iter().any(|name| sheet.has(name));
+        let has_own = [ColumnId::DayOfOrigin, ColumnId::Day, ColumnId::PeriodFrom]
+            .iter()
+            .any(|id| sheet.has(*id));
         let is_given = !has_own && !departures.values.iter().flatten().any(|it| it.date.is_some());
         let dates = Self {
             sheet,
-            day: sheet.parse("day_of_origin", DATE, |text| {
+            day: sheet.parse(ColumnId::DayOfOrigin, DATE, |text| {
                 moment(text, calendar).filter(|it| it.date.is_some())
             }),
-            parts: ["year", "month", "day"].map(|name| {
-                sheet.parse(name, "a part of a date", |it| {
-                    number(it).or_else(|| month(it).filter(|_| name == "month"))
+            parts: [ColumnId::Year, ColumnId::Month, ColumnId::Day].map(|id| {
+                sheet.parse(id, "a part of a date", |it| {
+                    number(it).or_else(|| month(it).filter(|_| id == ColumnId::Month))
                 })
             }),
-            first: sheet.parse("period_from", DATE, period),
-            last: sheet.parse("period_to", DATE, end),
-            weeks: sheet.parse("frequency_rate", "a number of weeks from 1 to 52", |it| {
+            first: sheet.parse(ColumnId::PeriodFrom, DATE, period),
+            last: sheet.parse(ColumnId::PeriodTo, DATE, end),
+            weeks: sheet.parse(ColumnId::FrequencyRate, "a number of weeks from 1 to 52", |it| {
                 number(it).filter(|it| (1..=52).contains(it))
             }),
-            weekdays: Weekdays::read(sheet, is_given || sheet.has("period_from"))?,
+            weekdays: Weekdays::read(sheet, is_given || sheet.has(ColumnId::PeriodFrom))?,
             horizon: horizon.or(calendar.period.map(|(_, last)| last)),
             is_given,
         };
@@ -121,7 +124,7 @@ impl<'s> Dates<'s> {
                 First::IsNotCustomary,
             );
         };
-        match (sheet.calendar.period, yearless, sheet.field("departure_time")) {
+        match (sheet.calendar.period, yearless, sheet.field(ColumnId::DepartureTime)) {
             (None, _, Some(field)) if self.is_given && !sheet.rows.is_empty() => {
                 ask(
                     format!("the times in {} have no date", field.name()),

@@ -21,7 +21,7 @@ use crate::flights::Flights;
 use crate::plain::{PlainColumns, compare_values};
 use crate::rows::{DatedLeg, LEG_COLUMNS, Order, Rows, Value};
 use crate::sheet::{First, Sheet};
-use crate::tables::{Column, Kind};
+use crate::tables::{Column, ColumnId, Kind};
 use crate::values::whole_number;
 use crate::{Budget, Known, stamps};
 
@@ -37,8 +37,11 @@ const PRECEDING_LEGS_MAX: usize = 16;
 fn is_plain(column: &Column) -> bool {
     matches!(column.kind, Kind::Id | Kind::Name | Kind::Registration | Kind::AircraftType)
         || matches!(
-            column.name,
-            "service_type" | "operating_carrier" | "itinerary_variation" | "revision"
+            column.id,
+            ColumnId::ServiceType
+                | ColumnId::OperatingCarrier
+                | ColumnId::ItineraryVariation
+                | ColumnId::Revision
         )
 }
 
@@ -47,12 +50,13 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let times = TimeColumns::read(sheet, known)?;
     let dates = Dates::read(sheet, &times.times[0], known.horizon)?;
     let plain = PlainColumns::read(sheet, known, is_plain)?;
-    let sequences = sheet
-        .parse("leg_sequence", "a whole number", |text| whole_number(text).parse::<i32>().ok());
+    let sequences = sheet.parse(ColumnId::LegSequence, "a whole number", |text| {
+        whole_number(text).parse::<i32>().ok()
+    });
     let stamps = stamps::parse(sheet);
     let mut checks = Checks::new(sheet, &times, &dates)?;
-    let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.names()).collect());
-    rows.has_suffixes = flights.have_suffixes() || !sheet.has("id");
+    let mut rows = Rows::new(sheet.table, LEG_COLUMNS.into_iter().chain(plain.ids()).collect());
+    rows.has_suffixes = flights.have_suffixes() || !sheet.has(ColumnId::Id);
     sheet.ask_zones(times.missing_zones());
     if sheet.findings.borrow().has_open_questions() {
         return Ok(rows);
@@ -115,7 +119,7 @@ type Numbering = fn(i32) -> Value<i32>;
 
 /// An export does not renumber the stored legs.
 fn numbering(sheet: &Sheet<'_>) -> Numbering {
-    match (sheet.has("id"), sheet.has(stamps::STAMP)) {
+    match (sheet.has(ColumnId::Id), sheet.has(ColumnId::ExportStamp)) {
         (true, _) => |_| Value::Absent,
         (_, true) => Value::Derived,
         _ => Value::Stated,
@@ -133,40 +137,37 @@ fn arrange(legs: &mut [DatedLeg], rows: &Rows, numbering: Numbering) {
     for flight in legs.chunk_by_mut(|one, other| one.flight == other.flight) {
         join_through_flight(flight, numbering);
     }
-    let owners: Vec<usize> = ["rotation", "rotation_id", "registration"]
-        .iter()
-        .filter_map(|name| Some(rows.position(name)? - LEG_COLUMNS.len()))
+    if let Some(ranks) = owner_ranks(rows) {
+        legs.sort_by_key(|leg| (ranks[crate::grid::index(leg.row)], leg.times[0]));
+    }
+}
+
+/// Returns the rank of each row's rotation or airplane among all, unless the sheet has no such column.
+fn owner_ranks(rows: &Rows) -> Option<Vec<usize>> {
+    let columns: Vec<usize> = [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration]
+        .into_iter()
+        .filter_map(|id| Some(rows.position(id)? - LEG_COLUMNS.len()))
         .collect();
-    if owners.is_empty() {
-        return;
+    if columns.is_empty() {
+        return None;
     }
     let owner = |row: u32| {
-        owners
-            .iter()
-            .map(|at| &rows.own(row)[*at])
-            .find(|it| matches!(it, Value::Stated(_)))
-            .map_or(&[][..], std::slice::from_ref)
+        let mut values = columns.iter().map(|at| &rows.own(row)[*at]);
+        std::slice::from_ref(
+            values.find(|it| matches!(it, Value::Stated(_))).unwrap_or(&Value::Empty),
+        )
     };
+    let by_owner = |one: &u32, other: &u32| compare_values(owner(*one), owner(*other));
     let mut order: Vec<u32> = (0..).take(rows.lines.len()).collect();
-    order.sort_unstable_by(|one, other| {
-        owner(*one)
-            .len()
-            .cmp(&owner(*other).len())
-            .then_with(|| compare_values(owner(*one), owner(*other)))
-    });
-    let mut groups = vec![0; order.len()];
-    for (group, members) in order
-        .chunk_by(|one, other| {
-            owner(*one).len() == owner(*other).len()
-                && compare_values(owner(*one), owner(*other)).is_eq()
-        })
-        .enumerate()
-    {
-        for row in members {
-            groups[crate::grid::index(*row)] = group;
+    order.sort_unstable_by(by_owner);
+
+    let mut ranks = vec![0; order.len()];
+    for (rank, group) in order.chunk_by(|one, other| by_owner(one, other).is_eq()).enumerate() {
+        for row in group {
+            ranks[crate::grid::index(*row)] = rank;
         }
     }
-    legs.sort_by_key(|leg| (groups[crate::grid::index(leg.row)], leg.times[0]));
+    Some(ranks)
 }
 
 /// Gives a leg the day of origin of the one that it continues, and the next leg sequence. `legs` are ordered by departure.
@@ -201,9 +202,9 @@ fn join_through_flight(legs: &mut [DatedLeg], numbering: Numbering) {
 
 /// Asks which column counts if the legs of one rotation have different airplanes.
 fn check_airplanes(sheet: &Sheet<'_>, rows: &Rows) {
-    let at = |name| Some(rows.position(name)? - LEG_COLUMNS.len()).zip(sheet.field(name));
+    let at = |id| Some(rows.position(id)? - LEG_COLUMNS.len()).zip(sheet.field(id));
     let (Some((rotation, names)), Some((registration, airplanes))) =
-        (at("rotation"), at("registration"))
+        (at(ColumnId::Rotation), at(ColumnId::Registration))
     else {
         return;
     };

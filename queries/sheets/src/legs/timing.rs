@@ -13,6 +13,7 @@ use crate::parsed::Parsed;
 use crate::plain::AIRPORT;
 use crate::rows::Value;
 use crate::sheet::Sheet;
+use crate::tables::ColumnId;
 use crate::time_modes::{UTC, own_base};
 use crate::values::durations::BLOCK_TIMES;
 use crate::values::offsets::OFFSETS;
@@ -134,28 +135,34 @@ pub(super) struct TimeColumns<'s> {
 
 impl<'s> TimeColumns<'s> {
     pub(super) fn read(sheet: &'s Sheet<'s>, known: &Known) -> Result<Self> {
-        let airports = ["departure_airport", "arrival_airport"]
-            .map(|name| sheet.parse(name, AIRPORT, codes::airport));
-        let routes =
-            sheet.parse("route", "a route between two airports, such as FRA-MUC", codes::route);
+        let airports = [ColumnId::DepartureAirport, ColumnId::ArrivalAirport]
+            .map(|id| sheet.parse(id, AIRPORT, codes::airport));
+        let routes = sheet.parse(
+            ColumnId::Route,
+            "a route between two airports, such as FRA-MUC",
+            codes::route,
+        );
         let codes = airports
             .iter()
             .flat_map(|it| it.values.iter().flatten())
             .chain(routes.values.iter().flatten().flatten());
         let zones = Zones::new(sheet, codes.copied(), &known.zones)?;
-        let times = sheet.parse_together(["departure_time", "arrival_time"], &TIMES)?;
+        let times =
+            sheet.parse_together([ColumnId::DepartureTime, ColumnId::ArrivalTime], &TIMES)?;
         let zone_in =
             |row| zones.name(*airports[0].valid(row).or(routes.valid(row).map(|it| &it[0]))?);
         let bases = sheet.time_bases([&times[0], &times[1]], &zone_in)?;
         // Beside an arrival, the block times are only checked, in any notation.
-        let [block_times] = sheet.parse_together(
-            [if sheet.has("arrival_time") { "" } else { "block_time" }],
-            &BLOCK_TIMES,
-        )?;
+        let [block_times] = if sheet.has(ColumnId::ArrivalTime) {
+            [Parsed::absent(sheet)]
+        } else {
+            sheet.parse_together([ColumnId::BlockTime], &BLOCK_TIMES)?
+        };
         let day_offset =
             |text: &str| whole_number(text).parse::<i64>().ok().filter(|it| it.abs() <= 9);
-        let dated = sheet.field("day_of_origin").or(sheet.field("period_from"));
-        let is_origin = dated.is_some_and(|it| folded(it.heading) == folded("day_of_origin"));
+        let dated = sheet.field(ColumnId::DayOfOrigin).or(sheet.field(ColumnId::PeriodFrom));
+        let is_origin =
+            dated.is_some_and(|it| folded(it.heading) == folded(ColumnId::DayOfOrigin.name()));
         for field in times
             .iter()
             .filter_map(|it| it.field)
@@ -175,13 +182,17 @@ impl<'s> TimeColumns<'s> {
             times,
             bases,
             block_times,
-            days: ["departure_day_offset", "arrival_day_offset"]
-                .map(|name| sheet.parse(name, "a whole number of days up to 9", day_offset)),
-            arrival_dates: sheet.parse("arrival_date", "a date such as 2026-11-23", |text| {
-                date(text, &sheet.calendar)
-            }),
-            offsets: sheet
-                .parse_together(["departure_utc_offset", "arrival_utc_offset"], &OFFSETS)?,
+            days: [ColumnId::DepartureDayOffset, ColumnId::ArrivalDayOffset]
+                .map(|id| sheet.parse(id, "a whole number of days up to 9", day_offset)),
+            arrival_dates: sheet.parse(
+                ColumnId::ArrivalDate,
+                "a date such as 2026-11-23",
+                |text| date(text, &sheet.calendar),
+            ),
+            offsets: sheet.parse_together(
+                [ColumnId::DepartureUtcOffset, ColumnId::ArrivalUtcOffset],
+                &OFFSETS,
+            )?,
             zones,
             date_base: dated
                 .map(own_base)
@@ -189,7 +200,7 @@ impl<'s> TimeColumns<'s> {
                 .flatten()
                 .or(is_origin.then_some(TimeBase::Local)),
             is_origin,
-            has_ids: sheet.has("id"),
+            has_ids: sheet.has(ColumnId::Id),
         })
     }
 

@@ -1,6 +1,6 @@
 //! Reads the days of operation, from one column or from one for each weekday.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use rotabase_values::error::{Result, SqlState};
 
@@ -10,7 +10,7 @@ use crate::layout::{ColumnLayout, IGNORED, Layout, invalid};
 use crate::notation::MIXED;
 use crate::parsed::Parsed;
 use crate::sheet::{First, Sheet};
-use crate::tables::WEEKDAY_COLUMNS;
+use crate::tables::{ColumnId, WEEKDAY_COLUMNS};
 use crate::values::days::{DAYS, EVERY_DAY, LANGUAGES, day_named, days_text, mark};
 use crate::values::whole_number;
 
@@ -28,13 +28,13 @@ impl<'s> Weekdays<'s> {
         if !has_periods {
             return Ok(Self::Fixed(EVERY_DAY));
         }
-        let marks = WEEKDAY_COLUMNS.iter().filter(|name| sheet.has(name)).count();
-        if marks == WEEKDAY_COLUMNS.len() || marks > 0 && !sheet.has("days_of_operation") {
+        let marks = WEEKDAY_COLUMNS.iter().filter(|id| sheet.has(**id)).count();
+        if marks == WEEKDAY_COLUMNS.len() || marks > 0 && !sheet.has(ColumnId::DaysOfOperation) {
             return Ok(Self::Marked(Box::new(read_marks(sheet))));
         }
-        if let Some(field) = sheet.field("days_of_operation") {
+        if let Some(field) = sheet.field(ColumnId::DaysOfOperation) {
             check_numbering(sheet, field);
-            let [days] = sheet.parse_together(["days_of_operation"], &DAYS)?;
+            let [days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
             return Ok(Self::Listed(days));
         }
         if let Some(text) = &sheet.layout.days {
@@ -54,7 +54,9 @@ impl<'s> Weekdays<'s> {
             let choices = vec![on("The flights operate on the days in that name", name), daily];
             let text = "only the name of the sheet has days of operation".to_owned();
             sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsNotCustomary);
-        } else if let Some(field) = sheet.field("period_from").filter(|_| !sheet.rows.is_empty()) {
+        } else if let Some(field) =
+            sheet.field(ColumnId::PeriodFrom).filter(|_| !sheet.rows.is_empty())
+        {
             let text = format!("a timetable needs the column Days beside {}", field.name());
             sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, vec![daily], First::IsNotCustomary);
         } else if sheet.calendar.period.is_some_and(|(first, last)| first < last) {
@@ -148,61 +150,73 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
     }
 }
 
-/// Reads the seven columns of marks together. A sign such as `X` means a flight if no other one does.
-fn read_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
-    let fields: Vec<_> = WEEKDAY_COLUMNS
-        .iter()
-        .enumerate()
-        .filter_map(|(day, name)| Some((day, sheet.field(name)?)))
-        .collect();
-    let cells = || {
-        fields.iter().flat_map(|(day, field)| field.texts().map(move |value| (*day, *field, value)))
-    };
-    // The initial of its day is a mark too, and differs from column to column.
-    let known = |text: &str, day: usize| {
-        mark(text, day)
-            .or_else(|| text.eq_ignore_ascii_case(&WEEKDAY_COLUMNS[day][..1]).then_some(true))
-    };
-    let is_sign = |text: &str, day| known(text, day).is_none() && text.chars().count() == 1;
-    let signs: BTreeSet<String> = cells()
-        .filter(|(day, _, it)| is_sign(it.text(), *day))
-        .map(|(.., it)| it.text().to_lowercase())
-        .collect();
-    let has_other_mark =
-        signs.len() > 1 || cells().any(|(day, _, it)| known(it.text(), day) == Some(true));
-    for sign in signs.iter().filter(|_| has_other_mark) {
-        let own = || {
-            cells().filter(|(day, _, it)| {
-                is_sign(it.text(), *day) && it.text().to_lowercase() == *sign
-            })
-        };
-        let Some((_, field, value)) = own().next() else { continue };
-        let choice = |meaning: &str, replacement: &str| {
-            let mut layout = Layout::default();
-            for (_, field, value) in own() {
-                let values = [(value.text().to_owned(), replacement.to_owned())].into();
-                layout.merge(&Layout::of_column(
-                    &field.key,
-                    ColumnLayout { values, ..ColumnLayout::default() },
-                ));
-            }
-            sheet.choice(format!("{} means {meaning}", sheet.example(field, value.row)), layout)
-        };
-        let text = format!(
-            "the mark {} in {} can mean a flight or none",
-            quoted(value.text()),
-            field.name()
-        );
-        sheet.ask(
-            SqlState::INVALID_TEXT_REPRESENTATION,
-            text,
-            vec![choice("a flight", "yes"), choice("no flight", "no")],
-            First::IsCustomary,
-        );
+/// The meaning of a cell in the column of a weekday.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Mark {
+    Flight,
+    NoFlight,
+    /// A character such as `X`, which can mean either.
+    Sign,
+}
+
+impl Mark {
+    fn parse(text: &str, day: usize) -> Option<Self> {
+        let initial = &WEEKDAY_COLUMNS[day].name()[..1];
+        match mark(text, day) {
+            Some(true) => Some(Self::Flight),
+            Some(false) => Some(Self::NoFlight),
+            None if text.eq_ignore_ascii_case(initial) => Some(Self::Flight),
+            None if text.chars().count() == 1 => Some(Self::Sign),
+            None => None,
+        }
     }
+}
+
+/// Reads the seven columns of marks together.
+fn read_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
+    check_signs(sheet);
     std::array::from_fn(|day| {
-        sheet.parse(WEEKDAY_COLUMNS[day], "a mark such as X", |text| {
-            known(text, day).or_else(|| is_sign(text, day).then_some(true))
-        })
+        let operates = |text| Mark::parse(text, day).map(|it| it != Mark::NoFlight);
+        sheet.parse(WEEKDAY_COLUMNS[day], "a mark such as X", operates)
     })
+}
+
+/// Asks for the meaning of each sign. A single sign needs no question if no other mark means a flight.
+fn check_signs(sheet: &Sheet<'_>) {
+    let mut signs: BTreeMap<String, Vec<_>> = BTreeMap::new();
+    let mut has_flight_mark = false;
+    for (day, id) in WEEKDAY_COLUMNS.into_iter().enumerate() {
+        let Some(field) = sheet.field(id) else { continue };
+        for value in field.texts() {
+            match Mark::parse(value.text(), day) {
+                Some(Mark::Flight) => has_flight_mark = true,
+                Some(Mark::Sign) => {
+                    signs.entry(value.text().to_lowercase()).or_default().push((field, value));
+                }
+                Some(Mark::NoFlight) | None => {}
+            }
+        }
+    }
+    if has_flight_mark || signs.len() > 1 {
+        for cells in signs.values() {
+            ask_about_sign(sheet, cells);
+        }
+    }
+}
+
+/// Asks whether the sign in `cells` means a flight.
+fn ask_about_sign(sheet: &Sheet<'_>, cells: &[(&Field<'_>, &Distinct<'_>)]) {
+    let Some((field, value)) = cells.first() else { return };
+    let choice = |meaning: &str, replacement: &str| {
+        let mut layout = Layout::default();
+        for (field, value) in cells {
+            let column = layout.columns.entry(field.key.clone()).or_default();
+            column.values.insert(value.text().to_owned(), replacement.to_owned());
+        }
+        sheet.choice(format!("{} means {meaning}", sheet.example(field, value.row)), layout)
+    };
+    let text =
+        format!("the mark {} in {} can mean a flight or none", quoted(value.text()), field.name());
+    let choices = vec![choice("a flight", "yes"), choice("no flight", "no")];
+    sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::IsCustomary);
 }

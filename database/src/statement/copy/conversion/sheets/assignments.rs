@@ -12,6 +12,7 @@ use rotabase_queries::tables::{Target, command};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::listed;
 use rotabase_raft::Request;
+use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Rows, Topic};
 
 use super::row::{SheetRow, each_row};
@@ -61,14 +62,14 @@ pub(super) struct LegAssignments<'r> {
 impl<'r> LegAssignments<'r> {
     /// Sends the commands that the assignments need. Returns `None` if the sheet has no legs or no such columns.
     pub(super) fn prepare(rows: &'r Rows, converter: &mut CopyConverter) -> Result<Option<Self>> {
-        let columns =
-            ["rotation", "registration", "departure_time"].map(|name| rows.position(name));
+        let columns = [ColumnId::Rotation, ColumnId::Registration, ColumnId::DepartureTime]
+            .map(|id| rows.position(id));
         if !rows.table.has_legs() || columns[..2] == [None, None] {
             return Ok(None);
         }
         let (mut this, aircraft_type) = (
             Self { rows, columns, rotations: BTreeMap::new(), airplanes: BTreeMap::new() },
-            rows.position("aircraft_type"),
+            rows.position(ColumnId::AircraftType),
         );
         each_row(rows, converter, |_, row| {
             this.collect(&row, row.text(aircraft_type)).map(|()| true)

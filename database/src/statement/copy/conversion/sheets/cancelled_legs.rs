@@ -10,6 +10,7 @@ use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_sheets::Rows;
+use rotabase_sheets::tables::{ColumnId, TableId};
 
 use super::later_legs::LaterLegs;
 use super::row::each_row;
@@ -19,7 +20,8 @@ use crate::statement::copy::conversion::converter::CopyConverter;
 
 /// Checks the rows of a sheet of legs that have an id and a revision. Returns the lines that it has refused.
 pub(super) fn check(rows: &Rows, converter: &mut CopyConverter) -> Result<BTreeSet<u64>> {
-    let (id @ Some(_), revision @ Some(_)) = (rows.position("id"), rows.position("revision"))
+    let (id @ Some(_), revision @ Some(_)) =
+        (rows.position(ColumnId::Id), rows.position(ColumnId::Revision))
     else {
         return Ok(BTreeSet::new());
     };
@@ -46,7 +48,7 @@ pub(super) fn check(rows: &Rows, converter: &mut CopyConverter) -> Result<BTreeS
         let error = error!(SERIALIZATION_FAILURE, "leg {leg} was cancelled after it was exported")
             .with_hint("Export the legs again, or add OVERWRITE to restore the leg.")
             .with_remedy(Remedy::IgnoreRevisions);
-        converter.fault(error, "legs", *line);
+        converter.fault(error, TableId::Legs.name(), *line);
     }
     Ok(cancelled.into_iter().map(|(line, _)| line).collect())
 }

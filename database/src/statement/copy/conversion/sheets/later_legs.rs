@@ -12,6 +12,7 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
 use rotabase_queries::undo::leg_created;
 use rotabase_sheets::Rows;
+use rotabase_sheets::tables::ColumnId;
 
 use super::row::each_row;
 use crate::state::session::api::Severity;
@@ -24,7 +25,8 @@ pub(super) struct LaterLegs(LegList);
 impl LaterLegs {
     /// Checks the flights of an exported sheet of legs.
     pub(super) fn check_sheet(rows: &Rows, converter: &mut CopyConverter) -> Result<()> {
-        let (mut ids, mut in_file, id) = (BTreeSet::new(), BTreeSet::new(), rows.position("id"));
+        let (mut ids, mut in_file, id) =
+            (BTreeSet::new(), BTreeSet::new(), rows.position(ColumnId::Id));
         each_row(rows, converter, |_, row| {
             if let Some(Datum::Uuid(id)) = row.datum(id) {
                 ids.insert(LegId(*id));

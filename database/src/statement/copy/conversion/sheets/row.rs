@@ -3,6 +3,7 @@
 use rotabase_engine::schedule::{DayOfOrigin, FlightDesignator, FlightId, FlightNumber};
 use rotabase_queries::error::Result;
 use rotabase_queries::types::Datum;
+use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Rows, Value};
 
 use crate::statement::copy::conversion::converter::CopyConverter;
@@ -29,19 +30,21 @@ impl SheetRow<'_> {
 
     /// Returns the designator of a row of legs or of their rotations.
     pub(super) fn designator(&self, rows: &Rows) -> Option<FlightDesignator> {
-        let text = |name| self.text(rows.position(name));
+        let text = |id| self.text(rows.position(id));
         let (Datum::Int4(number), Datum::Date(day)) = (
-            self.datum(rows.position("flight_number"))?,
-            self.datum(rows.position("day_of_origin"))?,
+            self.datum(rows.position(ColumnId::FlightNumber))?,
+            self.datum(rows.position(ColumnId::DayOfOrigin))?,
         ) else {
             return None;
         };
-        let (carrier, suffix) =
-            (text("carrier")?.parse().ok()?, text("suffix").unwrap_or_default().parse().ok()?);
+        let (carrier, suffix) = (
+            text(ColumnId::Carrier)?.parse().ok()?,
+            text(ColumnId::Suffix).unwrap_or_default().parse().ok()?,
+        );
         let flight = FlightId { carrier, number: FlightNumber::new(i64::from(*number))?, suffix };
         Some(FlightDesignator {
             flight,
-            departure_airport: text("departure_airport")?.parse().ok()?,
+            departure_airport: text(ColumnId::DepartureAirport)?.parse().ok()?,
             day_of_origin: DayOfOrigin(*day),
         })
     }

@@ -10,6 +10,7 @@ use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{CopyConflict, CopyTarget};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
+use rotabase_sheets::tables::{ColumnId, TableId};
 use rotabase_sheets::{Counts, Report, Rows, Value};
 
 use super::assignments::LegAssignments;
@@ -63,12 +64,12 @@ impl SheetInput {
             converter.output.skipped.as_ref().map(|it| (it.count, it.refused)).unwrap_or_default()
         };
         let (mut refused, mut cancelled) = Default::default();
-        if self.rows.table.name == "timetable"
+        if self.rows.table.id == TableId::Timetable
             && converter.copy.options.on_conflict == CopyConflict::Update
         {
             let timetable = Timetable::compare(&self.rows, &self.sources, &mut converter)?;
             (refused, cancelled) = (timetable.refused, timetable.cancelled);
-        } else if self.rows.table.name == "legs" {
+        } else if self.rows.table.id == TableId::Legs {
             refused = cancelled_legs::check(&self.rows, &mut converter)?;
         }
         let mut counts = match converter.copy.target.clone() {
@@ -98,7 +99,8 @@ impl SheetInput {
     }
 
     fn convert_leg_rotations(&self, converter: &mut CopyConverter) -> Result<u64> {
-        let (mut assignments, rotation) = (LegRotations::new(&[]), self.rows.position("rotation"));
+        let (mut assignments, rotation) =
+            (LegRotations::new(&[]), self.rows.position(ColumnId::Rotation));
         each_row(&self.rows, converter, |converter, row| {
             let found = row.designator(&self.rows).zip(row.text(rotation));
             let (designator, rotation) =
@@ -116,19 +118,21 @@ impl SheetInput {
         entry: &Entry,
     ) -> Result<(u64, ExistingCounts)> {
         let target = target_of(table)?;
-        let position = |name: &str| target.columns().iter().position(|it| *it == name);
+        let position = |id: ColumnId| target.columns().iter().position(|it| *it == id.name());
         let columns: Vec<Option<usize>> = self
             .rows
             .columns
             .iter()
-            .map(|name| position(name).filter(|_| *name != "revision" || !self.ignores_revisions))
+            .map(|id| {
+                position(*id).filter(|_| *id != ColumnId::Revision || !self.ignores_revisions)
+            })
             .collect();
         let assignments = LegAssignments::prepare(&self.rows, converter)?;
-        let rotation_column = position("rotation_id").filter(|_| target == Target::Legs);
+        let rotation_column = position(ColumnId::RotationId).filter(|_| target == Target::Legs);
         let (mut rows, mut defaulted, mut derived) =
             (TableRows::new(table, target, converter, true)?, Vec::new(), Vec::new());
         let (mut checked_rotation, mut done) = (None, 0);
-        let day_column = position("day_of_origin").unwrap_or_default();
+        let day_column = position(ColumnId::DayOfOrigin).unwrap_or_default();
         let action = converter.copy.options.on_conflict;
         let mut days = StoredDays::new(&self.rows, &converter.snapshot, action)?;
         let taken = each_row(&self.rows, converter, |converter, row| {

@@ -10,6 +10,7 @@ use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::HOUR;
 use rotabase_sheets::Rows;
+use rotabase_sheets::tables::ColumnId;
 
 use super::row::SheetRow;
 use crate::statement::copy::commands::leg_warnings::LegList;
@@ -52,10 +53,12 @@ impl<'r> StoredDays<'r> {
     /// Returns the day of the stored leg that a row denotes, if that is not the row's own day.
     pub(super) fn day_of(&mut self, row: &SheetRow<'_>) -> Result<Option<DayOfOrigin>> {
         let rows = self.rows;
-        let is_open = rows.derives_origin(row.at) && row.datum(rows.position("id")).is_none();
-        let (Some(own), Some(Datum::TimestampTz(time))) =
-            (row.designator(rows).filter(|_| is_open), row.datum(rows.position("departure_time")))
-        else {
+        let is_open =
+            rows.derives_origin(row.at) && row.datum(rows.position(ColumnId::Id)).is_none();
+        let (Some(own), Some(Datum::TimestampTz(time))) = (
+            row.designator(rows).filter(|_| is_open),
+            row.datum(rows.position(ColumnId::DepartureTime)),
+        ) else {
             return Ok(None);
         };
         let (mut has_own, mut suspect) = (false, None);

@@ -12,6 +12,7 @@ use rotabase_queries::tables::{Target, legs};
 use rotabase_queries::types::compare;
 use rotabase_raft::Request;
 use rotabase_sheets::stamps::ExportedSeries;
+use rotabase_sheets::tables::{ColumnId, TableId};
 use rotabase_sheets::{Rows, Value};
 
 use super::cancelled_legs;
@@ -23,13 +24,13 @@ use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::converter::CopyConverter;
 
 /// The columns of `legs` that a timetable's row sets, besides the designator and the UTC offsets.
-const COMPARED: [&str; 6] = [
-    "arrival_airport",
-    "departure_time",
-    "arrival_time",
-    "aircraft_type",
-    "service_type",
-    "operating_carrier",
+const COMPARED: [ColumnId; 6] = [
+    ColumnId::ArrivalAirport,
+    ColumnId::DepartureTime,
+    ColumnId::ArrivalTime,
+    ColumnId::AircraftType,
+    ColumnId::ServiceType,
+    ColumnId::OperatingCarrier,
 ];
 
 /// Returns the last group of a cluster ID, which is random.
@@ -173,9 +174,9 @@ impl<'r> Timetable<'r> {
         let (stored, mut values) = (legs::leg_row(leg, None), Vec::new());
         versions.in_file.iter().any(|(at, _)| {
             self.rows.read(*at, &mut values);
-            let columns = Target::Legs.columns().iter().zip(&stored);
-            columns.filter(|(name, _)| COMPARED.contains(name)).all(|(name, stored)| {
-                match self.rows.position(name).map(|at| &values[at]) {
+            Target::Legs.columns().iter().zip(&stored).all(|(name, stored)| {
+                let compared = COMPARED.into_iter().find(|id| id.name() == *name);
+                match compared.and_then(|id| self.rows.position(id)).map(|at| &values[at]) {
                     Some(Value::Stated(value)) => compare::any(value, stored).is_eq(),
                     Some(Value::Empty) => stored.is_null(),
                     _ => true,
@@ -264,7 +265,7 @@ impl<'r> Timetable<'r> {
                 .with_remedy(Remedy::IgnoreRevisions)
         };
         for line in lines.iter().filter(|it| self.refused.insert(**it)) {
-            converter.fault(error.clone(), "legs", *line);
+            converter.fault(error.clone(), TableId::Legs.name(), *line);
         }
     }
 
