@@ -14,12 +14,17 @@
  * @typedef {Record<'registration'|'from'|'to', string> & { free: [string, string]|null }} FerryFlight
  */
 /**
+ * A check or a leg for which an aircraft cannot be at the station `to`.
+ * @typedef {Record<'registration'|'from'|'to'|'due', string> & { is_check: boolean }} Unreachable
+ */
+/**
  * The fields that forms read, by the kind of outcome.
  * @typedef {{
  *    chain: Record<'broken_links'|'short_turns', { count: number, series: Listed<LinkSeries> }>,
  *    assign: { unassigned: Listed<{ name: string, reason: string }> },
  *    repair: Record<'moved'|'delay_minutes', number> & Record<'opened'|'remaining', Listed<string>>
- *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, skipped_airplanes: string[] },
+ *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, unreachable: Listed<Unreachable>,
+ *            can_raise_max_delay: boolean, skipped_airplanes: string[] },
  *    fit: Record<'assigned'|'moved'|'still_open', number> & { skipped_airplanes: string[] } }} Outcomes
  */
 /**

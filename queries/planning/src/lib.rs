@@ -33,6 +33,6 @@ pub use proposals::{ChainInput, FiledLinks};
 pub use rotabase_engine::schedule::OnwardFlight;
 pub use routing::{
     FERRY_COST_DEFAULT, FUNCTIONS, FerryFlight, Fix, MAX_DELAY_DEFAULT, REPAIR_DELAY_MAX,
-    REPAIR_SIZE_MAX, Repair, Repaired, Rerouting, RoutingChanges, RoutingWindow, fit,
+    REPAIR_SIZE_MAX, Repair, Repaired, Rerouting, RoutingChanges, RoutingWindow, Unreachable, fit,
     fixes_relation, repair, rotation_name, unknown_airplane,
 };

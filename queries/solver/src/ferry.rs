@@ -1,9 +1,11 @@
-//! Lists the ferry flights that would end the breaks and the missed checks of a route.
+//! Lists the ferry flights that would end the breaks and the missed checks of a route, and the checks and legs that no
+//! ferry flight reaches in time.
 
+use crate::ferry_times::FerryTimes;
 use crate::problem::{Airport, Leg};
-use crate::rules::{Check, Rules};
+use crate::rules::Rules;
 
-/// A flight that an airplane needs, and that is not in the schedule.
+/// A flight that an airplane needs and has the time for, and that is not in the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Ferry {
     /// The index of the airplane.
@@ -12,56 +14,152 @@ pub struct Ferry {
     pub from: Airport,
     /// The arrival airport.
     pub to: Airport,
-    /// The start and the end of the longest time in which the airplane is free for it. They are equal if there is none.
+    /// The start and the end of the longest time in which the airplane is free for it.
     pub free: (i64, i64),
 }
 
-/// Returns the ferry flights for an airplane's legs, without those for tolerated violations. A missed check needs one
-/// flight to its airport, and another to the next leg.
-pub(crate) fn ferries(rules: &Rules<'_>, legs: &[Leg]) -> Vec<Ferry> {
-    let (mut ferries, mut last) = (Vec::new(), rules.airplane.before.as_ref());
-    let costly = |last, next| rules.ground_cost(last, Some(next)) > 0;
-    for next in legs {
-        if costly(last, next) {
-            add_ferries(rules, last, Some(next), &mut ferries);
-        }
-        last = Some(next);
-    }
-    if rules.end_cost(legs.last()) > 0 {
-        add_ferries(rules, last, rules.airplane.after.as_ref(), &mut ferries);
-    }
-    ferries
+/// A check or a leg that an airplane misses even with ferry flights.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Unreachable {
+    /// The index of the airplane.
+    pub airplane: usize,
+    /// The airport at which the airplane is.
+    pub from: Airport,
+    /// The airport of the check, or the departure airport of the leg.
+    pub to: Airport,
+    /// The start of the check, or the departure of the leg.
+    pub due: i64,
+    /// Whether it is a check.
+    pub is_check: bool,
 }
 
-fn add_ferries(rules: &Rules<'_>, leg: Option<&Leg>, next: Option<&Leg>, all: &mut Vec<Ferry>) {
-    // A recorded position is itself one of the checks.
-    let origin = rules.first.filter(|_| rules.position.is_none()).map(|it| (it.from, i64::MIN));
-    let mut position = leg.map(|leg| (leg.to, leg.arrival)).or(origin);
-    // No flight can reach a check that has ended before the window.
-    let is_relevant = |it: &&Check| leg.is_none() || rules.problem.start < it.ends;
-    let checks = rules
-        .checks_between(leg, next)
-        .filter(is_relevant)
-        .map(|it| (it.airport, it.starts, it.ends));
-    for (to, until, ends) in checks.chain(next.map(|leg| (leg.from, leg.departure, leg.departure)))
-    {
-        if let Some((from, since)) = position.filter(|(from, _)| *from != to) {
-            let free = longest_free_time(rules, since.max(rules.problem.start).min(until), until);
-            all.push(Ferry { airplane: rules.index, from, to, free });
-        }
-        position = Some((to, ends));
+/// The remedies for the breaks and the missed checks of a plan.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Ferries {
+    /// The ferry flights. An airplane can fly all of its own.
+    pub flights: Vec<Ferry>,
+    /// The checks and legs that these flights leave out.
+    pub unreachable: Vec<Unreachable>,
+}
+
+/// An airplane on the ground.
+#[derive(Clone, Copy)]
+pub(crate) struct Position {
+    pub(crate) airport: Airport,
+    /// The end of its last leg or check.
+    since: i64,
+    /// Its earliest departure.
+    ready: i64,
+}
+
+impl Position {
+    /// Returns the position after a leg, or before the first one. An airplane that can start anywhere has none.
+    pub(crate) fn after(rules: &Rules<'_>, leg: Option<&Leg>) -> Option<Self> {
+        let start = rules.problem.start;
+        let Some(leg) = leg else {
+            return rules.origins().next().map(|airport| Self::at(airport, start));
+        };
+        let (since, ready) = (leg.arrival.max(start), rules.airplane.ready(leg).max(start));
+        Some(Self { airport: leg.to, since, ready })
+    }
+
+    fn at(airport: Airport, time: i64) -> Self {
+        Self { airport, since: time, ready: time }
     }
 }
 
-/// Returns the longest part of a time in which the airplane has no period.
-pub(crate) fn longest_free_time(rules: &Rules<'_>, mut from: i64, until: i64) -> (i64, i64) {
-    let mut longest = (until, until);
-    let periods = rules.blocked.iter().copied().take_while(|(starts, _)| *starts < until);
-    for (starts, ends) in periods.chain([(until, until)]) {
-        if starts.saturating_sub(from) > longest.1.saturating_sub(longest.0) {
-            longest = (from, starts);
+/// Plans the ferry flights of one airplane.
+pub(crate) struct FerryPlanner<'p> {
+    pub(crate) rules: &'p Rules<'p>,
+    pub(crate) times: &'p FerryTimes,
+}
+
+impl FerryPlanner<'_> {
+    /// Adds the remedies for the airplane's legs, without those for tolerated violations.
+    pub(crate) fn add_route(&self, legs: &[Leg], all: &mut Ferries) {
+        for (leg, next) in costly_stays(self.rules, legs) {
+            self.add_stay(leg, next, all);
         }
-        from = from.max(ends);
     }
-    longest
+
+    /// Adds the remedies for the time between two legs. A missed check needs one flight to its airport, and another to
+    /// the next leg. It is left out if the airplane has no time for either.
+    fn add_stay(&self, leg: Option<&Leg>, next: Option<&Leg>, all: &mut Ferries) {
+        let (rules, airplane) = (self.rules, self.rules.index);
+        // No flight can reach a check that has ended before the window.
+        let checks = rules.checks_between(leg, next).filter(|it| rules.problem.start < it.ends);
+        let checks: Vec<_> = checks.collect();
+        let first_check = checks.first().map(|it| Position::at(it.airport, it.ends));
+        let Some(origin) = Position::after(rules, leg).or(first_check) else { return };
+        let (mut here, departure) = (origin, next.map(|it| (it.from, it.departure)));
+        for (at, check) in checks.iter().enumerate() {
+            let (from, to, due) = (here.airport, check.airport, check.starts);
+            let there = Position::at(to, check.ends.max(here.since));
+            let there = Position { ready: there.ready.max(here.ready), ..there };
+            // The detour must lose neither the next leg nor a check that the airplane meets by staying.
+            let met = checks[at + 1..].iter().find(|it| it.airport == origin.airport);
+            let mut later = met.map(|it| (it.airport, it.starts)).into_iter().chain(departure);
+            let loses = later.any(|stop| self.reaches(here, stop) && !self.reaches(there, stop));
+            if loses || !self.reaches(here, (to, due)) {
+                all.unreachable.push(Unreachable { airplane, from, to, due, is_check: true });
+            } else {
+                all.flights.extend(self.ferry(here, (to, due)));
+                here = there;
+            }
+        }
+        let from = here.airport;
+        let Some((to, due)) = departure.filter(|(to, _)| *to != from) else { return };
+        match self.ferry(here, (to, due)) {
+            Some(ferry) => all.flights.push(ferry),
+            None => all.unreachable.push(Unreachable { airplane, from, to, due, is_check: false }),
+        }
+    }
+
+    fn reaches(&self, here: Position, (to, due): (Airport, i64)) -> bool {
+        here.airport == to || self.ferry(here, (to, due)).is_some()
+    }
+
+    /// Returns the flight to another airport, if it and the ground time after it fit between the periods before `due`.
+    pub(crate) fn ferry(&self, here: Position, (to, due): (Airport, i64)) -> Option<Ferry> {
+        let (rules, from) = (self.rules, here.airport);
+        if from == to {
+            return None;
+        }
+        let usable = |(start, end): (i64, i64)| end.saturating_sub(start.max(here.ready));
+        let (mut free, mut since) = ((due, due), here.since);
+        let periods = rules.blocked.iter().copied().take_while(|(starts, _)| *starts < due);
+        for (starts, ends) in periods.chain([(due, due)]) {
+            if usable((since, starts)) > usable(free) {
+                free = (since, starts);
+            }
+            since = since.max(ends);
+        }
+        let turn_time = rules.airplane.minimum_at(to).max(self.times.minimum(to));
+        let needed = self.times.block_time(from, to).saturating_add(turn_time);
+        (usable(free) >= needed.max(1)).then_some(Ferry { airplane: rules.index, from, to, free })
+    }
+}
+
+/// Returns the consecutive legs around each time on the ground, where `None` means that there is no leg on that side.
+pub(crate) fn stays<'l>(
+    rules: &'l Rules<'l>,
+    legs: &'l [Leg],
+) -> impl Iterator<Item = (Option<&'l Leg>, Option<&'l Leg>)> {
+    let earlier = [rules.airplane.before.as_ref()].into_iter().chain(legs.iter().map(Some));
+    earlier.zip(legs.iter().map(Some).chain([rules.airplane.after.as_ref()]))
+}
+
+/// Returns the [`stays`] with a violation that is not tolerated, or before a first leg from another airport.
+pub(crate) fn costly_stays<'l>(
+    rules: &'l Rules<'l>,
+    legs: &'l [Leg],
+) -> impl Iterator<Item = (Option<&'l Leg>, Option<&'l Leg>)> {
+    stays(rules, legs).filter(move |(leg, next)| {
+        if legs.is_empty() {
+            return rules.end_cost(None) > 0;
+        }
+        let is_elsewhere =
+            |first: &Leg| rules.first.is_some() && rules.origins().all(|it| it != first.from);
+        rules.ground_cost(*leg, *next) > 0 || (leg.is_none() && next.is_some_and(is_elsewhere))
+    })
 }

@@ -11,6 +11,7 @@
 
 mod crossover;
 mod ferry;
+mod ferry_times;
 mod network;
 mod problem;
 mod rejoin;
@@ -19,9 +20,10 @@ mod search;
 mod solve;
 mod sweep;
 
-pub use ferry::Ferry;
+pub use ferry::{Ferries, Ferry, Unreachable};
+pub use ferry_times::FerryTimes;
 pub use problem::{
     Airplane, Airport, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan, Problem,
     VIOLATION_COST,
 };
-pub use solve::{Solution, fit, repair, with_early_ferries};
+pub use solve::{Solution, fit, plan_ferries, repair};

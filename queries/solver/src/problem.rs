@@ -145,8 +145,12 @@ impl Period {
 impl Airplane {
     /// Returns the minimum ground time after a leg.
     pub(crate) fn turn_time(&self, leg: &Leg) -> i64 {
-        let of_type = self.type_minimums.get(usize::from(leg.to)).copied().unwrap_or(0);
-        leg.minimum.max(self.minimum).max(of_type)
+        leg.minimum.max(self.minimum_at(leg.to))
+    }
+
+    /// Returns the minimum ground time of the airplane and its type at an airport.
+    pub(crate) fn minimum_at(&self, airport: Airport) -> i64 {
+        self.type_minimums.get(usize::from(airport)).copied().unwrap_or(0).max(self.minimum)
     }
 
     /// Returns the earliest departure after a leg.
@@ -180,12 +184,16 @@ impl Problem {
         legs
     }
 
+    /// Returns the legs in and around the window.
+    pub(crate) fn all_legs(&self) -> impl Iterator<Item = &Leg> {
+        let around = self.airplanes.iter().flat_map(|it| it.before.iter().chain(&it.after));
+        self.flights.iter().flat_map(|flight| &flight.legs).chain(around)
+    }
+
     /// Returns a number above that of every leg's and period's airport.
     pub(crate) fn airports(&self) -> usize {
-        let around = self.airplanes.iter().flat_map(|it| it.before.iter().chain(&it.after));
-        let legs = self.flights.iter().flat_map(|flight| &flight.legs).chain(around);
         let due = self.airplanes.iter().flat_map(|it| &it.periods).filter_map(|it| it.airport);
-        let highest = legs.map(|leg| leg.from.max(leg.to)).chain(due).max();
+        let highest = self.all_legs().map(|leg| leg.from.max(leg.to)).chain(due).max();
         highest.map_or(0, |airport| usize::from(airport) + 1)
     }
 }

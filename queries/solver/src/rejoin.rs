@@ -3,18 +3,16 @@
 //! The search allows a break only at the end of a route. An airplane that misses its flight to another base would thus
 //! lose all flights from there, although one ferry flight keeps them.
 
-use crate::ferry::longest_free_time;
-use crate::problem::{Assignment, Leg, Plan, VIOLATION_COST};
+use crate::ferry::{FerryPlanner, Position, stays};
+use crate::problem::{Airport, Assignment, Leg, Plan};
 use crate::rules::{Departure, Rules};
 
 /// Gives an airplane back the runs of its lost flights that are worth more than a ferry flight to their start. `legs` are
 /// its legs in the plan, and the rules must allow no delay.
-pub(crate) fn rejoin(rules: &Rules<'_>, legs: &[Leg], plan: &mut Plan) {
-    let Some(first) = rules.airplane.before.as_ref().or(legs.first()) else { return };
-    let later = &legs[usize::from(rules.airplane.before.is_none())..];
-    let nexts = later.iter().map(Some).chain([rules.airplane.after.as_ref()]);
-    for (last, next) in [first].into_iter().chain(later).zip(nexts) {
-        for flight in best_run(rules, last, next, plan) {
+pub(crate) fn rejoin(planner: &FerryPlanner<'_>, legs: &[Leg], plan: &mut Plan) {
+    let rules = planner.rules;
+    for (last, next) in stays(rules, legs) {
+        for flight in best_run(planner, last, next, plan) {
             let delays = vec![0; rules.problem.flights[flight].legs.len()];
             plan[flight] = Some(Assignment { airplane: rules.index, delays });
         }
@@ -22,15 +20,29 @@ pub(crate) fn rejoin(rules: &Rules<'_>, legs: &[Leg], plan: &mut Plan) {
 }
 
 /// Returns the lost flights between two legs that save the most, if a ferry flight can reach the first of them.
-fn best_run(rules: &Rules<'_>, last: &Leg, next: Option<&Leg>, plan: &Plan) -> Vec<usize> {
-    let flights = &rules.problem.flights;
+fn best_run(
+    planner: &FerryPlanner<'_>,
+    last: Option<&Leg>,
+    next: Option<&Leg>,
+    plan: &Plan,
+) -> Vec<usize> {
+    let rules = planner.rules;
+    let Some(here) = Position::after(rules, last) else { return Vec::new() };
+    let (flights, ferry_cost) = (&rules.problem.flights, rules.objective.options.ferry_cost);
     let is_lost = |at: &usize| plan[*at].is_none() && flights[*at].owner == Some(rules.index);
     let is_between = |at: &usize| {
-        last.arrival <= flights[*at].first().departure
+        last.is_none_or(|last| last.arrival <= flights[*at].first().departure)
             && next.is_none_or(|next| flights[*at].last().arrival <= next.departure)
     };
     let (mut run, mut best) = (Vec::new(), (0, 0));
-    let (mut onward, mut saved) = (next, rules.ground_cost(Some(last), next));
+    let mut onward = next;
+    let mut saved = if last.is_some() {
+        rules.ground_cost(last, next)
+    } else {
+        // No violation shows that an airplane is at the wrong airport for its first leg.
+        let is_stranded = next.is_some_and(|leg| leg.from != here.airport);
+        ferry_cost * i64::from(is_stranded) + missed_checks(rules, here.airport, last, next)
+    };
     for at in (0..flights.len()).rev().filter(is_lost).filter(is_between) {
         let (flight, first) = (&flights[at], flights[at].first());
         let flown = rules.fly(Departure { flight: at, time: first.departure }, |_| ());
@@ -40,10 +52,8 @@ fn best_run(rules: &Rules<'_>, last: &Leg, next: Option<&Leg>, plan: &Plan) -> V
         }
         run.push(at);
         (onward, saved) = (Some(first), saved + rules.objective.open_cost(flight));
-        // The break costs a ferry flight instead of a violation.
-        let checks = rules.ground_cost(Some(last), onward) - VIOLATION_COST;
-        let gain = saved - rules.objective.options.ferry_cost - checks;
-        if gain > best.0 && last.to != first.from && has_time_for_ferry(rules, last, first) {
+        let gain = saved - ferry_cost - missed_checks(rules, here.airport, last, onward);
+        if gain > best.0 && planner.ferry(here, (first.from, first.departure)).is_some() {
             best = (gain, run.len());
         }
     }
@@ -51,18 +61,12 @@ fn best_run(rules: &Rules<'_>, last: &Leg, next: Option<&Leg>, plan: &Plan) -> V
     run
 }
 
-/// Returns whether a ferry flight fits between two legs. It takes as long as the fastest leg between their airports, or
-/// else as the longest leg of the window.
-fn has_time_for_ferry(rules: &Rules<'_>, last: &Leg, next: &Leg) -> bool {
-    let legs = || rules.problem.flights.iter().flat_map(|flight| &flight.legs);
-    let block_time = |leg: &Leg| leg.arrival.saturating_sub(leg.departure);
-    let route = (last.to, next.from);
-    let alike = legs().filter(|leg| (leg.from, leg.to) == route || (leg.to, leg.from) == route);
-    let model =
-        alike.min_by_key(|leg| block_time(leg)).or(legs().max_by_key(|leg| block_time(leg)));
-    let ready = rules.airplane.ready(last).max(rules.problem.start).min(next.departure);
-    let (from, until) = longest_free_time(rules, ready, next.departure);
-    model.is_some_and(|leg| {
-        until - from >= block_time(leg).saturating_add(rules.airplane.turn_time(leg))
-    })
+/// Returns the cost of the checks that an airplane misses at `airport` between two legs.
+fn missed_checks(
+    rules: &Rules<'_>,
+    airport: Airport,
+    last: Option<&Leg>,
+    next: Option<&Leg>,
+) -> i64 {
+    rules.checks_between(last, next).filter(|it| it.airport != airport).map(|it| it.cost).sum()
 }

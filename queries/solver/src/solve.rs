@@ -2,7 +2,8 @@
 
 use std::ops::Range;
 
-use crate::ferry::{Ferry, ferries};
+use crate::ferry::{Ferries, FerryPlanner, costly_stays};
+use crate::ferry_times::FerryTimes;
 use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem, VIOLATION_COST};
 use crate::rejoin::rejoin;
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
@@ -23,8 +24,8 @@ pub struct Solution {
     pub plan: Plan,
     /// The cost of the plan.
     pub cost: i64,
-    /// The ferry flights that the plan needs.
-    pub ferries: Vec<Ferry>,
+    /// Whether [`plan_ferries`] can have a result for the plan.
+    pub may_need_ferries: bool,
 }
 
 /// Returns the cheapest plan that the search finds, or `None` once `stopped` returns true.
@@ -51,31 +52,38 @@ pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -
         plans.push(plan_of(problem, &rules, &routes));
     }
     let plan = plans.into_iter().min_by_key(|plan| cost(problem, &rules, plan))?;
-    Some(solution_of(problem, &rules, plan))
+    let is_lost = |(flight, it): (&Flight, &Option<_>)| flight.owner.is_some() && it.is_none();
+    let may_rejoin =
+        options.ferry_cost < VIOLATION_COST && problem.flights.iter().zip(&plan).any(is_lost);
+    let mut routes = rules.iter().zip(problem.legs(&plan));
+    let may_need_ferries =
+        may_rejoin || routes.any(|(it, legs)| costly_stays(it, &legs).next().is_some());
+    Some(Solution { cost: cost(problem, &rules, &plan), plan, may_need_ferries })
 }
 
-/// Keeps more flights of a [`repair`] with ferry flights inside the window, if those cost less than a violation. The
-/// resulting cost counts each of these breaks as a violation.
-pub fn with_early_ferries(problem: &Problem, options: Options, mut solution: Solution) -> Solution {
-    if options.ferry_cost >= VIOLATION_COST {
-        return solution;
-    }
+/// Returns the ferry flights for the plan of a [`repair`]. If they cost less than a violation, it first gives `plan` the
+/// lost flights that ferry flights inside the window can keep.
+pub fn plan_ferries(
+    problem: &Problem,
+    options: Options,
+    times: &FerryTimes,
+    plan: &mut Plan,
+) -> Ferries {
     let current = problem.legs(&problem.current());
     let turns = tolerated_turns(problem, &current);
     let on_time = Objective::of_repair(Options { max_delay: 0, ..options });
     let rules = rules_of(problem, on_time, &turns, &current);
-    for (rules, legs) in rules.iter().zip(problem.legs(&solution.plan)) {
-        if !rules.airplane.is_tolerant {
-            rejoin(rules, &legs, &mut solution.plan);
+    let planners = || rules.iter().map(|rules| FerryPlanner { rules, times });
+    for (planner, legs) in planners().zip(problem.legs(plan)) {
+        if options.ferry_cost < VIOLATION_COST && !planner.rules.airplane.is_tolerant {
+            rejoin(&planner, &legs, plan);
         }
     }
-    solution_of(problem, &rules, solution.plan)
-}
-
-fn solution_of(problem: &Problem, rules: &[Rules<'_>], plan: Plan) -> Solution {
-    let routes = rules.iter().zip(problem.legs(&plan));
-    let ferries = routes.flat_map(|(it, legs)| ferries(it, &legs)).collect();
-    Solution { cost: cost(problem, rules, &plan), ferries, plan }
+    let mut ferries = Ferries::default();
+    for (planner, legs) in planners().zip(problem.legs(plan)) {
+        planner.add_route(&legs, &mut ferries);
+    }
+    ferries
 }
 
 /// Assigns as many open flights as the search can, or returns `None` once `stopped` returns true. It tolerates all

@@ -7,8 +7,8 @@ use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
 use rotabase_solver::{
-    Airplane, Assignment, Ferry, Flight, Leg, Options, Period, Plan, Problem, VIOLATION_COST, fit,
-    repair,
+    Airplane, Assignment, Ferry, FerryTimes, Flight, Leg, Options, Period, Plan, Problem,
+    VIOLATION_COST, fit, plan_ferries, repair,
 };
 
 const WINDOW: i64 = 60;
@@ -302,7 +302,11 @@ fn tolerated_violations_cost_nothing_and_do_not_get_worse() {
         problem.flights.retain(|flight| flight.owner.is_some());
         problem.airplanes.iter_mut().for_each(|it| it.is_tolerant = true);
         let solution = repair(&problem, LATE, &|| false).unwrap();
-        assert_eq!((solution.plan, solution.ferries), (problem.current(), vec![]), "{problem:?}");
+        assert_eq!(
+            (solution.plan, solution.may_need_ferries),
+            (problem.current(), false),
+            "{problem:?}"
+        );
         problem.airplanes[0].is_tolerant = false;
         let (was, plan) = (all_violations(&problem, &problem.current()), repaired(&problem, LATE));
         if plan == problem.current() {
@@ -406,6 +410,48 @@ fn missed_future_check_needs_a_ferry_flight_each_way_outside_other_periods() {
     let problem =
         problem_of(vec![Airplane { before, after, periods, ..Airplane::default() }], vec![]);
     let ferry = |from, to, free| Ferry { airplane: 0, from, to, free };
-    let ferries = repair(&problem, LATE, &|| false).unwrap().ferries;
+    let ferries =
+        plan_ferries(&problem, LATE, &FerryTimes::new(&problem, vec![]), &mut vec![]).flights;
     assert_eq!(ferries, [ferry(0, 2, (20, 30)), ferry(2, 0, (40, 60))]);
+}
+
+#[test]
+fn ferry_flights_can_be_flown_and_only_reported_breaks_remain() {
+    const BLOCK_TIME: i64 = 3;
+    let (options, mut flown) = (Options { ferry_cost: 50, ..LATE }, 0);
+    for problem in problems(500, 9) {
+        let mut times = FerryTimes::new(&problem, vec![]);
+        (0..3).for_each(|from| times.add_route(from, (from + 1) % 3, BLOCK_TIME));
+        let mut plan = repaired(&problem, options);
+        let ferries = plan_ferries(&problem, options, &times, &mut plan);
+        for (index, mut legs) in problem.legs(&plan).into_iter().enumerate() {
+            let (airplane, was) = (&problem.airplanes[index], violations(&problem, index, &legs));
+            for ferry in ferries.flights.iter().filter(|it| it.airplane == index) {
+                let model =
+                    Leg { id: 100 + flown, arrival: BLOCK_TIME, ..hop(0, ferry.from, ferry.to) };
+                let departure = ferry.free.1 - ready(airplane, &model);
+                assert!(ferry.free.0 <= departure, "{ferry:?} for {problem:?}");
+                legs.push(Leg { departure, arrival: departure + BLOCK_TIME, ..model });
+                flown += 1;
+            }
+            legs.sort_by_key(|leg| leg.departure);
+            let mut missed = ferries.unreachable.iter().filter(|it| it.airplane == index);
+            let misses_leg = missed.any(|it| !it.is_check);
+            for violation in violations(&problem, index, &legs).into_keys() {
+                let is_expected = match violation {
+                    Violation::Break(..) | Violation::End(..) => misses_leg,
+                    Violation::Short(..) | Violation::Overlap(..) => was.contains_key(&violation),
+                    Violation::Location(_, at, _) => {
+                        let Period { starts, ends, .. } = airplane.periods[at];
+                        ends <= 0
+                            || ferries.unreachable.iter().any(|it| {
+                                it.airplane == index && (it.due == starts || !it.is_check)
+                            })
+                    }
+                };
+                assert!(is_expected, "{violation:?} with {ferries:?} in {plan:?} for {problem:?}");
+            }
+        }
+    }
+    assert!(flown > 200, "only {flown} ferry flights");
 }

@@ -7,15 +7,15 @@ use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
     FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
-    RoutingWindow, fit, repair, unknown_airplane,
+    RoutingWindow, Unreachable, fit, repair, unknown_airplane,
 };
 use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, PgType};
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
 use crate::state::session::outcome::{
-    FitOutcome, FixOutcome, Listed, NeededFerryFlight, Outcome, RepairOutcome, ShiftedLeg, count,
-    minutes,
+    FitOutcome, FixOutcome, Listed, NeededFerryFlight, Outcome, RepairOutcome, ShiftedLeg,
+    UnreachableAirport, count, minutes,
 };
 use crate::state::sqlstate;
 use crate::transaction::Access;
@@ -153,7 +153,7 @@ fn ferry_cost(argument: Option<&Datum>) -> Result<i64> {
 }
 
 fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
-    let Repaired { changes, ferry_flights, remaining, tolerated, .. } = repaired;
+    let Repaired { changes, ferry_flights, unreachable, remaining, tolerated, .. } = repaired;
     let opened = changes.opened.iter().map(|leg| leg.label().to_string());
     let delayed = changes.delayed.iter();
     let delayed =
@@ -162,18 +162,26 @@ fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
         registration: it.registration.to_string(),
         from: it.from.to_string(),
         to: it.to.to_string(),
-        free: (it.free_from < it.free_until)
-            .then(|| [it.free_from, it.free_until].map(|time| time.to_string())),
+        free: Some([it.free_from, it.free_until].map(|time| time.to_string())),
     };
+    let unreachable = unreachable.iter().map(|it: &Unreachable| UnreachableAirport {
+        registration: it.registration.to_string(),
+        from: it.from.to_string(),
+        to: it.to.to_string(),
+        due: it.due.to_string(),
+        is_check: it.is_check,
+    });
     RepairOutcome {
         moved: count(changes.moved),
         opened: Listed::first(EXPLANATIONS_MAX, opened),
         assigned: count(changes.assigned),
         still_open: count(changes.left_open),
         allows_delays: wanted.max_delay > 0,
+        can_raise_max_delay: wanted.max_delay < REPAIR_DELAY_MAX,
         delayed: Listed::first(EXPLANATIONS_MAX, delayed),
         delay_minutes: minutes(changes.delayed.iter().map(|(_, by)| by).sum()),
         ferry_flights: Listed::first(EXPLANATIONS_MAX, ferry_flights.iter().map(ferry_flight)),
+        unreachable: Listed::first(EXPLANATIONS_MAX, unreachable),
         remaining: Listed::first(EXPLANATIONS_MAX, remaining.into_iter().map(|(_, detail)| detail)),
         tolerated: count(tolerated),
         skipped_airplanes: changes.skipped.iter().map(ToString::to_string).collect(),

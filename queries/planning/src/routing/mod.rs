@@ -4,6 +4,7 @@
 //! A repair reads whole fleets (`fleet`), and passes them to the solver (`model`).
 
 mod candidates;
+mod ferries;
 mod fix;
 mod fleet;
 mod function;
@@ -13,10 +14,10 @@ mod repair;
 mod rerouting;
 mod suggest;
 
+pub use ferries::{FerryFlight, Unreachable};
 pub use fix::Fix;
 pub use fleet::{REPAIR_SIZE_MAX, RoutingWindow};
 pub use function::{FUNCTIONS, MAX_DELAY_DEFAULT, fixes_relation};
-pub use model::FerryFlight;
 pub use repair::{
     FERRY_COST_DEFAULT, REPAIR_DELAY_MAX, Repair, Repaired, RoutingChanges, fit, repair,
     unknown_airplane,

@@ -11,26 +11,11 @@ use rotabase_solver::{self as solver, Plan, Problem};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 
+use super::ferries::{FerryFlight, Unreachable, add_scheduled_routes};
 use super::fleet::{Fleet, RoutingWindow};
 use super::line::Line;
 use super::rerouting::{Destination, Placement};
 use crate::ground::{GroundMinimums, continues};
-
-/// A flight that an airplane needs to reach a maintenance airport or its next leg, and that is not in the schedule.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct FerryFlight {
-    /// The airplane.
-    pub registration: Registration,
-    /// The departure airport.
-    pub from: AirportCode,
-    /// The arrival airport.
-    pub to: AirportCode,
-    /// The start of the longest time in which the airplane is free for the flight.
-    pub free_from: UtcTime,
-    /// The end of that time. It equals the start if the airplane is never free.
-    pub free_until: UtcTime,
-}
 
 #[derive(Clone)]
 pub(super) struct Model<'a> {
@@ -183,6 +168,34 @@ impl<'a> Model<'a> {
         }
         depends_on.extend(changed.into_iter().flat_map(|at| self.lines[at].1.aggregates()));
         placements
+    }
+
+    /// Reads the block times and ground times that decide whether a ferry flight fits.
+    pub(super) fn ferry_times(
+        &self,
+        snapshot: &Snapshot,
+        cancel: &Cancel,
+    ) -> Result<solver::FerryTimes> {
+        let minimums = GroundMinimums::read(snapshot)?;
+        let types =
+            self.lines.iter().map(|(_, line)| line.airplane.and_then(|it| it.aircraft_type));
+        let types: BTreeSet<_> = types.collect();
+        // In a fleet of several types, each airplane also has the minimums of its own type.
+        let minimum = |at: &AirportCode| types.iter().map(|ty| minimums.at(*at, *ty)).min();
+        let lowest = self.airports.iter().map(|at| minimum(at).unwrap_or(0)).collect();
+        let mut times = solver::FerryTimes::new(&self.problem, lowest);
+        add_scheduled_routes(&mut times, snapshot, (&self.airports, self.problem.start), cancel)?;
+        Ok(times)
+    }
+
+    pub(super) fn unreachable(&self, missed: &solver::Unreachable) -> Unreachable {
+        Unreachable {
+            registration: self.lines[missed.airplane].0,
+            from: self.airports[usize::from(missed.from)],
+            to: self.airports[usize::from(missed.to)],
+            due: UtcTime(missed.due),
+            is_check: missed.is_check,
+        }
     }
 
     pub(super) fn ferry_flight(&self, ferry: &solver::Ferry) -> FerryFlight {

@@ -13,9 +13,10 @@ use rotabase_values::context::Cancel;
 use rotabase_values::datetime::{HOUR, MINUTE};
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 
+use super::ferries::{FerryFlight, Unreachable};
 use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
 use super::line::{Line, Window};
-use super::model::{FerryFlight, Model};
+use super::model::Model;
 use super::rerouting::{Destination, Placement, Rerouting};
 use crate::ground::GroundMinimums;
 
@@ -70,6 +71,8 @@ pub struct Repaired {
     pub changes: RoutingChanges,
     /// The ferry flights that the airplanes need, in the order of time.
     pub ferry_flights: Vec<FerryFlight>,
+    /// The checks and legs that no ferry flight reaches, in the order of time.
+    pub unreachable: Vec<Unreachable>,
     /// The fleets' violations in the window that are not tolerated, each with its `detail` in `schedule_violations`.
     pub remaining: Vec<(Finding, String)>,
     /// The number of violations in the window that airplanes outside the scope had before, and that still exist.
@@ -91,7 +94,7 @@ pub fn repair(
     let mut fleets = window.read(snapshot, purpose, cancel)?;
     let options =
         solver::Options { max_delay: *max_delay, delay_unit: DELAY_UNIT, ferry_cost: *ferry_cost };
-    let mut ferry_flights = Vec::new();
+    let (mut ferry_flights, mut unreachable) = (Vec::new(), Vec::new());
     let (rerouting, changes) = reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
         if let Some(scope) = registrations {
             model.tolerate_others(scope);
@@ -99,13 +102,18 @@ pub fn repair(
         if *max_delay > 0 {
             model.read_continuations(snapshot, cancel)?;
         }
-        let solution = solve_fleet(model, options, cancel);
-        let ferries = solution.iter().flat_map(|it| &it.ferries);
-        ferry_flights.extend(ferries.map(|ferry| model.ferry_flight(ferry)));
-        Ok(solution.map(|it| it.plan))
+        let Some(mut solution) = solve_fleet(model, options, cancel) else { return Ok(None) };
+        if solution.may_need_ferries {
+            let times = model.ferry_times(snapshot, cancel)?;
+            let ferries = solver::plan_ferries(&model.problem, options, &times, &mut solution.plan);
+            ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
+            unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
+        }
+        Ok(Some(solution.plan))
     })?;
     ferry_flights.sort_shared_by_key(|it| (it.free_from, it.registration));
-    let mut repaired = Repaired { changes, ferry_flights, ..Repaired::default() };
+    unreachable.sort_shared_by_key(|it| (it.due, it.registration));
+    let mut repaired = Repaired { changes, ferry_flights, unreachable, ..Repaired::default() };
     let after = snapshot.with(snapshot.newest(), &rerouting.events()?)?;
     repaired.add_violations([snapshot, &after], repair, &fleets, cancel)?;
     Ok((rerouting, repaired))
@@ -126,7 +134,7 @@ fn solve_fleet(
     {
         (*model, solution) = (split, cheaper);
     }
-    Some(solver::with_early_ferries(&model.problem, options, solution))
+    Some(solution)
 }
 
 /// Assigns as many open legs of a window as possible. Opens and delays no leg, and adds no violation.

@@ -14,8 +14,11 @@ fn short_breakdown_delays_flights_instead_of_losing_them() {
     let plan = Timetable::of(&[TWO_TRIPS]).with_period("A 0800 0820");
     let lost = ["0 legs moved, 2 opened, 0 assigned; 0 violations remain", "HINT:", "max_delay"];
     plan.check(&format!("repair_routing({DAY})"), "1- 2- 3A 4A", &lost);
-    let too_short = plan.check(&repair("19 minutes"), "1- 2- 3A 4A", &["0 delayed by 0 min;"]);
-    assert!(!too_short.contains("HINT"), "{too_short}");
+    plan.check(
+        &repair("19 minutes"),
+        "1- 2- 3A 4A",
+        &["0 delayed by 0 min;", "a longer max_delay"],
+    );
     let notice = [
         "0 legs moved, 0 opened, 0 assigned, 2 delayed by 32 min; 0 violations remain",
         "delayed: leg RB1/02NOV26 FRA-MUC by 20 min\ndelayed: leg RB2/02NOV26 MUC-FRA by 12 min",
@@ -45,7 +48,7 @@ fn leg_may_depart_after_the_window_if_the_next_one_stays_reachable() {
     let call = format!("repair_routing({}, {}, max_delay => '1 hour')", at("0800"), at("0810"));
     plan.check(&call, "1A+30 2A", &["0 violations remain"]);
     let plan = plan.with_period("A 0830 0831");
-    plan.check(&call, "1- 2A", &["ferry: airplane D-A from FRA to MUC"]);
+    plan.check(&call, "1- 2A", &["D-A has no time to fly from FRA to MUC", "a later to_time"]);
 }
 
 #[test]

@@ -107,3 +107,42 @@ fn ferry_cost_limits_the_flights_given_up_for_a_distant_check() {
     );
     plan.check(&repair(", ferry_cost => 701"), "1A 2- 3- 4- 5- 6- 7- 8-", &[]);
 }
+
+#[test]
+fn airplane_that_breaks_before_its_first_leg_rejoins_its_flights() {
+    for period in ["A 0000 1200", "A -0100 1200 FRA"] {
+        let plan = Timetable::of(&[
+            "A: 1 FRA HAM 0800 0900, 2 HAM VIE 1400 1500, 3 VIE HAM 1530 1630, 4 HAM VIE 3000 3100",
+        ]);
+        let ferry = "ferry: airplane D-A from FRA to HAM, free from 2026-11-02T12:00:00Z to 2026-11-02T14:00";
+        let notice = ["; 1 ferry flight needed\n", ferry];
+        plan.with_period(period).check(&repair(", ferry_cost => 500"), "1- 2A 3A 4A", &notice);
+    }
+}
+
+#[test]
+fn check_gets_ferry_flights_only_with_time_for_both_ways() {
+    // Only an open leg of another day has the block time to London.
+    let plan =
+        Timetable::of(&["A: 9 MUC FRA -0100 0000, 1 FRA MUC 0800 0900", "-: 7 LHR FRA 9000 9200"]);
+    let (plan, call) = (plan.with_period("A 0300 0530 LHR"), repair(", ferry_cost => 50"));
+    plan.check(&call, "1A 7- 9A", &["; 2 ferry flights needed\n"]);
+    for shift in ["-1 minute", "2 minutes"] {
+        plan.run(&format!(
+            "UPDATE maintenance_periods SET starts_at = starts_at + '{shift}', ends_at = ends_at + '{shift}'"
+        ));
+        let advice = ["D-A has no time for a detour from FRA to LHR", "move the check"];
+        let notice = plan.check(&call, "1A 7- 9A", &advice);
+        assert!(!notice.contains("ferry"), "{notice}");
+    }
+}
+
+#[test]
+fn ferry_flight_bypasses_a_check_that_is_out_of_reach() {
+    let plan =
+        Timetable::of(&["A: 9 MUC FRA -0300 -0200, 1 FRA HAM 0800 0900, 2 HAM FRA 3000 3100"]);
+    let ferry = "ferry: airplane D-A from FRA to HAM, free from 2026-11-02T14:00";
+    let notice = ["; 1 ferry flight needed; 1 check or departure out of reach", ferry];
+    let plan = plan.with_period("A 0000 1200").with_period("A 1230 1400 MUC");
+    plan.check(&repair(""), "1- 2A 9A", &notice);
+}

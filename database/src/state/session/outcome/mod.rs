@@ -184,12 +184,16 @@ pub struct RepairOutcome {
     pub still_open: u64,
     /// Whether `max_delay` was positive.
     pub allows_delays: bool,
+    /// Whether `max_delay` was below its limit.
+    pub can_raise_max_delay: bool,
     /// The delayed legs.
     pub delayed: Listed<ShiftedLeg>,
     /// The total of all delays, rounded up to minutes.
     pub delay_minutes: u64,
-    /// The ferry flights that the airplanes need. The repair does not add them.
+    /// The ferry flights that the airplanes need and have the time for. The repair does not add them.
     pub ferry_flights: Listed<NeededFerryFlight>,
+    /// The checks and legs that no ferry flight reaches.
+    pub unreachable: Listed<UnreachableAirport>,
     /// The descriptions of the violations that remain in the window, without the tolerated ones.
     pub remaining: Listed<String>,
     /// The number of violations in the window that airplanes outside `registrations` had before, and that still exist.
@@ -211,8 +215,24 @@ pub struct NeededFerryFlight {
     /// The code of the arrival airport.
     pub to: String,
     /// The longest time in which the airplane is free for the flight, as two timestamps such as `2026-03-29T08:00:00Z`.
-    /// It is `None` if the airplane is never free.
+    /// It is always present.
     pub free: Option<[String; 2]>,
+}
+
+/// A check or a leg that an airplane misses, because it has no time for the ferry flights.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct UnreachableAirport {
+    /// The airplane.
+    pub registration: String,
+    /// The code of the airport at which the airplane is.
+    pub from: String,
+    /// The code of the check's airport, or of the leg's departure airport.
+    pub to: String,
+    /// The start of the check or the departure of the leg, as a timestamp such as `2026-03-29T08:00:00Z`.
+    pub due: String,
+    /// Whether it is a check.
+    pub is_check: bool,
 }
 
 /// The result of `fit_open_legs`.

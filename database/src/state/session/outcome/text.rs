@@ -7,7 +7,7 @@ use serde::Serialize;
 
 use super::{
     AssignOutcome, ChainOutcome, DelayOutcome, ImportOutcome, LinkSeries, Listed,
-    NeededFerryFlight, Outcome, RepairOutcome, minutes,
+    NeededFerryFlight, Outcome, RepairOutcome, UnreachableAirport, minutes,
 };
 use crate::state::sqlstate;
 
@@ -87,6 +87,8 @@ impl Figures {
         }
         let label = if it.remaining.count == 1 { "violation remains" } else { "violations remain" };
         self.add("; ", "remaining", it.remaining.count, label);
+        self.clause("ferry_flights", it.ferry_flights.count, "ferry flight(s) needed");
+        self.clause("unreachable", it.unreachable.count, "check(s) or departure(s) out of reach");
     }
 
     fn of_violations(&mut self, appeared: u64, ended: u64) {
@@ -164,8 +166,7 @@ impl Outcome {
             }
             Self::Fix(_) | Self::Merge(_) => Vec::new(),
             Self::Repair(it) => {
-                let hint = "To keep more flights by delaying them, pass max_delay.";
-                notice.hint = (it.opened.count > 0 && !it.allows_delays).then(|| hint.to_owned());
+                notice.hint = repair_hint(it);
                 repair_lines(it)
             }
             Self::Fit(it) => fleet_lines(&it.unknown_types, &it.skipped_airplanes),
@@ -221,15 +222,45 @@ fn fleet_lines(unknown_types: &[String], skipped_airplanes: &[String]) -> Vec<St
 }
 
 fn ferry_line(NeededFerryFlight { registration, from, to, free }: &NeededFerryFlight) -> String {
-    let time = free.as_ref().map(|[start, end]| format!("free from {start} to {end}"));
-    let time = time.as_deref().unwrap_or("without free time");
-    format!("ferry: airplane {registration} from {from} to {to}, {time}")
+    let time = free.as_ref().map(|[start, end]| format!(", free from {start} to {end}"));
+    format!("ferry: airplane {registration} from {from} to {to}{}", time.unwrap_or_default())
+}
+
+fn unreachable_line(it: &UnreachableAirport) -> String {
+    let UnreachableAirport { registration, from, to, due, is_check } = it;
+    let problem = if !is_check {
+        format!("to fly from {from} to {to} for its departure at {due}")
+    } else if from == to {
+        format!("to reach its next leg after its check in {to} at {due}")
+    } else {
+        format!("for a detour from {from} to {to} for its check at {due}")
+    };
+    format!("out of reach: airplane {registration} has no time {problem}")
+}
+
+fn repair_hint(it: &RepairOutcome) -> Option<String> {
+    let misses = |is_check| it.unreachable.items.iter().any(|it| it.is_check == is_check);
+    let delay = if it.allows_delays {
+        "To keep more flights, try a longer max_delay."
+    } else {
+        "To keep more flights by delaying them, pass max_delay."
+    };
+    let hints = [
+        (it.opened.count > 0 && it.can_raise_max_delay).then_some(delay),
+        misses(true)
+            .then_some("If a check is out of reach, move the check to another airport or time."),
+        misses(false)
+            .then_some("If a departure is out of reach, try a later to_time, or open that leg."),
+    ];
+    let hints: Vec<&str> = hints.into_iter().flatten().collect();
+    (!hints.is_empty()).then(|| hints.join(" "))
 }
 
 fn repair_lines(it: &RepairOutcome) -> Vec<String> {
     let mut lines = fleet_lines(&it.unknown_types, &it.skipped_airplanes);
     lines.extend(opened_lines(&it.opened));
     lines.extend(it.ferry_flights.lines(ferry_line));
+    lines.extend(it.unreachable.lines(unreachable_line));
     lines.extend(
         it.delayed.lines(|leg| {
             format!("delayed: leg {} by {} min", leg.label, minutes(leg.microseconds))
