@@ -110,7 +110,8 @@ async fn commit(
 ) -> SqlResult<Option<String>> {
     let rows =
         if visit.scenario.is_some() { session.changed_rows(steps::ROWS_MAX).await? } else { None };
-    let replaced = session.replaced_entries();
+    let mut replaced = session.replaced_entries();
+    replaced.extend(session.replaced_deletions(rows.as_deref().unwrap_or_default())?);
     if session.transaction_status() != b'I' {
         session.run_text("COMMIT", &[], 0).await?;
     }

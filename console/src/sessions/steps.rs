@@ -20,7 +20,7 @@ pub(crate) struct Step {
     pub(crate) role: String,
     pub(crate) scenario: String,
     pub(crate) rows: Vec<ScenarioEntry>,
-    /// The entries in conflict that the step replaced.
+    /// The entries in conflict and the deletions of imported rows that the step replaced.
     pub(crate) replaced: Vec<ScenarioEntry>,
 }
 

@@ -63,6 +63,15 @@ impl Session {
         transaction.flat_map(OpenTransaction::replaced_entries).cloned().collect()
     }
 
+    /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.
+    #[doc(hidden)]
+    pub fn replaced_deletions(&self, changed: &[ScenarioEntry]) -> Result<Vec<ScenarioEntry>> {
+        match self.access.transaction.open() {
+            Some(open) => offload::run_if_large(open.size(), || open.replaced_deletions(changed)),
+            None => Ok(Vec::new()),
+        }
+    }
+
     /// Adds the warning that committing the open transaction would give, for a preview that rolls it back.
     #[doc(hidden)]
     pub fn warn_as_commit_would(&mut self) {

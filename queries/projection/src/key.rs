@@ -49,6 +49,7 @@
 //! | `53` idempotency keys | role name, key, timestamp and id of the transaction that used it | — |
 //! | `60` scenarios | id | times of the creation and of the last change, number of entries, attributes in the domain's encoding |
 //! | `61` entries of scenarios | scenario, row key in the domain's encoding | the entry in the domain's encoding |
+//! | `62` former entries of scenarios | row key, time of the entry's end, scenario | creation of the scenario, whether the entry was merged, the entry |
 //!
 //! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *step* is
 //! the connection from an airplane's rotation to its next one. Tables `23` and `32` together index legs by designator:
@@ -79,7 +80,7 @@ pub(crate) fn tables_of(relation: &str) -> Option<(&'static [u8], &'static [u8])
             &[table::LEGS],
             &[table::RIVALS, table::ROTATION_LEGS, table::DESIGNATORS, table::DEPARTURES],
         ),
-        "scenarios" => (&[table::SCENARIOS, table::SCENARIO_ENTRIES], &[]),
+        "scenarios" => (&[table::SCENARIOS, table::SCENARIO_ENTRIES, table::FORMER_ENTRIES], &[]),
         "leg_history" => (&[table::LEG_HISTORY], &[]),
         "airport_history" => (&[table::AIRPORT_HISTORY], &[]),
         "airplane_history" => (&[table::AIRPLANE_HISTORY], &[]),
@@ -129,6 +130,7 @@ pub mod table {
     pub(crate) const IDEMPOTENCY_KEYS: u8 = 0x53;
     pub(crate) const SCENARIOS: u8 = 0x60;
     pub(crate) const SCENARIO_ENTRIES: u8 = 0x61;
+    pub(crate) const FORMER_ENTRIES: u8 = 0x62;
 }
 
 /// The length of an encoded flight, in bytes.

@@ -146,7 +146,7 @@ pub use projections::{
 };
 pub use recompute::{Violations, recompute, recompute_with};
 pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, RotationLeg, RotationRow};
-pub use scenarios::ScenarioRow;
+pub use scenarios::{EntryVersion, ScenarioRow};
 pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
 pub use time_zones::TimeZones;

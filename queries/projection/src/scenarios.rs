@@ -1,4 +1,4 @@
-//! The stored scenarios and their entries. No row of the plan depends on them, and they have no history.
+//! The stored scenarios with their current and former entries. No row of the plan depends on them.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
@@ -48,6 +48,19 @@ impl ScenarioRow {
     }
 }
 
+/// An entry that a scenario has or once had. Rows that were exported from the scenario outlast it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EntryVersion {
+    /// The entry.
+    pub entry: ScenarioEntry,
+    /// The time of the scenario's creation.
+    pub created_at: Timestamp,
+    /// The time at which the entry was replaced, dropped or merged, if it was.
+    pub ended_at: Option<Timestamp>,
+    /// Whether a merge has ended it.
+    pub is_merged: bool,
+}
+
 fn scenario_key(id: ScenarioId) -> Key {
     Key::table(table::SCENARIOS).uuid(id.0)
 }
@@ -60,6 +73,33 @@ fn entry_key(id: ScenarioId, row: RowKey) -> Key {
     let mut encoded = Vec::new();
     row.encode(&mut encoded);
     entries_of(id).from.bytes(&encoded)
+}
+
+fn former_entries_of(row: RowKey) -> Key {
+    let mut encoded = Vec::new();
+    row.encode(&mut encoded);
+    Key::table(table::FORMER_ENTRIES).bytes(&encoded)
+}
+
+/// Keeps the entry under `key` as a former one, because the latest event of `scenario` ends it. Returns whether it exists.
+fn retire(
+    rows: &mut impl WriteRows,
+    scenario: &ScenarioRow,
+    key: &Key,
+    is_merged: bool,
+) -> Result<bool> {
+    let Some(entry) = rows.get(key, decode_entry)? else { return Ok(false) };
+    // No export has a revision for a deleted row or a filing.
+    if entry.after.is_some() && !matches!(entry.key, RowKey::Filing(_)) {
+        let mut value = scenario.created_at.0.to_be_bytes().to_vec();
+        value.push(u8::from(is_merged));
+        entry.encode(&mut value);
+        rows.put(
+            former_entries_of(entry.key).uint8(scenario.changed_at.0).uuid(scenario.id().0),
+            &value,
+        );
+    }
+    Ok(true)
 }
 
 fn decode_entry(value: &[u8]) -> Result<ScenarioEntry> {
@@ -93,17 +133,18 @@ pub(crate) fn apply(
     match event {
         Event::ScenarioEntryStored(entry) => {
             let (key, mut value) = (entry_key(id, entry.key), Vec::new());
-            row.entries += u64::from(rows.get(&key, |_| Ok(()))?.is_none());
+            row.entries += u64::from(!retire(rows, &row, &key, false)?);
             entry.encode(&mut value);
             rows.put(key, &value);
         }
         Event::ScenarioEntryRemoved(key) => {
             let key = entry_key(id, *key);
-            row.entries -= u64::from(rows.get(&key, |_| Ok(()))?.is_some());
+            row.entries -= u64::from(retire(rows, &row, &key, false)?);
             rows.delete(key);
         }
         Event::ScenarioMerged | Event::ScenarioDropped => {
             for key in rows.chunk(&mut entries_of(id), usize::MAX, |key, _| Ok(Key::from(key)))? {
+                retire(rows, &row, &key, matches!(event, Event::ScenarioMerged))?;
                 rows.delete(key);
             }
             row.entries = 0;
@@ -154,6 +195,28 @@ impl Snapshot {
         let mut entries = self.chunk(&mut entries_of(id), usize::MAX, |_, it| decode_entry(it))?;
         entries.sort_by_key(|entry| entry.key);
         Ok(entries)
+    }
+
+    /// Returns the former and the current entries of all scenarios for a row, including those of dropped scenarios.
+    pub fn entry_versions(&self, row: RowKey) -> Result<Vec<EntryVersion>> {
+        let mut former = Range::prefix(former_entries_of(row));
+        let prefix_bytes = former.from.len();
+        let mut versions = self.chunk(&mut former, usize::MAX, |key, value| {
+            let mut fields = Fields(value);
+            Ok(EntryVersion {
+                ended_at: Some(Timestamp(Fields::at(key, prefix_bytes).uint8()?)),
+                created_at: Timestamp(fields.uint8()?),
+                is_merged: fields.array::<1>()? == [1],
+                entry: decode_entry(fields.0)?,
+            })
+        })?;
+        for scenario in all(self)?.iter().filter(|it| it.entries > 0) {
+            let created_at = scenario.created_at;
+            let current =
+                |entry| EntryVersion { entry, created_at, ended_at: None, is_merged: false };
+            versions.extend(self.scenario_entry(scenario.id(), row)?.map(current));
+        }
+        Ok(versions)
     }
 
     /// Returns a scenario's entry for a row, if it has one.

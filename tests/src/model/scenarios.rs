@@ -259,6 +259,9 @@ fn set_row(schedule: &mut Schedule, key: &Key, row: EntryRow) {
 const ROUTE: [Column; 4] =
     [Column::DepartureAirport, Column::ArrivalAirport, Column::DepartureTime, Column::ArrivalTime];
 
+/// The ends of a maintenance period. Unless both sides give it the same times, only one of them may change each end.
+const PERIOD: [Column; 2] = [Column::StartsAt, Column::EndsAt];
+
 /// Returns the values of the unit that a column belongs to.
 fn unit(row: &Row, column: Column) -> Vec<&Value> {
     if ROUTE.contains(&column) {
@@ -279,8 +282,13 @@ fn keeping_shared(mut entry: [EntryRow; 2], earlier: Option<&[EntryRow; 2]>) -> 
     else {
         return entry;
     };
-    let is_shared =
-        |it: &Column| [&plan, &edited].iter().all(|row| unit(row, *it) == unit(after, *it));
+    let shares_times = PERIOD.iter().all(|it| {
+        plan.get(it) == edited.get(it) && [before.get(it), plan.get(it)].contains(&after.get(it))
+    });
+    let is_shared = |it: &Column| {
+        (shares_times || !PERIOD.contains(it))
+            && [&plan, &edited].iter().all(|row| unit(row, *it) == unit(after, *it))
+    };
     let mut kept = plan.clone();
     kept.extend(
         before.iter().filter(|(column, _)| is_shared(column)).map(|(it, old)| (*it, old.clone())),
@@ -305,6 +313,10 @@ fn applied([before, after]: &[EntryRow; 2], now: EntryRow) -> Option<EntryRow> {
         return applied_whole([before, after], now);
     };
     let current = row.clone();
+    let both_change = |it| before.get(it) != after.get(it) && before.get(it) != current.get(it);
+    if PERIOD.iter().any(both_change) && PERIOD.iter().any(|it| after.get(it) != current.get(it)) {
+        return None;
+    }
     for (column, new) in after.iter().filter(|(it, _)| unit(before, **it) != unit(after, **it)) {
         if [before, after].iter().all(|it| unit(it, *column) != unit(&current, *column)) {
             return None;

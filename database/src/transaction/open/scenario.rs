@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{AggregateId, Event, RowKey, ScenarioEntry, Scena
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ReadSet;
 use rotabase_queries::planning::scenario::{
-    AppliedScenario, ScenarioView, check_size, record_edits,
+    AppliedScenario, ScenarioView, check_size, deleted_imports, record_edits, replaced_deletions,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::undo::Limits;
@@ -115,7 +115,12 @@ impl OpenTransaction {
         let (scenario, plan) = (&base.scenario, base.snapshot.plan().clone());
         check_size(&plan, scenario, self.draft.events(), limits)?;
         let (view, id) = (self.snapshot(now)?, AggregateId::Scenario(scenario.id()));
-        let earlier = (&base.adopted, self.view.restored.as_slice());
+        // Reverting an import is no decision to delete its rows.
+        let kept = match &self.view.restored {
+            Some(restored) => restored.clone(),
+            None => deleted_imports([&base.snapshot, &view], self.draft.events(), limits)?,
+        };
+        let earlier = (&base.adopted, kept.as_slice());
         let events = record_edits([&plan, &view], scenario, &self.written_keys(), earlier, limits)?;
         let versions = (plan.version(&id)?.0 + 1..).map(Version);
         let events = events.into_iter().zip(versions).map(|(event, version)| (id, version, event));
@@ -134,7 +139,8 @@ impl OpenTransaction {
             base.conflicts_after(&plan, events.iter().map(|it| (it.0, &it.2)), limits)?;
         let written = self.written_keys();
         let kept = base.conflicts.iter().filter(|it| !written.contains(&it.key));
-        let known: BTreeSet<RowKey> = kept.chain(&self.view.restored).map(|it| it.key).collect();
+        let known: BTreeSet<RowKey> =
+            kept.chain(self.view.restored.iter().flatten()).map(|it| it.key).collect();
         let count = conflicts.iter().filter(|it| !known.contains(&it.key)).count();
         let message =
             format!("the edit puts {} in conflict with other changes of the scenario", rows(count));
@@ -148,9 +154,18 @@ impl OpenTransaction {
         conflicts.iter().filter(move |it| written.contains(&it.key))
     }
 
+    /// Returns the deletions of imported rows that the transaction replaces, given its `changed` rows.
+    pub(crate) fn replaced_deletions(
+        &self,
+        changed: &[ScenarioEntry],
+    ) -> Result<Vec<ScenarioEntry>> {
+        let Some(Scope::Scenario(base)) = &self.scope else { return Ok(Vec::new()) };
+        replaced_deletions(base.snapshot.plan(), base.scenario.id(), changed)
+    }
+
     /// Makes the commit store each of `entries` whose row the transaction has reverted to the plan's.
     pub(crate) fn restore_entries(&mut self, entries: Vec<ScenarioEntry>) {
-        self.view.restored = entries;
+        self.view.restored = Some(entries);
     }
 
     /// Returns a warning if the transaction [replaces entries](Self::replaced_entries).

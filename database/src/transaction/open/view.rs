@@ -33,8 +33,9 @@ pub(super) struct View {
     above: Option<Applied>,
     /// The log positions of the first base.
     first: Option<Positions>,
-    /// The entries that return to the scenario if the transaction reverts their rows to the plan's.
-    pub(super) restored: Vec<ScenarioEntry>,
+    /// The entries that return to the scenario if the transaction reverts their rows to the plan's. `None` unless the
+    /// transaction reverts a step.
+    pub(super) restored: Option<Vec<ScenarioEntry>>,
 }
 
 /// The base with a prefix of the transaction's events applied.

@@ -11,8 +11,10 @@
 mod adoption;
 mod conflict;
 mod constraints;
+mod deleted_imports;
 mod dependencies;
 mod edits;
+mod exports;
 pub mod replay;
 mod rows;
 mod view;
@@ -23,7 +25,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 pub use conflict::EntryConflict;
 use conflict::Reason;
+pub use deleted_imports::{deleted_imports, replaced_deletions};
 pub use edits::{Edits, check_size, drop_entry, record_edits};
+pub use exports::is_stale_export;
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::history::Subject;

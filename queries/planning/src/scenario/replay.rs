@@ -20,7 +20,7 @@ pub enum Replay {
     Revert {
         /// The rows that it changed, sorted by key.
         rows: Vec<ScenarioEntry>,
-        /// The entries in conflict that it replaced.
+        /// The entries in conflict and the deletions of imported rows that it replaced.
         replaced: Vec<ScenarioEntry>,
     },
     /// Applies the entries with these relations and keys over the plan's values. Rows in their way yield.

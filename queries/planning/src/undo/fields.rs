@@ -142,13 +142,13 @@ impl Tolerance {
 }
 
 impl<T> RowVersions<'_, T> {
-    /// Returns the reverted value of a part of the row, or `None` on a conflict.
+    /// Returns the reverted value of a part of the row, or `None` if both sides have changed it.
     fn reverted<V: PartialEq>(&self, part: fn(&T) -> V) -> Option<V> {
         let [found, left, now] = [self.found, self.left, self.now].map(part);
-        if found == left || (self.tolerance.accepts_target() && found == now) {
+        if found == left {
             return Some(now);
         }
-        (left == now || self.tolerance == Tolerance::Any).then_some(found)
+        (left == now).then_some(found)
     }
 }
 
@@ -290,11 +290,14 @@ impl Fields for PlacedLeg {
     ];
 }
 
-/// Reverts the start and the end of a period independently. Fails if the period would not end after its start.
+/// Reverts the start and the end of a period independently. Fails if the period would not end after its start, or if both
+/// sides have changed the same end. That includes equal values, because a shift would otherwise absorb an extension.
 fn revert_times(change: &RowVersions<'_, MaintenancePeriod>, back: &mut MaintenancePeriod) -> bool {
     let times =
         change.reverted(|it| it.time.departure()).zip(change.reverted(|it| it.time.arrival()));
-    times.and_then(|(start, end)| BlockTime::new(start, end)).map(|time| back.time = time).is_some()
+    let combined = times.and_then(|(start, end)| BlockTime::new(start, end));
+    back.time = combined.unwrap_or(change.found.time);
+    combined.is_some()
 }
 
 /// Reverts an airplane's assignments. With at most one rotation, the assignment is a single field. With several, each

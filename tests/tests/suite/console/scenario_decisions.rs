@@ -2,6 +2,7 @@
 
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
+use serde_json::{Value, json};
 
 use super::forms::{Page, shuttle};
 use super::review_pages::{in_local_time, weekly_turn};
@@ -56,6 +57,28 @@ fn keeping_a_file_over_an_ad_hoc_message_files_each_leg_once() {
     let days = "SELECT day_of_origin, arrival_time::time, aircraft_type FROM legs WHERE carrier = 'XY' ORDER BY 1";
     assert_eq!(asked(&server, days), "2026-11-02|08:05:00|320\n2026-11-09|08:05:00|E95");
     assert_eq!(asked(&server, "SELECT count(*) FROM filed_legs"), "2");
+}
+
+#[test]
+fn only_a_deliberate_deletion_of_an_imported_leg_leaves_an_entry() {
+    // The id is one that a sheet's leg could have.
+    const ADD: &str = "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        VALUES ('58590000-0000-8000-8000-000000000000', 'XY', 1, '2026-11-02', 'FRA', 'MUC', '2026-11-02 07:00Z', '2026-11-02 08:00Z')";
+    let (server, client) = shuttle();
+    asked(&server, "CALL create_scenario('s')");
+    let save =
+        |change: Value| client.post("/scenario:s/api/change", &change).json()["change"].clone();
+    let run = |sql: &str| save(json!({ "statements": [{ "sql": sql }] }));
+    let revert = |step: Value| save(json!({ "statements": [], "reverts": step }));
+    let entries =
+        || asked(&server, "SELECT count(before), count(after) FROM scenario_changes('s')");
+    let undone = revert(run(ADD));
+    assert_eq!(entries(), "0|0");
+    revert(undone);
+    let undone = revert(run("DELETE FROM legs WHERE carrier = 'XY'"));
+    assert_eq!(entries(), "0|1");
+    revert(undone);
+    assert_eq!(entries(), "1|0");
 }
 
 #[test]

@@ -116,6 +116,34 @@ fn a_deleted_new_leg_stays_deleted_if_the_plan_loads_the_file() {
 }
 
 #[test]
+fn deleted_rows_of_a_sheet_stay_deleted_if_the_plan_loads_it() {
+    const DELETE: &str =
+        "DELETE FROM legs WHERE day_of_origin = '2026-11-03'; DELETE FROM maintenance_periods;";
+    let sheets = |arrival: &str| {
+        format!(
+            "COPY schedule FROM STDIN (FORMAT csv, TIME_MODE utc);\nFlight,Date,From,To,STD,STA\n\
+             XY1,2026-11-02,FRA,MUC,07:00,08:00\nXY1,2026-11-03,FRA,MUC,07:00,{arrival}\n\\.\n\
+             COPY schedule FROM STDIN (FORMAT csv);\nregistration,starts_at,ends_at\n\
+             D-A,2026-11-05 01:00Z,2026-11-05 02:00Z\n\\.\n"
+        )
+    };
+    let own = sheets("08:00") + DELETE;
+    for (own, arrival, conflicts, merged) in [
+        (&own, "08:00", "0", "02 08:00"),
+        (&format!("BEGIN; {own} COMMIT;"), "08:00", "0", "02 08:00"),
+        (&own, "08:05", "1", "02 08:00, 03 08:05"),
+    ] {
+        let fixture = Fixture::new();
+        fixture.scenario(own);
+        fixture.plan(&sheets(arrival));
+        assert_eq!(fixture.plan(CONFLICTS), conflicts);
+        fixture.plan(&format!("{DROP_CONFLICTS}{MERGE}"));
+        assert_eq!(fixture.plan(IMPORTED), merged);
+        assert_eq!(fixture.plan("SELECT count(*) FROM maintenance_periods"), "0");
+    }
+}
+
+#[test]
 fn a_filing_of_the_plans_own_legs_deletes_none() {
     let fixture = Fixture::new();
     fixture.plan(&entered());

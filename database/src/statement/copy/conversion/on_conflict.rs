@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_queries::exec::ExecContext;
+use rotabase_queries::planning::scenario::is_stale_export;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::CopyConflict;
 use rotabase_queries::tables::{InsertRow, RowChange, Target, command, follow_clocks, legs};
@@ -131,11 +132,11 @@ impl ExistingRows {
             format!("The stored revision is {stored}, but the input has revision {read}.")
         } else {
             let (snapshot, old, given) = (&self.context.snapshot, (old, *stored), (given, *read));
-            let shown =
-                rotabase_queries::tables::stale_scenario_row(snapshot, self.target, old, given)?;
-            let Some(shown) = shown else { return Ok(()) };
+            if !is_stale_export(snapshot, self.target, old, given, &self.context.eval.cancel)? {
+                return Ok(());
+            }
             format!(
-                "The input has a scenario's values and revision {read}, but that scenario shows revision {shown}."
+                "The input has revision {read} of a scenario, and would overwrite a later edit."
             )
         };
         let row = if self.target == Target::Legs {

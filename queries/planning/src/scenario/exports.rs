@@ -1,0 +1,176 @@
+//! Recognises an imported row that was exported from a scenario, and that the plan has changed since.
+//!
+//! A scenario adds its own edits to the plan's revision, so one revision can denote several rows: the plan's, and those
+//! that scenarios have shown. An imported row counts as an export of the one that it differs from in the fewest columns.
+
+use rotabase_engine::schedule::{ChildRow, RowKey, RowState};
+use rotabase_executor::tables::{InsertRow, Target, interval, legs};
+use rotabase_projection::history::read;
+use rotabase_projection::rows::Range;
+use rotabase_projection::{EntryVersion, Snapshot};
+use rotabase_values::context::Cancel;
+use rotabase_values::error::Result;
+use rotabase_values::{Datum, compare};
+
+use super::AppliedEntry;
+use super::rows::{states, subject_of};
+use crate::undo::cancelled;
+use crate::undo::fields::Tolerance;
+use crate::undo::state::State;
+
+/// The values of one column of an imported row.
+struct Column<'r> {
+    given: &'r Datum,
+    stored: &'r Datum,
+    /// The value that a scenario has shown under the imported revision.
+    shown: Datum,
+    /// The value that the plan has unless it was edited after that export.
+    expected: Datum,
+}
+
+fn differ(one: &Datum, other: &Datum) -> bool {
+    compare::any(one, other).is_ne()
+}
+
+impl Column<'_> {
+    fn loses_edit(&self) -> bool {
+        [self.given, &self.shown, &self.expected].iter().all(|it| differ(it, self.stored))
+    }
+
+    fn has_edit_of_scenario(&self) -> bool {
+        differ(&self.shown, &self.expected) && differ(self.given, &self.expected)
+    }
+}
+
+/// Returns whether `given` was exported from a scenario, and would overwrite a later change of the row `stored`. Its
+/// revision `read` is at least the stored `revision`.
+pub fn is_stale_export(
+    snapshot: &Snapshot,
+    target: Target,
+    (stored, revision): (&[Datum], i64),
+    (given, read): (&InsertRow, i64),
+    cancel: &Cancel,
+) -> Result<bool> {
+    let overwrites = |at: usize| given[at].as_ref().is_some_and(|it| differ(it, &stored[at]));
+    if !(0..stored.len()).any(overwrites) {
+        return Ok(false);
+    }
+    let key = stored[..target.key_columns()].iter().map(|part| match part {
+        Datum::Uuid(id) => id.to_string(),
+        Datum::Text(text) => text.to_string(),
+        _ => String::new(),
+    });
+    let key = RowKey::parse(target.table(), &key.collect::<Vec<_>>().join(","));
+    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(false) };
+    // For each possible source of the row: the number of columns that differ from it, and whether it is stale.
+    let mut sources = Vec::new();
+    for version in plan.entry_versions(key)? {
+        let rows = match (&version.entry.before, &version.entry.after) {
+            (None, Some(added)) if added.revision() == read && revision > 1 => {
+                Some([added.clone(), added.clone()])
+            }
+            _ => shown_and_expected(plan, &version, read, cancel)?,
+        };
+        let Some([shown, expected]) = rows else { continue };
+        let is_in_plan = shown == expected;
+        let pairs = values(&shown).into_iter().zip(values(&expected));
+        let columns = pairs.filter_map(|((name, shown), (_, expected))| {
+            let at = target.columns().iter().position(|it| *it == name)?;
+            Some(Column { given: given[at].as_ref()?, stored: &stored[at], shown, expected })
+        });
+        let columns: Vec<Column<'_>> = columns.collect();
+        let edits = columns.iter().filter(|it| differ(it.given, &it.shown)).count();
+        let edits_of_stored = columns.iter().filter(|it| differ(it.given, it.stored)).count();
+        let is_of_scenario = is_in_plan || columns.iter().any(Column::has_edit_of_scenario);
+        if read > revision || (is_of_scenario && edits < edits_of_stored) {
+            sources.push((edits, columns.iter().any(Column::loses_edit)));
+        }
+    }
+    Ok(sources.into_iter().min().is_some_and(|(_, is_stale)| is_stale))
+}
+
+/// Returns the row that an updating entry has shown under a revision, if any, and the plan's row without later edits.
+fn shown_and_expected(
+    plan: &Snapshot,
+    version: &EntryVersion,
+    revision: i64,
+    cancel: &Cancel,
+) -> Result<Option<[RowState; 2]>> {
+    let entry = &version.entry;
+    let (Some(before), Some(after)) = (&entry.before, &entry.after) else { return Ok(None) };
+    let planned = match revision.wrapping_sub(after.revision()) {
+        ..0 => None,
+        0 => Some(before.clone()),
+        edits => followed_row(plan, version, (before, edits), cancel)?,
+    };
+    let Some(planned) = planned else { return Ok(None) };
+    let shown = AppliedEntry::new(entry.clone(), Some(planned.clone()), Tolerance::Merge).shown();
+    let shown = shown.filter(|it| it.revision() == revision);
+    Ok(shown.map(|it| [it.clone(), if version.is_merged { it } else { planned }]))
+}
+
+/// Returns the plan's row at `edits` revisions after `before`, if the plan has reached it while the entry existed.
+fn followed_row(
+    plan: &Snapshot,
+    version: &EntryVersion,
+    (before, edits): (&RowState, i64),
+    cancel: &Cancel,
+) -> Result<Option<RowState>> {
+    let (key, revision) = (version.entry.key, before.revision().wrapping_add(edits));
+    let subject = subject_of(key);
+    let [from, to] = [version.created_at.0, version.ended_at.map_or(u64::MAX, |it| it.0)]
+        .map(|time| subject.key().uint8(time));
+    let events = read::own_rows(plan, &Range { from, to: Some(to) })?;
+    // Each revision needs an event. Most rows are therefore decided without reading the log.
+    if i64::try_from(events.len()).is_ok_and(|count| count < edits) {
+        return Ok(None);
+    }
+    if version.ended_at.is_none() {
+        let now = states(plan, [key].into_iter())?[&subject].row(key);
+        if now.as_ref().is_some_and(|it| it.revision() == revision) {
+            return Ok(now);
+        }
+    }
+    let Some(feed) = plan.feed() else { return Ok(None) };
+    for event in events.iter().rev() {
+        let (at, stopped) = (event.first.timestamp, || cancel.check().is_err());
+        let then = read::states(plan, &**feed, [subject].into_iter(), at, &stopped)?;
+        let row =
+            then.ok_or_else(cancelled)?.remove(&subject).and_then(|it| State::of(it).row(key));
+        if let Some(row) = row.filter(|it| it.revision() <= revision) {
+            return Ok((row.revision() == revision).then_some(row));
+        }
+    }
+    Ok(None)
+}
+
+/// Returns the columns of a row that an import can change, with their values.
+fn values(row: &RowState) -> Vec<(&'static str, Datum)> {
+    fn text(value: Option<impl ToString>) -> Datum {
+        value.map_or(Datum::Null, |it| Datum::text(it.to_string()))
+    }
+    let minimum = |minimum| ("minimum_ground_time", interval(minimum));
+    match row {
+        RowState::Leg(rotation, leg) => {
+            let all = Target::Legs.columns().iter().copied().zip(legs::leg_row(leg, *rotation));
+            all.filter(|(name, _)| !matches!(*name, "version" | "revision")).collect()
+        }
+        RowState::Airport { minimum_ground_time, time_zone, .. } => {
+            vec![minimum(*minimum_ground_time), ("time_zone", text(*time_zone))]
+        }
+        RowState::Airplane { aircraft_type, minimum_ground_time, rotations, .. } => vec![
+            minimum(*minimum_ground_time),
+            ("aircraft_type", text(*aircraft_type)),
+            ("rotation_id", rotations.first().map_or(Datum::Null, |it| Datum::Uuid(it.0))),
+        ],
+        RowState::Rotation { name, .. } => vec![("name", text(name.as_ref()))],
+        RowState::Child(ChildRow::Rule(rule)) => vec![minimum(rule.minimum_ground_time)],
+        RowState::Child(ChildRow::Period(period)) => vec![
+            ("airport", text(period.airport)),
+            ("starts_at", Datum::TimestampTz(period.time.departure().0)),
+            ("ends_at", Datum::TimestampTz(period.time.arrival().0)),
+            ("description", text(period.description.as_ref())),
+        ],
+        RowState::Filing(_) => Vec::new(),
+    }
+}
