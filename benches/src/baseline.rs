@@ -17,7 +17,7 @@ use crate::season::Season;
 use crate::{Options, pgbench};
 
 /// The parts that `--baseline` can be combined with.
-pub(crate) const PARTS: [&str; 4] = ["copy", "statements", "latency", "replicated"];
+pub(crate) const PARTS: [&str; 5] = ["copy", "statements", "latency", "transactions", "replicated"];
 
 /// The name of the other binary in reports.
 pub(crate) const NAME: &str = "baseline";

@@ -15,6 +15,8 @@
 //!
 //! `--only replicated` compares three nodes with PostgreSQL and two standbys ([`replicated`]).
 //!
+//! `--only transactions` compares the transactions of applications, on one node and on three ([`transactions`]).
+//!
 //! `--only cluster,failover` measures clusters and read replicas, without PostgreSQL ([`cluster`]).
 //!
 //! `--scaling` measures the CPU cost of writes by node count and of reads by replica count ([`scaling`]).
@@ -65,6 +67,7 @@ mod statistics;
 mod svg;
 mod system_pair;
 mod tenfold;
+mod transactions;
 mod usage;
 mod verdict;
 mod what_if;
@@ -80,7 +83,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 29] = [
+const PARTS: [&str; 30] = [
     "footprint",
     "commands",
     "lookup",
@@ -107,6 +110,7 @@ const PARTS: [&str; 29] = [
     "scenarios",
     "feed",
     "latency",
+    "transactions",
     "replicated",
     "cluster",
     "failover",
@@ -134,7 +138,7 @@ struct Options {
     /// Number of read replicas in the `cluster` benchmark.
     #[arg(long, value_delimiter = ',', default_value = "0,1,2,4")]
     replicas: Vec<usize>,
-    /// Number of legs in the initial schedule of the `feed` and `cluster` benchmarks.
+    /// Number of legs in the initial schedule of the `feed`, `transactions` and `cluster` benchmarks.
     #[arg(long, default_value_t = 100_000)]
     schedule: u32,
     /// Smoke test: run each benchmark for one second on a small schedule.
@@ -166,7 +170,7 @@ struct Options {
     /// to `feed`, except `planning`.
     #[arg(long)]
     tcp: bool,
-    /// Another Rotabase binary to compare with, in `copy`, `statements`, `replicated` and the cluster of `latency`.
+    /// Another Rotabase binary to compare with, in `copy`, `statements`, `transactions`, `replicated` and the cluster of `latency`.
     /// Without `--only`, compares commands, lookups and SSIM loads instead of running the parts.
     #[arg(long, value_name = "BINARY")]
     baseline: Option<PathBuf>,
@@ -349,6 +353,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("latency", &mut report) {
         latency::run(options, &mut report);
+    }
+    if options.begin("transactions", &mut report) {
+        transactions::run(options, &mut report);
     }
     if options.begin("replicated", &mut report) {
         replicated::run(options, &mut report);

@@ -56,6 +56,25 @@ fn scripts_keep_the_schedule_valid_in_all_modes_and_repeated_runs() {
 }
 
 #[test]
+fn transactions_neither_conflict_nor_prevent_another_init() {
+    let (server, directory) = (Server::start_sharded(), tempfile::tempdir().unwrap());
+    let (scripts, conninfo) = (directory.path(), server.conninfo());
+    init(scripts, &["--legs", "1000", &conninfo]).expect_success();
+    let before = count(&server, "changes");
+    for mode in ["simple", "extended", "prepared"] {
+        pgbench(
+            &server,
+            scripts,
+            &format!("-M {mode} --random-seed 1 -c 4 -t 15 -f transactions.sql"),
+        );
+    }
+    assert_eq!(count(&server, "changes"), before + 180, "each transaction stores a change");
+    assert!(count(&server, "legs WHERE rotation_id IS NULL") > 0);
+    assert_eq!(count(&server, "schedule_violations"), 0);
+    init(scripts, &["--legs", "1000", &conninfo]).expect_success();
+}
+
+#[test]
 fn each_lookup_finds_rows() {
     let (server, directory) = (Server::start(), tempfile::tempdir().unwrap());
     init(directory.path(), &["--legs", "1000", &server.conninfo()]).expect_success();
@@ -105,7 +124,7 @@ fn init_reads_the_environment_and_prints_commands_that_run() {
     let printed = tool::run(command.arg(directory.path().join("it's @ here")), "").expect_success();
     assert!(!printed.contains("hidden"), "{printed}");
     let commands: Vec<&str> = printed.lines().filter(|it| it.starts_with("  pgbench")).collect();
-    assert_eq!(commands.len(), SCRIPTS.len() + 1, "{printed}");
+    assert_eq!(commands.len(), SCRIPTS.len() + 2, "{printed}");
     for line in commands {
         let short = line.replace("-T 30", "-t 2");
         tool::run(Command::new("sh").args(["-c", &short]), "").expect_success();

@@ -13,12 +13,12 @@ use crate::cli::generator::season::Season;
 /// The number of legs per `COPY`, which is also the step of the progress bar.
 const LEGS_PER_COPY: usize = 10_000;
 
-/// Fails if the database has legs that neither this season nor `plan.sql` created. Returns whether it has any legs.
+/// Fails if the database has legs that neither this season nor the scripts created. Returns whether it has any legs.
 pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Result<bool> {
     let (first, last) = (season.ids().leg(0), season.ids().leg(season.legs - 1));
     let others = client.query_integer(&format!(
-        "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' AND (rotation_id IS NULL \
-         OR rotation_id NOT BETWEEN '{PLAN_PREFIX}000000000000' AND '{PLAN_PREFIX}ffffffffffff')"
+        "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' \
+         AND coalesce(rotation_id, id) NOT BETWEEN '{PLAN_PREFIX}000000000000' AND '{PLAN_PREFIX}ffffffffffff'"
     )).await?;
     if others > 0 {
         let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;

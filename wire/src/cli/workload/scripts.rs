@@ -10,15 +10,17 @@ use crate::cli::generator::airports::AIRPORTS;
 use crate::cli::generator::schedule::date;
 use crate::cli::generator::season::{REGISTRATION_PREFIX, Season};
 
-/// The id of every rotation that `plan.sql` creates, without its last twelve digits.
+/// The id of every rotation and open leg that the scripts create, without its last twelve digits.
 pub(super) const PLAN_PREFIX: &str = "706c616e-0000-4000-a000-";
 
-/// The file name, the template and the weight in the suggested mix of each script.
-const SCRIPTS: [(&str, &str, u32); 4] = [
+/// The file name, the template and the weight in the suggested mix of each script. The mix omits the
+/// transactions, which would sometimes conflict with `retime.sql`.
+const SCRIPTS: [(&str, &str, u32); 5] = [
     ("plan.sql", include_str!("plan.sql"), 3),
     ("validate.sql", include_str!("validate.sql"), 1),
     ("lookup.sql", include_str!("lookup.sql"), 5),
     ("retime.sql", include_str!("retime.sql"), 1),
+    ("transactions.sql", include_str!("transactions.sql"), 0),
 ];
 
 /// The size of a loaded season, which bounds the scripts' random choices.
@@ -64,7 +66,9 @@ pub(super) fn commands(directory: &Path, conninfo: &str) -> String {
         // pgbench takes the text after the last `@` as the weight.
         let single = if path.contains('@') { format!("{path}@1") } else { path.clone() };
         let _ = writeln!(text, "{PGBENCH} -f {} {conninfo}", shell_word(&single));
-        let _ = write!(mix, " -f {}", shell_word(&format!("{path}@{weight}")));
+        if weight > 0 {
+            let _ = write!(mix, " -f {}", shell_word(&format!("{path}@{weight}")));
+        }
     }
     format!("{text}Or mix them by weight:\n{PGBENCH}{mix} {conninfo}")
 }
