@@ -25,7 +25,7 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::{ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::Conflict;
+use rotabase_queries::exec::{Cancel, Conflict, Footprint};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, Request, RowLock, Subject, Write, WriteError, offload};
@@ -36,7 +36,6 @@ use super::open_write::{CHUNK_DEADLINE, COMMIT_DEADLINE};
 use super::row_locks::lock_rows;
 use super::submit::note_stored;
 use crate::state::blocking::blocking;
-use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -99,6 +98,9 @@ pub(crate) async fn commit_transaction(
     if !txn.deferred().is_empty() {
         return Box::pin(super::deferred::commit(access, txn, statement)).await;
     }
+    if let Some(found) = txn.lost_update {
+        return Err(describe(found, &access.database.projections().snapshot()));
+    }
     let in_scenario = txn.in_scenario();
     let finished = if in_scenario && txn.has_written() {
         let (now, limits) = (access.now(), access.limits(statement));
@@ -109,7 +111,7 @@ pub(crate) async fn commit_transaction(
         }
         finished
     } else {
-        txn.finish()
+        txn.finish(access.settings.validates_reads())
     };
     let Some(mut finished) = finished else { return Ok(()) };
     finished.adds_rotations &= access.cluster_supports_planning();
@@ -194,13 +196,14 @@ async fn store_at_known_versions(
         requests.is_sorted_by_key(|request| shard_of(&request.id)),
         "the requests are in shard order"
     );
+    let locks_keys_locally = node.is_sole_voter() && access.settings.idempotency_key().is_none();
     let is_one_step = requests.len() <= STEP_REQUESTS_MAX
         && same_shard(&requests, &shard_of)
-        && !finished.has_unique_keys(access);
+        && (locks_keys_locally || !finished.has_unique_keys(access));
     if is_one_step {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
         let timeouts = running::write_timeouts(statement.timeout());
-        let (requests, metadata) = ((requests, LegIdSource::Generated), finished.metadata(access));
+        let (requests, metadata) = ((requests, finished.leg_ids), finished.metadata(access));
         let stored =
             unique_keys::execute(&access.database, requests, metadata, timeouts, !has_locked).await;
         return stored.map_err(|error| unstored(error, moves, statement));
@@ -229,10 +232,8 @@ async fn store_checked(
     access.visibility.wait_for(&after, statement).await?;
     let newest = access.database.shared().projections.snapshot();
     let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
-    let found = blocking(move || checked.footprint().conflict(&seen, &cancel)).await;
-    if let Some(found) = found.map_err(|error| statement.explain(error))? {
-        return Err(CommitFailure::Failed(describe(found, &newest)));
-    }
+    let validated = blocking(move || checked.validate(&seen, &cancel)).await;
+    validated.map_err(|error| statement.explain(error))?;
     // Shards without writes also take part, so that their reservations last until the transaction is stored.
     let looked_at: BTreeSet<AggregateId> = held.into_iter().map(|(id, _)| id).collect();
     let looked_at: Vec<_> = looked_at.into_iter().filter(|it| !finished.writes(it)).collect();
@@ -302,6 +303,24 @@ fn unstored(
 }
 
 impl CommitRequest {
+    /// Fails with 40001 if the transaction conflicts with a change in `newest`.
+    fn validate(&self, newest: &Snapshot, cancel: &Cancel) -> Result<()> {
+        let Some(found) = self.footprint().conflict(newest, cancel)? else { return Ok(()) };
+        let error = describe(found, newest);
+        if self.serializable {
+            return Err(error);
+        }
+        let reads = &self.recorded.essential(&self.events);
+        let remaining = Footprint { reads, ..self.footprint() }.conflict(newest, cancel)?;
+        Err(match remaining {
+            Some(_) => error,
+            None => error.with_hint(
+                "The transaction might succeed if retried. \
+                 With rotabase.validate_reads = off, rows that it only queried cause no conflict.",
+            ),
+        })
+    }
+
     /// Checks the properties on which the conversion of events into commands relies.
     fn assert_consistent(&self) {
         assert!(!self.events.is_empty(), "a transaction without events stores nothing");

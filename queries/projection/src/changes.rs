@@ -192,6 +192,20 @@ impl Snapshot {
         Ok(since)
     }
 
+    /// Visits the events of an aggregate, or only those for one of its legs, newest first, until `visit` returns false.
+    pub fn visit_events_backward(
+        &self,
+        aggregate: &AggregateId,
+        leg: Option<LegId>,
+        visit: &mut dyn FnMut(Version, &Event) -> bool,
+    ) -> Result<()> {
+        let subject = leg.map(Subject::Leg).or_else(|| Subject::of_aggregate(aggregate));
+        let (Some(feed), Some(subject)) = (self.feed(), subject) else { return Ok(()) };
+        self.newest_events(&**feed, subject, &mut |record| {
+            record.aggregate != *aggregate || visit(record.version, &record.event)
+        })
+    }
+
     /// Visits the events of a subject, newest first, until `visit` returns false.
     fn newest_events(
         &self,

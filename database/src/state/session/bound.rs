@@ -15,7 +15,9 @@ use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations};
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute, may_wait};
 use rotabase_queries::relation::RelationSchema;
-use rotabase_queries::sql::{self, Bound, RequiredPrivileges, Shape, Statement, Template};
+use rotabase_queries::sql::{
+    self, Bound, BoundQuery, RequiredPrivileges, Shape, Statement, Template,
+};
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, PgType};
 
@@ -93,6 +95,8 @@ pub(crate) struct BoundStatement {
     pub(crate) privileges: Arc<RequiredPrivileges>,
     /// The plan that produces the rows of a query, or the input rows of a write.
     pub(crate) rows: Option<Planned>,
+    /// The plan of a query with a locking clause that also returns the keys to lock.
+    pub(crate) rows_to_lock: Option<Box<Planned>>,
     /// Whether it contains locking queries, which run before the rest of it.
     pub(crate) has_locking_queries: bool,
     /// Whether each execution should be planned [for its values](Self::with_values).
@@ -159,6 +163,13 @@ pub(crate) struct Planned {
 }
 
 impl Planned {
+    fn of_locking_clause(bound: &Bound, budget: &PlanningBudget) -> Result<Option<Box<Self>>> {
+        let Bound::Query(BoundQuery { locking: Some(locking), .. }) = bound else {
+            return Ok(None);
+        };
+        Ok(Some(Box::new(Self::new(&locking.plan, budget)?)))
+    }
+
     fn new(plan: &Plan, budget: &PlanningBudget) -> Result<Self> {
         let statistics = StatisticsVersions::of(plan);
         let plan = Arc::new(optimize_within(plan.clone(), budget)?);
@@ -199,6 +210,7 @@ impl BoundStatement {
     ) -> Result<Self> {
         let started = now();
         let rows = plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?;
+        let rows_to_lock = Planned::of_locking_clause(&bound, budget)?;
         let planning_microseconds = now().saturating_sub(started);
         let with = Arc::new(BoundWith::new(settings, generation, declared));
         let has_locking_queries = bound.has_locking_queries();
@@ -213,6 +225,7 @@ impl BoundStatement {
             bound,
             privileges,
             rows,
+            rows_to_lock,
             has_locking_queries,
             depends_on_values,
             planning_microseconds,
@@ -243,6 +256,7 @@ impl BoundStatement {
     pub(crate) fn with_bound(&self, bound: Bound, budget: &PlanningBudget) -> Result<Self> {
         Ok(Self {
             rows: plan_of(&bound).map(|plan| Planned::new(plan, budget)).transpose()?,
+            rows_to_lock: Planned::of_locking_clause(&bound, budget)?,
             has_locking_queries: bound.has_locking_queries(),
             depends_on_values: false,
             bound,

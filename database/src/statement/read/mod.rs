@@ -16,8 +16,8 @@ pub(crate) use row_locks::{
     LockedRows, lock_written, locks_written, query_locking, run_locking_queries,
 };
 pub(crate) use snapshot::{
-    airports_snapshot, exec_context, exec_context_on, legs_snapshot, read_snapshot, reading,
-    wait_until_current, wait_until_readable,
+    airports_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,
+    read_snapshot, reading, wait_until_current, wait_until_readable,
 };
 pub(crate) use write_input::{
     WriteInput, advance_before_limit, begin_at_latest, may_write_later, require_latest,

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, Schedule};
 use rotabase_queries::error::{Result, bail};
-use rotabase_queries::exec::{Batch, Part};
-use rotabase_queries::projection::Snapshot;
+use rotabase_queries::exec::{Batch, Part, RowKeys};
+use rotabase_queries::projection::{Snapshot, child_part};
 use rotabase_queries::sql::{Bound, BoundQuery, LockWait, LockedTable, RowLocking};
-use rotabase_queries::tables::Target;
+use rotabase_queries::tables::{Target, child_key};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Row, RowLock};
 use uuid::Uuid;
@@ -22,7 +22,7 @@ use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use super::write_input::WriteInput;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
-use crate::state::session::bound::BoundStatement;
+use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::Access;
@@ -48,7 +48,8 @@ pub(crate) async fn query_locking(
     statement: &running::Statement,
     parameters: &[Datum],
 ) -> Result<Execution> {
-    let rows = lock_and_read(access, locking, bound, statement, parameters).await;
+    let own_plan = bound.rows_to_lock.as_deref();
+    let rows = lock_and_read(access, locking, own_plan, bound, statement, parameters).await;
     if access.transaction.open().is_none() {
         // Outside a transaction, the locks end with the statement.
         access.transaction.unlock_rows();
@@ -74,7 +75,7 @@ pub(crate) async fn run_locking_queries(
     let locking = async {
         while let Some((id, locking)) = resolved.next_locking_query()? {
             statement.check()?;
-            let rows = lock_and_read(access, &locking, bound, statement, parameters).await?;
+            let rows = lock_and_read(access, &locking, None, bound, statement, parameters).await?;
             resolved.resolve_locking_query(id, &rows);
         }
         Ok(())
@@ -88,10 +89,12 @@ pub(crate) async fn run_locking_queries(
     plan_part(access, bound, statement, resolved).await
 }
 
-/// Reads rows and locks them, and repeats until every row read is locked and unchanged.
+/// Reads rows and locks them, and repeats until every row read is locked and unchanged. Only a clause at the top of a
+/// statement has its `own_plan` already.
 async fn lock_and_read(
     access: &mut Access,
     locking: &RowLocking,
+    own_plan: Option<&Planned>,
     bound: &Arc<BoundStatement>,
     statement: &running::Statement,
     parameters: &[Datum],
@@ -105,10 +108,15 @@ async fn lock_and_read(
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
     let (mut locked, mut input) = (LockedRows::new(), WriteInput::new(access));
     loop {
-        let plan = locking.plan_without(&others);
-        let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
-        let keyed = plan_part(access, bound, statement, Bound::Query(parts)).await?;
-        let planned = keyed.rows()?;
+        let replanned;
+        let planned = if let Some(plan) = own_plan.filter(|_| others.iter().all(Vec::is_empty)) {
+            plan
+        } else {
+            let plan = locking.plan_without(&others);
+            let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
+            replanned = plan_part(access, bound, statement, Bound::Query(parts)).await?;
+            replanned.rows()?
+        };
         input.wait(access, planned, statement).await?;
         let mut context = exec_context(access, statement, parameters.to_vec())?;
         load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
@@ -123,7 +131,7 @@ async fn lock_and_read(
         }
         let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
         if wanted.is_empty() {
-            note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+            note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
             return Ok(rows);
         }
         let waits = locking.wait == LockWait::Wait;
@@ -143,7 +151,7 @@ async fn lock_and_read(
             locked.extend(wanted.into_iter().map(|wanted| wanted.lock.row));
             read_newest(access, statement).await?;
             if !have_changed(access, &locked, &context.snapshot)? {
-                note_locked(access, &locking.tables, &rows, &context.snapshot)?;
+                note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
                 return Ok(rows);
             }
         }
@@ -168,13 +176,13 @@ async fn wait_for_writers(
 /// Records locked rows with the versions at which they were read, for COMMIT to check.
 fn note_locked(
     access: &Access,
+    bound: &BoundStatement,
     tables: &[LockedTable],
     rows: &[Vec<Datum>],
     snapshot: &Snapshot,
 ) -> Result<()> {
-    let Some(reads) = access.transaction.open().map(OpenTransaction::checked_reads) else {
-        return Ok(());
-    };
+    let Some(txn) = access.transaction.open() else { return Ok(()) };
+    let (mut locked, mut returned) = (Vec::with_capacity(rows.len()), RowKeys::default());
     for values in rows {
         for table in tables {
             let Some((id, part)) = table.row(values)? else { continue };
@@ -182,10 +190,22 @@ fn note_locked(
                 Target::Legs => Part::Leg(LegId(Uuid::from_u128(part))),
                 _ => Part::Itself,
             };
-            reads.note([(id, snapshot.version(&id)?, part)]);
+            locked.push((id, snapshot.version(&id)?, part));
+            if !bound.bound.writes() {
+                returned.insert(id, child_of(table, values).map_or(part, Part::Leg));
+            }
         }
     }
+    txn.note_locked(locked, &returned);
     Ok(())
+}
+
+/// Returns the id of a row that shares the lock of its airplane or airport.
+fn child_of(table: &LockedTable, row: &[Datum]) -> Option<LegId> {
+    match (table.target, table.keys(row)) {
+        (Target::AirplaneRotations, [_, Datum::Uuid(rotation), ..]) => Some(LegId(*rotation)),
+        (target, keys) => child_key(target, keys).map(|(_, key)| child_part(key)),
+    }
 }
 
 /// Returns whether the running statement locks the rows that it changes. This applies in an implicit transaction, which

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::LegId;
 use rotabase_queries::as_of::{Instant, PastSnapshots};
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::{EvalContext, ExecContext};
+use rotabase_queries::exec::{EvalContext, ExecContext, KeyLookup};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 
@@ -29,12 +29,12 @@ pub(crate) async fn reading(
         if !is_readable(access) {
             Box::pin(wait_until_readable(access, statement)).await?;
         }
-        return exec_context(access, statement, parameters);
+        return query_context(access, statement, parameters);
     }
     Box::pin(async move {
         // A past snapshot must include every acknowledged write before its timestamp, even one that is not applied yet.
         wait_until_current(access, statement).await?;
-        let mut context = exec_context(access, statement, parameters)?;
+        let mut context = query_context(access, statement, parameters)?;
         if let Some(as_of) = as_of {
             context.snapshot = past::snapshot_as_of(access, as_of, statement).await?;
             context.reads = None;
@@ -43,6 +43,46 @@ pub(crate) async fn reading(
         Ok(context)
     })
     .await
+}
+
+/// Like [`exec_context`], for a query that neither writes nor locks.
+fn query_context(
+    access: &mut Access,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<ExecContext> {
+    let mut context = exec_context(access, statement, parameters)?;
+    context.reads = access.transaction.open().and_then(OpenTransaction::query_reads);
+    Ok(context)
+}
+
+/// Like [`exec_context`], for a statement that reads only time zones and the legs with `keys`. A transaction that has
+/// changed neither need not apply its events to its view, which costs more than the rest of the statement.
+pub(crate) fn leg_lookup_context(
+    access: &mut Access,
+    keys: &KeyLookup,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<ExecContext> {
+    let mut base = None;
+    if let Some(txn) = access.transaction.open_mut()
+        && txn.has_written()
+        && access.parts.snapshot().is_none()
+    {
+        txn.advance(&access.database.projections().snapshot())?;
+        base = txn.base_for_airports().cloned();
+    }
+    let Some(base) = base else { return exec_context(access, statement, parameters) };
+    let mut context = exec_context_on(access, base, statement, parameters);
+    // The plan itself reports a key that cannot be evaluated.
+    let is_stored = match (keys.only_key(&context), access.transaction.open()) {
+        (Ok(Some(Datum::Uuid(id))), Some(txn)) => txn.shows_stored_leg(LegId(id))?,
+        _ => false,
+    };
+    if !is_stored {
+        context.snapshot = newest_snapshot(access)?;
+    }
+    Ok(context)
 }
 
 /// Builds a statement's execution context without waiting.

@@ -27,7 +27,8 @@ use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{
-    LockedRows, WriteInput, collect, exec_context, load_past_snapshots, lock_written, locks_written,
+    LockedRows, WriteInput, collect, exec_context, leg_lookup_context, load_past_snapshots,
+    lock_written, locks_written,
 };
 use crate::transaction::Access;
 
@@ -65,6 +66,12 @@ impl UpdateOrDelete<'_> {
             Self::Update(update) => update.returning.as_ref(),
             Self::Delete(delete) => delete.returning.as_ref(),
         }
+    }
+
+    /// Returns whether RETURNING is absent or lists plain columns, so that it reads no other rows.
+    fn returns_only_columns(&self) -> bool {
+        let mut returned = self.returning().into_iter().flat_map(|it| &it.expressions);
+        returned.all(|it| matches!(it, Expr::Column(..)))
     }
 
     /// Builds the commands for one row of the statement's plan.
@@ -123,7 +130,12 @@ pub(crate) async fn update_or_delete(
     let mut input = WriteInput::of_change(access);
     let (changes, context) = loop {
         input.wait(access, planned, statement).await?;
-        let mut context = exec_context(access, statement, parameters)?;
+        let mut context = match &planned.keys {
+            Some(keys) if target == Target::Legs && work.returns_only_columns() => {
+                leg_lookup_context(access, keys, statement, parameters)?
+            }
+            _ => exec_context(access, statement, parameters)?,
+        };
         load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
         let given = Arc::clone(&context.parameters);
         let selected =

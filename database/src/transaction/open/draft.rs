@@ -110,6 +110,11 @@ impl Draft {
         matches!(self.written.keys().next(), Some(AggregateId::Airport(_)))
     }
 
+    /// Returns whether an event concerns the aggregate.
+    pub(super) fn writes(&self, id: &AggregateId) -> bool {
+        self.written.contains_key(id)
+    }
+
     /// Returns whether an event concerns the leg.
     pub(super) fn changes_leg(&mut self, id: LegId) -> bool {
         for (index, (_, _, event)) in self.events.iter().enumerate().skip(self.indexed) {

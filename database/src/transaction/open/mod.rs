@@ -22,6 +22,7 @@ mod memory;
 #[cfg(test)]
 mod model_tests;
 mod partial;
+mod reads;
 mod references;
 mod scenario;
 #[cfg(test)]
@@ -38,7 +39,7 @@ pub(crate) use references::References;
 use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Event, Leg, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::{Footprint, Part, ReadSet, Reads};
+use rotabase_queries::exec::{Conflict, Footprint, Part, ReadSet};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
@@ -48,6 +49,7 @@ use uuid::Uuid;
 
 use self::draft::{Basis, Draft};
 use self::memory::MemoryCharge;
+use self::reads::RecordedReads;
 use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::settings::SettingsSnapshot;
@@ -92,7 +94,9 @@ pub(crate) struct OpenTransaction {
     pub(crate) inspected: Option<Side>,
     /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
     /// change until then.
-    reads: OnceLock<Arc<Reads>>,
+    reads: OnceLock<RecordedReads>,
+    /// The first result of [`Self::find_lost_update`], which fails the commit.
+    pub(crate) lost_update: Option<Conflict>,
     savepoints: Vec<Savepoint>,
     charge: MemoryCharge,
 }
@@ -104,6 +108,7 @@ struct Savepoint {
     events: usize,
     /// The number of deferred commands when the savepoint was set.
     deferred: usize,
+    lost_update: Option<Conflict>,
     before: SavepointState,
 }
 
@@ -130,8 +135,10 @@ pub(crate) struct CommitRequest {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// The recorded reads.
+    /// The reads to validate.
     pub(crate) reads: ReadSet,
+    /// The reads from which `reads` were selected.
+    pub(crate) recorded: RecordedReads,
     /// The log positions of the transaction's first snapshot.
     pub(crate) first: Positions,
     /// The transaction's latest snapshot, without its own events.
@@ -212,37 +219,10 @@ impl OpenTransaction {
             view: View::default(),
             inspected: None,
             reads: OnceLock::new(),
+            lost_update: None,
             savepoints: Vec::new(),
             charge: MemoryCharge::new(memory),
         }
-    }
-
-    /// Returns the set in which statements record their reads. Returns `None` if reads are not validated: in a
-    /// read-only transaction, in a scenario, during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements
-    /// were sent before the client saw any result.
-    pub(crate) fn reads(&self) -> Option<Arc<Reads>> {
-        let cannot_write = self.modes.read_only && !self.has_written();
-        if cannot_write
-            || self.in_scenario()
-            || self.inspected.is_some()
-            || (self.implicit && !self.is_serializable())
-        {
-            return None;
-        }
-        Some(Arc::clone(self.checked_reads()))
-    }
-
-    /// Returns the reads that COMMIT checks. Locked rows belong here in every kind of transaction, because a lock can
-    /// be lost.
-    pub(crate) fn checked_reads(&self) -> &Arc<Reads> {
-        let serializable = self.is_serializable();
-        let reads = || if serializable { Reads::of_conditions() } else { Reads::default() };
-        self.reads.get_or_init(|| Arc::new(reads()))
-    }
-
-    /// Returns the reads of a SERIALIZABLE transaction, or `None` at other levels.
-    pub(crate) fn serializable_reads(&self) -> Option<Arc<Reads>> {
-        self.reads().filter(|_| self.is_serializable())
     }
 
     /// Returns the rotation references that the events from index `first` onward add and remove.
@@ -344,8 +324,6 @@ impl OpenTransaction {
         self.view.begin(base, first);
     }
 
-    /// Lowers the recorded read versions of an aggregate to `version`. A read that included the transaction's own
-    /// events counts as a read of the base version.
     fn clamp(&self, id: &AggregateId, version: Version) {
         if let Some(reads) = self.reads.get() {
             reads.clamp(id, version);
@@ -381,6 +359,12 @@ impl OpenTransaction {
         self.view.base().filter(|_| !are_changed).cloned()
     }
 
+    /// Returns whether the view has the same row for a leg as the base, including the version of its aggregate.
+    pub(crate) fn shows_stored_leg(&self, id: LegId) -> Result<bool> {
+        let Some(base) = self.view.base() else { return Ok(false) };
+        Ok(base.leg(id)?.is_some_and(|row| !self.draft.writes(&row.owner.aggregate())))
+    }
+
     /// Decides the commands of a statement atomically and buffers their events. `source` is the snapshot from which the
     /// legs that they expect were read, if it is known.
     pub(crate) fn decide(
@@ -401,6 +385,9 @@ impl OpenTransaction {
         if let Err(error) = self.charge.set(self.draft.bytes() + self.view.bytes()) {
             self.truncate(mark);
             return Err(error.into());
+        }
+        if self.lost_update.is_none() {
+            self.lost_update = self.find_lost_update(requests, &decided, &base)?;
         }
         Ok(decided)
     }
@@ -444,6 +431,7 @@ impl OpenTransaction {
             name,
             events: self.draft.events().len(),
             deferred: self.deferred.len(),
+            lost_update: self.lost_update,
             before,
         });
         Ok(())
@@ -462,6 +450,7 @@ impl OpenTransaction {
         self.savepoints.truncate(at + 1);
         let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
         let deferred = self.savepoints[at].deferred;
+        self.lost_update = self.savepoints[at].lost_update;
         offload::run_if_large(self.size().saturating_sub(events + deferred), || {
             self.truncate(events);
             self.truncate_deferred(deferred);
@@ -481,21 +470,21 @@ impl OpenTransaction {
         let _ = self.charge.set(self.draft.bytes() + self.view.bytes());
     }
 
-    /// Prepares the transaction for commit. Returns `None` if it has no events.
-    pub(crate) fn finish(self) -> Option<CommitRequest> {
+    /// Prepares the transaction for commit. Returns `None` if it has no events. `validates_reads` is the value of
+    /// `rotabase.validate_reads`.
+    pub(crate) fn finish(self, validates_reads: bool) -> Option<CommitRequest> {
         if self.draft.events().is_empty() {
             return None;
         }
         let serializable = self.is_serializable();
         let adds_rotations = !self.implicit;
         let (first, base) = (self.view.first(), self.view.base().cloned());
+        let recorded = self.recorded_reads().clone();
         let draft::DraftContents { events, bases, required, pinned, undone } = self.draft.finish();
         for (id, version) in &bases {
-            if let Some(reads) = self.reads.get() {
-                reads.clamp(id, *version);
-            }
+            recorded.clamp(id, *version);
         }
-        let reads = self.reads.get().map(|reads| reads.get()).unwrap_or_default();
+        let reads = if validates_reads { recorded.all() } else { recorded.essential(&events) };
         let base = base.unwrap_or_else(Snapshot::empty);
         Some(CommitRequest {
             events,
@@ -504,6 +493,7 @@ impl OpenTransaction {
             pinned,
             undone,
             reads,
+            recorded,
             first,
             base,
             leg_ids: self.leg_ids,

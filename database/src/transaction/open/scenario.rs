@@ -17,6 +17,7 @@ use rotabase_queries::undo::Limits;
 use rotabase_raft::Request;
 
 use super::draft::{Basis, Draft, PendingEvent};
+use super::reads::RecordedReads;
 use super::view::View;
 use super::{CommitRequest, OpenTransaction};
 use crate::state::node::leg_ids::LegIdSource;
@@ -202,6 +203,7 @@ impl OpenTransaction {
             pinned: BTreeSet::from([id]),
             undone: Vec::new(),
             reads: ReadSet::default(),
+            recorded: RecordedReads::default(),
             first: base.positions().clone(),
             base,
             leg_ids: LegIdSource::Generated,

@@ -42,7 +42,7 @@ fn commands_see_the_transactions_own_events() {
         }))
     ));
     // A refused statement leaves no events.
-    let finished = txn.finish().expect("two events");
+    let finished = txn.finish(true).expect("two events");
     assert_eq!(finished.events.len(), 2);
     assert_eq!(
         finished.bases.keys().copied().collect::<Vec<_>>(),
@@ -79,7 +79,7 @@ fn rollback_to_savepoint_discards_later_events() {
     assert!(txn.roll_back_to("s").is_some());
     txn.decide(&[register("MUC")], None).expect("forgotten, so new again");
     assert!(txn.release("s") && !txn.release("s") && txn.roll_back_to("s").is_none());
-    let finished = txn.finish().expect("events");
+    let finished = txn.finish(true).expect("events");
     let ids: Vec<_> = finished.events.iter().map(|(id, ..)| *id).collect();
     assert_eq!(ids, [airport("FRA"), airport("MUC")]);
 }
@@ -96,7 +96,7 @@ fn rollback_lowers_read_versions_to_the_base_version() {
     )]);
     txn.roll_back_to("s").expect("there");
     txn.decide(&[register("MUC")], None).expect("new");
-    let finished = txn.finish().expect("an event");
+    let finished = txn.finish(true).expect("an event");
     assert_eq!(finished.reads.of(&airport("FRA")).map(|read| read.version), Some(Version(0)));
 }
 
@@ -109,7 +109,7 @@ fn queries_see_the_transactions_own_events() {
     txn.decide(&[Request::new(airport("FRA"), Command::RemoveAirport)], None).expect("there");
     let seen = txn.snapshot(1).expect("a view");
     assert!(seen.airport("FRA".parse().unwrap()).unwrap().is_none());
-    let kinds: Vec<_> = txn.finish().unwrap().events.into_iter().map(|it| it.2).collect();
+    let kinds: Vec<_> = txn.finish(true).unwrap().events.into_iter().map(|it| it.2).collect();
     assert!(matches!(kinds.as_slice(), [Event::AirportRegistered { .. }, Event::AirportRemoved]));
 }
 
@@ -122,5 +122,5 @@ fn reads_are_recorded_only_if_commit_validates_them() {
     assert!(
         OpenTransaction::new(0, serializable, true, &MemoryPool::unlimited()).reads().is_some()
     );
-    assert!(txn().finish().is_none());
+    assert!(txn().finish(true).is_none());
 }

@@ -11,8 +11,8 @@ use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
 /// The keys that a plan looks up.
 #[derive(Clone, Debug)]
 pub enum KeyLookup {
-    /// One complete key.
-    One,
+    /// One complete key, with the value of its first column.
+    One(Expr),
     /// The elements of an array.
     Any(Expr),
 }
@@ -30,7 +30,8 @@ impl KeyLookup {
             | PlanNode::Limit { input, .. } => Self::of(input),
             PlanNode::Scan { relation, access, .. } => match access {
                 ScanAccess::Index { index, prefix, .. } => {
-                    relation.is_key(*index, prefix.len()).then_some(Self::One)
+                    let first = prefix.first().filter(|_| relation.is_key(*index, prefix.len()));
+                    first.cloned().map(Self::One)
                 }
                 ScanAccess::IndexAny { index, keys, .. } => {
                     let is_key = relation.is_key(*index, 1) && references::is_repeatable(keys);
@@ -39,6 +40,16 @@ impl KeyLookup {
                 ScanAccess::Full | ScanAccess::Count => None,
             },
             _ => None,
+        }
+    }
+
+    /// Returns the first column of the only key, unless there are several keys or its value can vary.
+    pub fn only_key(&self, context: &ExecContext) -> Result<Option<Datum>> {
+        match self {
+            Self::One(key) if references::is_repeatable(key) => {
+                evaluate(key, &[], context).map(Some)
+            }
+            _ => Ok(None),
         }
     }
 

@@ -48,7 +48,7 @@ mod spill;
 mod tracked;
 
 pub use condition::Condition;
-pub use conflicts::{Conflict, ConflictCheck, Footprint, is_overtaken, touched};
+pub use conflicts::{Conflict, ConflictCheck, Footprint, changed_row, is_overtaken, touched};
 pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources, Threads};
 pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
@@ -56,7 +56,7 @@ pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, Part, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet,
-    Reads,
+    Reads, RowKeys,
 };
 pub use rotabase_projection::memory::{Reservation, UNPOOLED_BYTES};
 pub use rotabase_projection::readers::EXEC_STACK_BYTES;

@@ -1,7 +1,7 @@
 //! The read set of a transaction. The executor fills it, and the session validates it at commit.
 //!
 //! Below SERIALIZABLE, the set holds rows, each with its aggregate and the version at which it was read. An unchanged
-//! version proves that the rows are unchanged. If the version differs, the recorded rows show whether the change
+//! version proves that the rows are unchanged. If the version differs, the rows and columns show whether the change
 //! affects anything that was read. A SERIALIZABLE transaction records predicates ([`Condition`]) beside the aggregates,
 //! which also cover rows that did not exist.
 //!
@@ -16,10 +16,12 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, LegId};
+use rotabase_engine::schedule::{AggregateId, Event, LegId};
+use rotabase_projection::part_of;
 use rustc_hash::FxHashSet;
 
 use super::condition::Condition;
+use crate::tables::changed_columns::ColumnSet;
 
 /// The maximum number of aggregates that a transaction tracks individually. The same limit applies to lookups of
 /// missing legs.
@@ -88,8 +90,8 @@ pub enum Part {
     Conditional,
     /// The aggregate's own row: an airport, an airplane or a rotation's name.
     Itself,
-    /// The own row of a rotation that has no legs. If the transaction also scans `legs`, it has observed that the
-    /// rotation is empty.
+    /// A rotation that had no legs when its own row was read. If the transaction also scans `legs`, it has observed that
+    /// the rotation is empty.
     Bare,
     /// The fact that a rotation has no legs.
     NoLegs,
@@ -102,6 +104,75 @@ pub enum Part {
     Whole,
 }
 
+/// The reads of one row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct RowRead {
+    /// The oldest version of the row's aggregate at which it was read.
+    pub(super) version: Version,
+    pub(super) columns: ColumnSet,
+}
+
+impl RowRead {
+    fn of_all_columns(version: Version) -> Self {
+        Self { version, columns: ColumnSet::ALL }
+    }
+
+    fn add(&mut self, other: Self) {
+        self.version = self.version.min(other.version);
+        self.columns = self.columns.union(other.columns);
+    }
+}
+
+/// The keys of rows that a transaction writes or locks. A leg has the same key in every aggregate.
+#[derive(Clone, Debug, Default)]
+pub struct RowKeys {
+    /// The aggregates whose own row is included.
+    pub(super) aggregates: BTreeSet<AggregateId>,
+    pub(super) legs: BTreeSet<LegId>,
+    /// The assignments, maintenance periods and ground time rules, as in [`Part::Leg`].
+    children: BTreeSet<(AggregateId, LegId)>,
+}
+
+impl RowKeys {
+    /// Returns the keys of the rows that `events` change.
+    pub fn of_events(events: &[(AggregateId, Version, Event)]) -> Self {
+        let mut keys = Self::default();
+        for (id, _, event) in events {
+            keys.insert(*id, part_of(event).map_or(Part::Itself, Part::Leg));
+            // An airplane's own row shows its rotation.
+            keys.aggregates.extend(event.leg_id().is_none().then_some(*id));
+        }
+        keys
+    }
+
+    /// Adds the row of a [`Part::Leg`], or else the aggregate's own row.
+    pub fn insert(&mut self, id: AggregateId, part: Part) {
+        match part {
+            Part::Leg(leg) if holds_legs(&id) => self.legs.insert(leg),
+            Part::Leg(child) => self.children.insert((id, child)),
+            _ => self.aggregates.insert(id),
+        };
+    }
+
+    /// Returns whether there is no key.
+    pub fn is_empty(&self) -> bool {
+        self.aggregates.is_empty() && self.legs.is_empty() && self.children.is_empty()
+    }
+
+    fn contains(&self, id: &AggregateId, part: Part) -> bool {
+        match part {
+            Part::Leg(leg) if holds_legs(id) => self.legs.contains(&leg),
+            Part::Leg(child) => self.children.contains(&(*id, child)),
+            Part::Itself => self.aggregates.contains(id),
+            _ => false,
+        }
+    }
+}
+
+pub(super) fn holds_legs(id: &AggregateId) -> bool {
+    matches!(id, AggregateId::Rotation(_) | AggregateId::Flight(_))
+}
+
 /// The parts of one aggregate that a transaction has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is an independent kind of read")]
@@ -110,13 +181,12 @@ pub struct PartsRead {
     pub version: Version,
     /// Whether the whole aggregate counts as read.
     pub whole: bool,
-    /// The version at which the aggregate's own row was read, if it was.
-    pub itself: Option<Version>,
+    /// The reads of the aggregate's own row, if there are any.
+    pub(super) itself: Option<RowRead>,
     /// Whether the transaction looked for the rotation's legs and found none.
     pub no_legs: bool,
-    /// The legs that were read, each with the oldest aggregate version at which it was read. For an airplane, the ids
-    /// are those of assigned rotations (see [`Part::Leg`]).
-    pub legs: BTreeMap<LegId, Version>,
+    /// The legs that were read. For an airplane, the ids are those of assigned rotations (see [`Part::Leg`]).
+    pub(super) legs: BTreeMap<LegId, RowRead>,
     /// Whether the time zone of the airport was read.
     pub time_zone: bool,
     /// Whether the rotation had no legs when its own row was read.
@@ -139,7 +209,7 @@ pub struct ReadSet {
     rows: usize,
     /// Reads of legs that are not yet in `aggregates`. Most transactions that read many legs write nothing, and so
     /// never need them there. At most [`READ_ROWS_MAX`].
-    unsorted_legs: Vec<(AggregateId, Version, LegId)>,
+    unsorted_legs: Vec<(AggregateId, RowRead, LegId)>,
     absent_legs: BTreeSet<LegId>,
     whole: [bool; KINDS],
     /// Whether `legs` was read other than by leg id or rotation id.
@@ -151,6 +221,8 @@ pub struct ReadSet {
     unconditional: [bool; KINDS],
     /// Whether [`CONDITIONS_MAX`] was exceeded, so that everything counts as read.
     everything: bool,
+    /// Rows that count as read in the transaction's first snapshot, because a coarse read may have included them.
+    pub(super) possibly_read: RowKeys,
 }
 
 impl Reads {
@@ -166,14 +238,23 @@ impl Reads {
 
     /// Records reads of aggregate parts. The oldest version of each part is kept.
     pub fn note(&self, read: impl IntoIterator<Item = (AggregateId, Version, Part)>) {
+        self.note_columns(read, ColumnSet::ALL);
+    }
+
+    /// Like [`Reads::note`], for rows of which only `columns` were read.
+    pub(super) fn note_columns(
+        &self,
+        read: impl IntoIterator<Item = (AggregateId, Version, Part)>,
+        columns: ColumnSet,
+    ) {
         let mut set = self.set.lock();
         for (id, version, part) in read {
-            set.note(id, version, part);
+            set.note(id, RowRead { version, columns }, part);
         }
     }
 
     /// Like [`Reads::note`] with [`Part::Leg`], but faster for many legs.
-    pub(crate) fn note_legs(&self, mut legs: Vec<(AggregateId, Version, LegId)>) {
+    pub(super) fn note_legs(&self, mut legs: Vec<(AggregateId, RowRead, LegId)>) {
         let mut set = self.set.lock();
         if set.unsorted_legs.len() + legs.len() > READ_ROWS_MAX {
             set.sort_legs();
@@ -190,9 +271,9 @@ impl Reads {
     pub(crate) fn note_too_many_rows(&self) {
         let mut set = self.set.lock();
         let mut seen = FxHashSet::default();
-        for (id, version, _) in std::mem::take(&mut set.unsorted_legs) {
-            if seen.insert((id, version.0)) {
-                set.note(id, version, Part::Whole);
+        for (id, read, _) in std::mem::take(&mut set.unsorted_legs) {
+            if seen.insert((id, read.version.0)) {
+                set.note(id, read, Part::Whole);
             }
         }
         set.read_aggregates_of_rows();
@@ -261,14 +342,64 @@ impl Reads {
         set.sort_legs();
         set.clone()
     }
+
+    /// Forgets the individual reads of `rows`.
+    pub fn forget(&self, rows: &RowKeys) {
+        let mut set = self.set.lock();
+        set.sort_legs();
+        set.absent_legs.retain(|leg| !rows.legs.contains(leg));
+        set.aggregates.retain(|id, read| {
+            read.legs.retain(|leg, _| !rows.contains(id, Part::Leg(*leg)));
+            read.itself.take_if(|_| rows.aggregates.contains(id));
+            read.parts().next().is_some()
+        });
+        set.count_rows();
+    }
+
+    /// Adds these reads, which must have no conditions, to `target`.
+    pub fn add_to(&self, target: &mut ReadSet) {
+        let mut set = self.set.lock();
+        debug_assert!(!self.conditions, "conditions are not copied");
+        for kind in AggregateKind::OF_SCHEDULE.into_iter().filter(|kind| set.reads_whole(*kind)) {
+            target.read_whole(kind);
+        }
+        set.copy_parts(target, |_, _| true);
+        target.absent_legs.extend(&set.absent_legs);
+        target.scanned_legs |= set.scanned_legs;
+    }
+
+    /// Like [`Reads::add_to`], but only for the reads of `rows`.
+    pub fn add_rows_to(&self, target: &mut ReadSet, rows: RowKeys) {
+        let mut set = self.set.lock();
+        set.copy_parts(target, |id, part| rows.contains(id, part));
+        target.absent_legs.extend(set.absent_legs.intersection(&rows.legs));
+        if set.whole.contains(&true) || set.aggregates.values().any(|read| read.whole) {
+            target.possibly_read = rows;
+        }
+    }
 }
 
 impl PartsRead {
     /// Caps all recorded versions at `version`.
     pub fn clamp(&mut self, version: Version) {
         self.version = version.min(self.version);
-        self.itself = self.itself.map(|read| version.min(read));
-        self.legs.values_mut().for_each(|read| *read = version.min(*read));
+        for read in self.itself.iter_mut().chain(self.legs.values_mut()) {
+            read.version = version.min(read.version);
+        }
+    }
+
+    /// Returns reads from which [`ReadSet::note`] rebuilds this value.
+    fn parts(&self) -> impl Iterator<Item = (Part, RowRead)> {
+        let oldest = RowRead::of_all_columns(self.version);
+        let of_aggregate = [
+            self.whole.then_some((Part::Whole, oldest)),
+            self.no_legs.then_some((Part::NoLegs, oldest)),
+            self.time_zone.then_some((Part::TimeZone, oldest)),
+            self.bare.then_some((Part::Bare, oldest)),
+            self.itself.map(|read| (Part::Itself, read)),
+        ];
+        let legs = self.legs.iter().map(|(leg, read)| (Part::Leg(*leg), *read));
+        of_aggregate.into_iter().flatten().chain(legs)
     }
 }
 
@@ -319,41 +450,50 @@ impl ReadSet {
             || self.beyond_versions
             || !self.absent_legs.is_empty()
             || self.whole.contains(&true)
+            || !self.possibly_read.is_empty()
     }
 
     fn sort_legs(&mut self) {
-        for (id, version, leg) in std::mem::take(&mut self.unsorted_legs) {
-            self.note(id, version, Part::Leg(leg));
+        for (id, read, leg) in std::mem::take(&mut self.unsorted_legs) {
+            self.note(id, read, Part::Leg(leg));
         }
     }
 
-    fn note(&mut self, id: AggregateId, version: Version, part: Part) {
+    fn copy_parts(&mut self, target: &mut Self, is_wanted: impl Fn(&AggregateId, Part) -> bool) {
+        self.sort_legs();
+        for (id, parts) in &self.aggregates {
+            for (part, read) in parts.parts().filter(|(part, _)| is_wanted(id, *part)) {
+                target.note(*id, read, part);
+            }
+        }
+    }
+
+    fn note(&mut self, id: AggregateId, row: RowRead, part: Part) {
         if self.whole[AggregateKind::of(&id).place()] {
             return;
         }
         if !self.aggregates.contains_key(&id) && self.aggregates.len() >= READ_AGGREGATES_MAX {
             self.read_most_frequent();
-            return self.note(id, version, part);
+            return self.note(id, row, part);
         }
+        let version = row.version;
         let first = || PartsRead { version, ..PartsRead::default() };
         let read = self.aggregates.entry(id).or_insert_with(first);
         read.version = version.min(read.version);
         match part {
             Part::Conditional => {}
             _ if read.whole => {}
-            Part::Itself | Part::Bare => {
-                read.itself = Some(read.itself.map_or(version, |before| version.min(before)));
-                read.bare |= part == Part::Bare;
-            }
+            Part::Itself => read.itself.get_or_insert(row).add(row),
+            Part::Bare => read.bare = true,
             Part::NoLegs => read.no_legs = true,
             Part::TimeZone => read.time_zone = true,
             Part::Whole => read.whole = true,
             Part::Leg(leg) => {
                 let before = read.legs.entry(leg).or_insert_with(|| {
                     self.rows += 1;
-                    version
+                    row
                 });
-                *before = version.min(*before);
+                before.add(row);
             }
         }
         if self.rows > READ_ROWS_MAX {
@@ -380,6 +520,10 @@ impl ReadSet {
     fn read_whole(&mut self, kind: AggregateKind) {
         self.whole[kind.place()] = true;
         self.aggregates.retain(|id, _| AggregateKind::of(id) != kind);
+        self.count_rows();
+    }
+
+    fn count_rows(&mut self) {
         self.rows = self.aggregates.values().map(|read| read.legs.len()).sum();
     }
 }
@@ -416,14 +560,14 @@ mod tests {
         let read = reads.get();
         let versions: Vec<_> = read.aggregates().map(|(_, read)| read.version).collect();
         assert_eq!(versions, [Version(3), Version(1)]);
-        assert_eq!(read.of(&rotation(1)).unwrap().legs[&LegId(id(1))], Version(7));
+        assert_eq!(read.of(&rotation(1)).unwrap().legs[&LegId(id(1))].version, Version(7));
         reads.clamp(&rotation(1), Version(2));
         reads.clamp(&rotation(9), Version(2));
         let read = reads.get();
         assert_eq!(read.aggregates().count(), 2);
         let first = read.of(&rotation(1)).unwrap();
-        assert_eq!((first.version, first.itself), (Version(2), Some(Version(2))));
-        assert_eq!(first.legs[&LegId(id(1))], Version(2));
+        assert_eq!((first.version, first.itself.unwrap().version), (Version(2), Version(2)));
+        assert_eq!(first.legs[&LegId(id(1))].version, Version(2));
     }
 
     #[test]
@@ -447,6 +591,24 @@ mod tests {
         let read = reads.get();
         assert!(read.of(&rotation(2)).unwrap().whole && !read.of(&rotation(1)).unwrap().whole);
         assert!(!read.has_ranges(), "the aggregate version covers the read");
+    }
+
+    #[test]
+    fn a_coarse_read_may_include_any_written_row() {
+        let mut written = RowKeys::default();
+        written.insert(rotation(2), leg(1));
+        let reads = Reads::default();
+        let of_written_rows = || {
+            let mut set = ReadSet::default();
+            reads.add_rows_to(&mut set, written.clone());
+            set
+        };
+        reads.note([(rotation(1), Version(4), leg(1)), (rotation(3), Version(4), leg(2))]);
+        let exact = of_written_rows();
+        assert_eq!(exact.aggregates().map(|(id, _)| *id).collect::<Vec<_>>(), [rotation(1)]);
+        assert!(!exact.has_ranges());
+        reads.note_too_many_rows();
+        assert!(of_written_rows().possibly_read.contains(&rotation(2), leg(1)));
     }
 
     #[test]

@@ -9,6 +9,7 @@ use rotabase_values::error::Result;
 
 use super::reads::{Part, Reads};
 use crate::relation::{AccessPath, RelationSchema};
+use crate::tables::changed_columns::ColumnSet;
 use crate::tables::{Target, child_key};
 
 /// A relation whose reads a transaction tracks, because its rows derive from aggregates.
@@ -149,6 +150,7 @@ impl Tracked {
     pub(crate) fn note_access(
         self,
         access: &AccessPath,
+        columns: ColumnSet,
         snapshot: &Snapshot,
         reads: &Reads,
     ) -> Result<()> {
@@ -192,7 +194,7 @@ impl Tracked {
             _ => None,
         };
         if let Some(id) = id {
-            reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
+            reads.note_columns([(id, snapshot.version(&id)?, Part::Itself)], columns);
         }
         Ok(())
     }
@@ -202,6 +204,7 @@ impl Tracked {
     pub(crate) fn note_rows<'r>(
         self,
         rows: impl Iterator<Item = &'r [Datum]>,
+        columns: ColumnSet,
         counts: bool,
         snapshot: &Snapshot,
         reads: &Reads,
@@ -217,7 +220,7 @@ impl Tracked {
                 Ok(())
             })?;
         }
-        reads.note(noted);
+        reads.note_columns(noted, columns);
         Ok(())
     }
 

@@ -82,10 +82,10 @@ pub(super) static COLUMNS: [Column<Read>; 6] = [
 ];
 
 const REGISTRATION: usize = place(&COLUMNS, "registration");
-const AIRCRAFT_TYPE: usize = place(&COLUMNS, "aircraft_type");
-const MINIMUM_GROUND_TIME: usize = place(&COLUMNS, "minimum_ground_time");
-const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
-const REVISION: usize = place(&COLUMNS, "revision");
+pub(super) const AIRCRAFT_TYPE: usize = place(&COLUMNS, "aircraft_type");
+pub(super) const MINIMUM_GROUND_TIME: usize = place(&COLUMNS, "minimum_ground_time");
+pub(super) const ROTATION_ID: usize = place(&COLUMNS, "rotation_id");
+pub(super) const REVISION: usize = place(&COLUMNS, "revision");
 pub(super) const VERSION: usize = place(&COLUMNS, "version");
 
 #[derive(Debug)]

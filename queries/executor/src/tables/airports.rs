@@ -66,9 +66,9 @@ pub(super) static COLUMNS: [Column<Read>; 5] = [
 ];
 
 const CODE: usize = place(&COLUMNS, "code");
-const MINIMUM_GROUND_TIME: usize = place(&COLUMNS, "minimum_ground_time");
+pub(super) const MINIMUM_GROUND_TIME: usize = place(&COLUMNS, "minimum_ground_time");
 pub(super) const REVISION: usize = place(&COLUMNS, "revision");
-const TIME_ZONE: usize = place(&COLUMNS, "time_zone");
+pub(super) const TIME_ZONE: usize = place(&COLUMNS, "time_zone");
 pub(super) const VERSION: usize = place(&COLUMNS, "version");
 
 #[derive(Debug)]

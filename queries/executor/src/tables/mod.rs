@@ -8,6 +8,7 @@ pub mod airplane_rotations;
 mod airplanes;
 mod airports;
 mod change_sample;
+pub(crate) mod changed_columns;
 mod changes;
 mod children;
 mod column;

@@ -84,8 +84,8 @@ pub(super) static COLUMNS: [Column<Read>; 7] = [
 
 /// The position of the `id` column.
 pub const ID: usize = place(&COLUMNS, "id");
-const NAME: usize = place(&COLUMNS, "name");
-const REVISION: usize = place(&COLUMNS, "revision");
+pub(super) const NAME: usize = place(&COLUMNS, "name");
+pub(super) const REVISION: usize = place(&COLUMNS, "revision");
 pub(super) const VERSION: usize = place(&COLUMNS, "version");
 
 fn legs(count: u64) -> rows::Result<Datum> {

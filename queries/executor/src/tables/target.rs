@@ -39,7 +39,7 @@ pub struct TableDefinition {
     revision_column: Option<usize>,
     /// The kinds of aggregates that the rows derive from.
     pub aggregates: &'static [AggregateKind],
-    /// The columns that determine a row's lock. Rules, assignments and periods share the lock of their airport or airplane.
+    /// The columns that identify a row and its lock. Rules, assignments and periods share the lock of their airport or airplane.
     pub lock_columns: &'static [&'static str],
     /// The foreign keys, each as the kind of the referenced aggregate and the referencing column.
     pub references: &'static [(AggregateKind, &'static str)],
@@ -88,7 +88,7 @@ static AIRPLANE_ROTATIONS: TableDefinition = TableDefinition {
     version_column: None,
     revision_column: None,
     aggregates: &[Airplane, Rotation],
-    lock_columns: &["registration"],
+    lock_columns: &["registration", "rotation_id"],
     references: &[(Airplane, "registration"), (Rotation, "rotation_id")],
     synonyms: &["assignment", "airplane_rotation", "line_of_flying"],
     hint_rank: Some(5),
@@ -133,7 +133,7 @@ static MAINTENANCE_PERIODS: TableDefinition = TableDefinition {
     version_column: None,
     revision_column: Some(children::PERIOD_COLUMNS.len() - 1),
     aggregates: &[Airplane],
-    lock_columns: &["registration"],
+    lock_columns: &["registration", "id"],
     references: &[(Airplane, "registration")],
     synonyms: &["maintenance", "maintenance_period", "downtime"],
     hint_rank: Some(6),
@@ -148,7 +148,7 @@ static GROUND_TIME_RULES: TableDefinition = TableDefinition {
     version_column: None,
     revision_column: Some(children::RULE_COLUMNS.len() - 1),
     aggregates: &[Airport],
-    lock_columns: &["airport"],
+    lock_columns: &["airport", "aircraft_type"],
     references: &[(Airport, "airport")],
     synonyms: &[],
     hint_rank: None,

@@ -38,6 +38,7 @@ const SCENARIO: &str = "rotabase.scenario";
 
 /// The settings of one session.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "each flag is the value of one setting")]
 pub(crate) struct SessionSettings {
     shared: Arc<Settings>,
     defaults: Arc<BTreeMap<String, String>>,
@@ -57,6 +58,7 @@ pub(crate) struct SessionSettings {
     pinned_scenario: Option<String>,
     /// The unsent warning that a rollback has reverted a `SET` of the scenario.
     reverted_scenario: Option<Box<SqlError>>,
+    validates_reads: bool,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -112,6 +114,7 @@ impl SessionSettings {
             scenario: None,
             pinned_scenario: None,
             reverted_scenario: None,
+            validates_reads: true,
             verdict: false,
             read_only: false,
             serializable: false,
@@ -386,6 +389,11 @@ impl SessionSettings {
         self.note.as_deref()
     }
 
+    /// `rotabase.validate_reads`.
+    pub(crate) fn validates_reads(&self) -> bool {
+        self.validates_reads
+    }
+
     /// `rotabase.verdict`.
     pub(crate) fn wants_verdict(&self) -> bool {
         self.verdict
@@ -483,6 +491,7 @@ impl SessionSettings {
             }
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
+            "rotabase.validate_reads" => self.validates_reads = value == "on",
             "rotabase.verdict" => self.verdict = value == "on",
             SCENARIO => self.scenario = if_set(),
             "rotabase.note" => self.note = if_set(),

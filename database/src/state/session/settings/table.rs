@@ -452,6 +452,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Scenario that statements read and change. Empty selects the plan.",
     ),
     setting(
+        "rotabase.validate_reads",
+        "on",
+        SettingKind::Bool,
+        false,
+        "Whether COMMIT fails after a concurrent change to a row that the transaction only queried. SERIALIZABLE always does.",
+    ),
+    setting(
         "rotabase.verdict",
         "off",
         SettingKind::Bool,

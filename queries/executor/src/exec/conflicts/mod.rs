@@ -10,7 +10,9 @@ use rotabase_engine::schedule::{AggregateId, Event, LegId};
 use rotabase_projection::{Since, Snapshot, part_of};
 use rotabase_values::error::Result;
 
+use super::reads::{RowRead, holds_legs};
 use super::{AggregateKind, Cancel, PartsRead, ReadSet};
+use crate::tables::changed_columns::{self, ColumnSet};
 use crate::tables::references::References;
 
 /// The read set and the write set of a transaction.
@@ -71,7 +73,7 @@ impl Footprint<'_> {
         if self.serializable {
             return self.touched(newest, cancel);
         }
-        self.changed_kind(newest, cancel)
+        self.changed_coarsely(newest, cancel)
     }
 
     /// Finds a write-write conflict: a row that both this transaction and a concurrent one have changed.
@@ -119,9 +121,7 @@ impl Footprint<'_> {
         if newest.version(id)? == read.version {
             return Ok(None);
         }
-        let since = newest.since(id, read.version, read.legs.keys().copied())?;
-        let itself = || read.itself.is_some_and(|version| since.has_itself_changed(version));
-        if read.whole || itself() {
+        if read.whole {
             return Ok(Some(Conflict::Aggregate(*id)));
         }
         if read.time_zone
@@ -137,24 +137,24 @@ impl Footprint<'_> {
         {
             return Ok(Some(Conflict::Aggregate(*id)));
         }
-        let mut legs = read.legs.iter();
-        let Some((leg, _)) = legs.find(|(leg, version)| since.has_changed(**leg, **version)) else {
-            return Ok(None);
-        };
-        Ok(Some(match id {
-            AggregateId::Airplane(_) | AggregateId::Airport(_) => Conflict::Aggregate(*id),
-            _ => Conflict::Leg(*leg),
-        }))
+        changed_row(id, read, newest)
     }
 
-    /// Finds a concurrent change to a kind of aggregate that the transaction is treated as having read in full.
-    fn changed_kind(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
-        let is_read = |id: &AggregateId| self.reads.reads_whole(AggregateKind::of(id));
-        if !AggregateKind::OF_SCHEDULE.into_iter().any(|kind| self.reads.reads_whole(kind)) {
+    /// Finds a concurrent change to the rows that count as read because the read set has overflowed.
+    fn changed_coarsely(&self, newest: &Snapshot, cancel: &Cancel) -> Result<Option<Conflict>> {
+        let (reads, rows) = (self.reads, &self.reads.possibly_read);
+        let mut kinds = AggregateKind::OF_SCHEDULE.into_iter();
+        if rows.is_empty() && !kinds.any(|kind| reads.reads_whole(kind)) {
             return Ok(None);
         }
         let Some(changes) = newest.changes_after(self.first, cancel)? else {
             return Ok(Some(Conflict::Anything));
+        };
+        if let Some(leg) = changes.legs.keys().find(|leg| rows.legs.contains(leg)) {
+            return Ok(Some(Conflict::Leg(*leg)));
+        }
+        let is_read = |id: &AggregateId| {
+            reads.reads_whole(AggregateKind::of(id)) || rows.aggregates.contains(id)
         };
         Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
     }
@@ -175,6 +175,36 @@ impl Footprint<'_> {
             ConflictCheck { changes: &changes, own: self.bases, before: self.base, after: newest };
         Ok(touched(self.reads.conditions(), &judged, cancel)?.map(Conflict::Aggregate))
     }
+}
+
+/// Finds a row of the aggregate `id` in which a column that was read has changed since.
+pub fn changed_row(
+    id: &AggregateId,
+    read: &PartsRead,
+    newest: &Snapshot,
+) -> Result<Option<Conflict>> {
+    let since = newest.since(id, read.version, read.legs.keys().copied())?;
+    if let Some(RowRead { version, columns }) = read.itself
+        && since.has_itself_changed(version)
+        && (columns == ColumnSet::ALL
+            || columns.intersects(changed_columns::of_aggregate(newest, id, version)?))
+    {
+        return Ok(Some(Conflict::Aggregate(*id)));
+    }
+    for (&leg, &RowRead { version, columns }) in &read.legs {
+        if !since.has_changed(leg, version) {
+            continue;
+        }
+        if !holds_legs(id) {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
+        if columns == ColumnSet::ALL
+            || columns.intersects(changed_columns::of_leg(newest, id, leg, version)?)
+        {
+            return Ok(Some(Conflict::Leg(leg)));
+        }
+    }
+    Ok(None)
 }
 
 /// Returns whether another transaction has changed, after `version`, a row that one of `events` also changes.

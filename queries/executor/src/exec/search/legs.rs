@@ -14,9 +14,11 @@ use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use crate::exec::environment::Env;
+use crate::exec::reads::RowRead;
 use crate::exec::reads::{Part, READ_ROWS_MAX, Reads};
 use crate::exec::tracked::{flight, rotation};
 use crate::relation::Relation;
+use crate::tables::changed_columns::ColumnSet;
 
 /// The positions of `rotation_id`; of `carrier`, `flight_number` and `suffix`; and of `version`.
 const ROTATION: usize = 1;
@@ -48,6 +50,7 @@ pub(crate) struct LegReader {
     snapshot: Snapshot,
     /// The read set, if the transaction tracks individual rows.
     reads: Option<Arc<Reads>>,
+    columns_read: ColumnSet,
     owners: FxHashMap<OwnerKey, Owner>,
     /// The number of rows recorded as read since the last [`LegReader::restart`].
     noted: usize,
@@ -57,7 +60,12 @@ pub(crate) struct LegReader {
 
 impl LegReader {
     /// Creates a reader for the view that `relation` has returned.
-    pub(crate) fn new(relation: &dyn Relation, view: Arc<View>, env: &Env<'_>) -> Result<Self> {
+    pub(crate) fn new(
+        relation: &dyn Relation,
+        columns_read: ColumnSet,
+        view: Arc<View>,
+        env: &Env<'_>,
+    ) -> Result<Self> {
         let context = &env.statement.context;
         let (snapshot, reads) = match relation.instant() {
             // The past cannot change, so time-travel reads need no tracking.
@@ -65,7 +73,15 @@ impl LegReader {
             None => (&context.snapshot, context.reads.clone().filter(|it| !it.keeps_conditions())),
         };
         let (snapshot, owners) = (snapshot.clone(), FxHashMap::default());
-        Ok(Self { view, snapshot, reads, owners, noted: 0, read_rotations: Vec::new() })
+        Ok(Self {
+            view,
+            snapshot,
+            reads,
+            columns_read,
+            owners,
+            noted: 0,
+            read_rotations: Vec::new(),
+        })
     }
 
     pub(crate) fn view(&self) -> &Arc<View> {
@@ -161,7 +177,8 @@ impl LegReader {
             let mut legs = Vec::with_capacity(rows.len());
             for (row, key) in rows.iter().zip(keys) {
                 let Owner { id, version, .. } = *self.owner(*row)?;
-                legs.push((id, version, LegId(Uuid::from_u128(key))));
+                let read = RowRead { version, columns: self.columns_read };
+                legs.push((id, read, LegId(Uuid::from_u128(key))));
             }
             reads.note_legs(legs);
             return Ok(());

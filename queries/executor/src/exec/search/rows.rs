@@ -12,6 +12,7 @@ use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
 use crate::exec::{BATCH_ROWS, Batch};
 use crate::relation::AccessPath;
+use crate::tables::changed_columns::ColumnSet;
 
 /// The state of a scan's search. It is kept between executions, so that a rescan repeats no set-up.
 #[derive(Debug, Default)]
@@ -28,6 +29,7 @@ impl SearchRows {
     pub(crate) fn start(
         &mut self,
         search: &Search,
+        columns_read: ColumnSet,
         accesses: &VecDeque<AccessPath>,
         demand: Demand,
         env: &Env<'_>,
@@ -35,7 +37,7 @@ impl SearchRows {
         if self.reader.is_none()
             && let Some(view) = self.source.view(search, accesses, demand, env)?
         {
-            self.reader = Some(LegReader::new(&*search.relation, view, env)?);
+            self.reader = Some(LegReader::new(&*search.relation, columns_read, view, env)?);
         }
         let Some(reader) = &mut self.reader else { return Ok(false) };
         reader.restart();

@@ -57,6 +57,11 @@ impl LockedTable {
         &row[self.first]
     }
 
+    /// Returns the values of a result row from this table's key columns onward.
+    pub fn keys<'r>(&self, row: &'r [Datum]) -> &'r [Datum] {
+        &row[self.first..]
+    }
+
     /// Returns the lock target in a result row: the aggregate, and the leg id or 0 for tables other than `legs`.
     /// Returns `None` for a null-extended row.
     pub fn row(&self, row: &[Datum]) -> Result<Option<(AggregateId, u128)>> {

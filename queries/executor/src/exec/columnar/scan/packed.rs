@@ -216,7 +216,12 @@ impl Stage for PackedScan {
             }
             self.source.note_access(access, env)?;
         }
-        let reader = LegReader::new(&*self.source.relation, Arc::clone(&view), env)?;
+        let reader = LegReader::new(
+            &*self.source.relation,
+            self.source.columns_read,
+            Arc::clone(&view),
+            env,
+        )?;
         let has_version = self.columns.iter().any(|it| it.column == VERSION);
         let needs_reader = has_version || reader.is_tracking();
         let count = match &rows {

@@ -21,6 +21,7 @@ use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
 use crate::relation::{AccessPath, Bound, Relation, RowScan};
+use crate::tables::changed_columns::ColumnSet;
 
 /// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
 const FILTERED_ROWS_MIN: usize = 64;
@@ -70,6 +71,9 @@ pub(crate) struct Source {
     pub(crate) rows_only: bool,
     /// How rows map to aggregates for read tracking, or `None` if the relation is not tracked.
     tracked: Option<Tracked>,
+    /// The columns in which a concurrent change to a tracked row is a conflict. They include those of the access
+    /// path, because the optimiser chooses it after it has pruned the columns.
+    pub(crate) columns_read: ColumnSet,
     pub(crate) access: CompiledAccess,
     /// Whether `access` specifies a complete unique key.
     is_key: bool,
@@ -182,7 +186,13 @@ impl Source {
             }
             _ => false,
         };
-        Ok(Self { relation: Arc::clone(relation), columns, rows_only, tracked, access, is_key })
+        let columns_read = if tracked.is_some_and(Tracked::has_own_rows) {
+            ColumnSet::of(columns.iter().copied())
+        } else {
+            ColumnSet::ALL
+        };
+        let relation = Arc::clone(relation);
+        Ok(Self { relation, columns, rows_only, tracked, columns_read, access, is_key })
     }
 
     /// Returns whether the access specifies a complete unique key.
@@ -202,7 +212,7 @@ impl Source {
         let Some((tracked, reads)) = self.tracking(env) else {
             return self.relation.scan_within(context, access, &self.columns, &reserve);
         };
-        tracked.note_access(access, &context.snapshot, reads)?;
+        tracked.note_access(access, self.columns_read, &context.snapshot, reads)?;
         let columns: Vec<usize> = self.columns.iter().chain(tracked.columns()).copied().collect();
         self.relation.scan_within(context, access, &columns, &reserve)
     }
@@ -210,7 +220,7 @@ impl Source {
     /// Records a range that is read without [`Source::open`], if the transaction tracks individual rows.
     pub(crate) fn note_access(&self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
         let Some((tracked, reads)) = self.tracking(env) else { return Ok(()) };
-        tracked.note_access(access, &env.statement.context.snapshot, reads)
+        tracked.note_access(access, self.columns_read, &env.statement.context.snapshot, reads)
     }
 
     /// Returns the relation's mapping and the read set, if the transaction tracks individual rows.
@@ -232,7 +242,8 @@ impl Source {
         let (width, wanted) = (self.read_width(env), self.columns.len());
         let tracked_columns = rows.chunks_exact(width).map(|row| &row[wanted..]);
         let counts = self.columns.iter().any(|column| tracked.is_derived_from_legs(*column));
-        tracked.note_rows(tracked_columns, counts, &env.statement.context.snapshot, reads)
+        let snapshot = &env.statement.context.snapshot;
+        tracked.note_rows(tracked_columns, self.columns_read, counts, snapshot, reads)
     }
 
     /// Records the rows of a batch as read, and removes the columns that were not requested.
@@ -425,7 +436,13 @@ impl Scan {
     fn search(&mut self, accesses: &VecDeque<AccessPath>, env: &Env<'_>) -> Result<bool> {
         let Some(searching) = &mut self.searching else { return Ok(false) };
         let demand = Demand::of_operator(self.bound, self.is_ordered, env);
-        if !searching.rows.start(&searching.search, accesses, demand, env)? {
+        if !searching.rows.start(
+            &searching.search,
+            self.source.columns_read,
+            accesses,
+            demand,
+            env,
+        )? {
             return Ok(false);
         }
         for access in accesses {
