@@ -9,6 +9,16 @@ use smallvec::SmallVec;
 /// The maximum number of shards in a database.
 pub const SHARDS_MAX: u16 = 1024;
 
+/// The start of the pair in a session's position token that holds a revision of the roles and views. No shard has this
+/// number, and [`Positions`] ignores the pair.
+pub const CATALOG_PAIR_PREFIX: &str = "65535:";
+
+/// Returns the revision of the roles and views that a position token covers, if it has one.
+pub fn catalog_revision(token: &str) -> Option<u64> {
+    let revision = |pair: &str| pair.trim().strip_prefix(CATALOG_PAIR_PREFIX)?.parse::<u64>().ok();
+    token.split(',').filter_map(revision).max()
+}
+
 /// The number of low bits of a [`Position`] that hold the event's ordinal within its log entry.
 pub const ORDINAL_BITS: u32 = 20;
 
@@ -212,7 +222,7 @@ impl FromStr for Positions {
         if text.trim() == "0" || text.trim().is_empty() {
             return Ok(positions);
         }
-        for pair in text.split(',') {
+        for pair in text.split(',').filter(|pair| catalog_revision(pair).is_none()) {
             let parsed = pair.trim().split_once(':').and_then(|(shard, position)| {
                 let shard = shard.parse().ok().filter(|shard| *shard < SHARDS_MAX)?;
                 Some((ShardId(shard), Position::from_i64(position.parse().ok()?)?))

@@ -92,6 +92,7 @@ async fn check(
     peer: &Peer,
     claim: &LoginForm,
 ) -> Result<Option<ScramVerifier>> {
+    console.database.prepare_login().await;
     let login = console.database.login(&claim.user);
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
     let proof = match proof_with_key(console.options().proofs, peer) {

@@ -29,6 +29,9 @@ use crate::state::session::settings::IDEMPOTENCY_KEY;
 use crate::state::session::visibility::reveals_concurrent_write;
 use crate::state::session::wakeup::Wakeup;
 use crate::state::write_node::{refusal, time_zones};
+use crate::statement::bind::current_catalog::{
+    must_confirm_write, needs_current_catalog, wait_for_catalog,
+};
 use crate::statement::bind::templates::instantiate;
 use crate::statement::bind::{bound_form, current_form};
 use crate::statement::copy::{
@@ -172,15 +175,20 @@ impl Session {
         in_sequence: bool,
     ) -> Result<Execution> {
         self.check_not_failed(&prepared.statement.statement)?;
-        let (bound, parameters) = match instantiate(&self.access, &prepared.statement) {
-            Some((bound, values)) => (Cow::Owned(bound), values),
-            None => {
-                let bound =
-                    bound_form(&self.access, &self.running, &prepared.statement, &parameters);
-                (bound.await?, parameters)
-            }
+        let (access, running, statement) = (&self.access, &self.running, &prepared.statement);
+        if needs_current_catalog(access, &statement.statement) {
+            Box::pin(wait_for_catalog(access, running)).await?;
+        }
+        let (mut bound, mut values) = match instantiate(access, statement) {
+            Some((bound, values)) => (Ok(Cow::Owned(bound)), Some(values)),
+            None => (bound_form(access, running, statement, &parameters).await, None),
         };
-        self.run(&bound, parameters, in_sequence).await
+        if must_confirm_write(access, &statement.statement, bound.as_deref()) {
+            Box::pin(wait_for_catalog(access, running)).await?;
+            (bound, values) = (bound_form(access, running, statement, &parameters).await, None);
+        }
+        let bound = bound?;
+        self.run(&bound, values.unwrap_or(parameters), in_sequence).await
     }
 
     /// Dispatches a bound statement. `in_sequence` specifies that more statements follow in the same query string or

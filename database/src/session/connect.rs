@@ -70,6 +70,10 @@ impl Database {
 impl Backend for Database {
     type Session = Session;
 
+    async fn prepare_login(&self) {
+        self.update_roles().await;
+    }
+
     fn login(&self, name: &str) -> Option<Login> {
         let objects = self.shared().objects.current();
         let role = objects.roles.get(name).filter(|_| name != PUBLIC_ROLE)?;

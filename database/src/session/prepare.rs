@@ -14,6 +14,9 @@ use crate::state::blocking::blocking;
 use crate::state::session::api::{Execution, Prepared};
 use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::settings::SessionSettings;
+use crate::statement::bind::current_catalog::{
+    must_confirm_write, needs_current_catalog, wait_for_catalog,
+};
 use crate::statement::bind::planning_thread::{before_statement, briefly, parse};
 use crate::statement::bind::templates::find_verbatim;
 use crate::statement::bind::{bind, bind_prepared, bound_form, is_current};
@@ -40,7 +43,7 @@ impl Session {
     ) -> Result<Arc<Prepared<SessionStatement>>> {
         let declared: Result<Vec<PgType>> =
             parameter_oids.iter().map(|oid| declared_type(*oid)).collect();
-        let template =
+        let mut template =
             declared.as_ref().ok().and_then(|declared| find_verbatim(&self.access, text, declared));
         let mut statements = match &template {
             Some(planned) => vec![planned.template.statement(text)],
@@ -54,14 +57,22 @@ impl Session {
         })?;
         self.check_not_failed(&statement)?;
         let declared = declared?;
+        if needs_current_catalog(&self.access, &statement) {
+            Box::pin(wait_for_catalog(&self.access, &self.running)).await?;
+            template = template.filter(|planned| is_current(&self.access, &planned.bound));
+        }
         if let Some(prepared) = self.prepared_before(text, &declared) {
             return Ok(prepared);
         }
         let statement = Arc::new(statement);
-        let bound =
-            bind_prepared(&self.access, &self.running, (text, &statement), &declared, template)
-                .await?;
-        Ok(Arc::new(self.prepared(statement, declared, bound)))
+        let (access, running) = (&self.access, &self.running);
+        let mut bound =
+            bind_prepared(access, running, (text, &statement), &declared, template).await;
+        if bound.is_err() && must_confirm_write(access, &statement, bound.as_ref()) {
+            Box::pin(wait_for_catalog(access, running)).await?;
+            bound = bind(access, running, &statement, &declared).await;
+        }
+        Ok(Arc::new(self.prepared(statement, declared, bound?)))
     }
 
     /// Fails with 25P02 if the transaction has failed, unless the statement ends it.
@@ -158,8 +169,13 @@ impl Session {
         let values: Result<Vec<Datum>> = if is_quick { work() } else { blocking(work).await };
         let values = values.map_err(|error| statement.explain(error))?;
         statement.carry_time_over();
-        let bound = bound_form(&self.access, &self.running, &prepared.statement, &values).await?;
-        Ok((bound.into_owned(), values))
+        let (access, running, named) = (&self.access, &self.running, &prepared.statement);
+        let mut bound = bound_form(access, running, named, &values).await;
+        if must_confirm_write(access, &named.statement, bound.as_deref()) {
+            wait_for_catalog(access, running).await?;
+            bound = bound_form(access, running, named, &values).await;
+        }
+        Ok((bound?.into_owned(), values))
     }
 
     /// Binds the arguments of an EXECUTE.

@@ -6,7 +6,7 @@ use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{Discard, Utility};
 
 use crate::session::client::Session;
-use crate::state::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
+use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
 use crate::state::session::portals::no_cursor;
@@ -50,6 +50,9 @@ impl Session {
             }
             Utility::Show(name) if name.eq_ignore_ascii_case(BARRIER) => {
                 return settings::show_barrier(access, statement).await;
+            }
+            Utility::Show(name) if name.eq_ignore_ascii_case(CATALOG_BARRIER) => {
+                return settings::show_catalog_barrier(access, statement).await;
             }
             Utility::Show(name) => return settings::show(access, name),
             Utility::ShowAll => return settings::show_all(access),

@@ -65,7 +65,8 @@ impl Pending {
     }
 }
 
-fn changed<T: Clone + PartialEq>(
+/// Returns the entries that differ in `then`, with `None` for those that it lacks.
+pub(super) fn changed<T: Clone + PartialEq>(
     now: &BTreeMap<String, T>,
     then: &BTreeMap<String, T>,
 ) -> BTreeMap<String, Option<T>> {
@@ -75,7 +76,10 @@ fn changed<T: Clone + PartialEq>(
     dropped.chain(other.map(|(name, it)| (name.clone(), Some(it.clone())))).collect()
 }
 
-fn apply<T: Clone>(changes: &BTreeMap<String, Option<T>>, all: &mut BTreeMap<String, T>) {
+pub(super) fn apply<T: Clone>(
+    changes: &BTreeMap<String, Option<T>>,
+    all: &mut BTreeMap<String, T>,
+) {
     for (name, change) in changes {
         match change {
             Some(it) => drop(all.insert(name.clone(), it.clone())),

@@ -312,6 +312,13 @@ pub(crate) fn sentence(message: &str) -> String {
     first + characters.as_str() + "."
 }
 
+/// Returns the error (57P03) of a node that cannot prove that its roles and views are current.
+pub(crate) fn unconfirmed_catalog(reason: impl Into<String>) -> SqlError {
+    error!(CANNOT_CONNECT_NOW, "node cannot confirm that its roles and views are current")
+        .with_detail(reason)
+        .with_hint("Retry, or use another node. Queries with rotabase.consistency = eventual use this node's possibly stale data.")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
+use rotabase_engine::position::CATALOG_PAIR_PREFIX;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{ExecContext, Resources};
@@ -101,7 +102,14 @@ impl Access {
         if let Some(read_after) = self.settings.read_after() {
             position.merge(read_after);
         }
-        self.settings.set_fixed("rotabase.position", position.to_string());
+        let token = match self.visibility.defined().max(self.settings.read_after_catalog()) {
+            0 => position.to_string(),
+            revision if position.iter().next().is_none() => {
+                format!("{CATALOG_PAIR_PREFIX}{revision}")
+            }
+            revision => format!("{position},{CATALOG_PAIR_PREFIX}{revision}"),
+        };
+        self.settings.set_fixed("rotabase.position", token);
     }
 
     /// Returns whether an explicit or implicit transaction is open.
@@ -190,7 +198,9 @@ impl Access {
         }
         // Only the wait can be cancelled, so that the client learns the outcome.
         let writer = statement.wait(self.database.catalog_writer()).await??;
-        writer.change(change).await
+        writer.change(change).await?;
+        self.visibility.note_defined();
+        Ok(())
     }
 
     /// Discards the transaction's changes to roles, grants and views, so that the session sees the committed ones

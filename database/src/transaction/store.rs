@@ -17,7 +17,7 @@ use crate::transaction::Access;
 use crate::transaction::idempotency::statements::{confirm_unused, explain_failure, record_key};
 use crate::transaction::open::OpenTransaction;
 
-/// The delay before retrying a catalog change that lost a race with another node.
+/// The delay before retrying a catalog change that could not be stored.
 const RETRY: Duration = Duration::from_millis(20);
 
 /// Stores a transaction's events and its catalog changes, either both or neither. Reports a used idempotency key in
@@ -62,7 +62,9 @@ async fn store_changes(
                 commit_transaction(access, txn, statement).await?;
             }
             let writer = statement.wait(access.database.catalog_writer()).await??;
-            Box::pin(writer.change(|objects| names.apply(objects))).await
+            Box::pin(writer.change(|objects| names.apply(objects))).await?;
+            access.visibility.note_defined();
+            Ok(())
         }
     }
 }
@@ -99,7 +101,10 @@ async fn store_both(
         Err(error) if error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {
             schedule_resolve_pending(&database);
         }
-        Ok(()) => conclude(&database, &pending, true).await?,
+        Ok(()) => {
+            conclude(&database, &pending, true).await?;
+            access.visibility.note_defined();
+        }
         Err(_) => drop(conclude(&database, &pending, false).await),
     }
     stored

@@ -18,6 +18,7 @@
 //! This module is independent of the data's domain.
 
 mod admin;
+mod catalog;
 pub mod control;
 pub(crate) mod early_election;
 pub mod fitness;
@@ -38,7 +39,6 @@ pub mod voter_placement;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
@@ -51,6 +51,7 @@ pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
     join_as,
 };
+pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
 use self::fitness::LeaderFitness;
 use self::health_poll::Conditions;
@@ -266,15 +267,6 @@ impl Cluster {
     /// out, the call still succeeds, and [`Cluster::state`] shows the change later.
     pub async fn execute(&self, command: Command) -> Result<(), WriteError<Control>> {
         self.inner.execute(command).await
-    }
-
-    /// Replaces the catalog, provided that its current revision is `revision`.
-    pub async fn replace_catalog(
-        &self,
-        revision: u64,
-        catalog: Bytes,
-    ) -> Result<(), WriteError<Control>> {
-        self.execute(Command::ReplaceCatalog(revision, catalog)).await
     }
 
     /// Returns the members and the status of every shard.

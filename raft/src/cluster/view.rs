@@ -42,12 +42,13 @@ impl View {
         self.folded.subscribe()
     }
 
-    /// Waits until the view includes `positions`, or the timeout expires.
-    pub(super) async fn wait_for(&self, positions: &Positions, deadline: Duration) {
+    /// Waits until the view includes `positions`, or the timeout expires. Returns whether it includes them.
+    pub(super) async fn wait_for(&self, positions: &Positions, deadline: Duration) -> bool {
         let index = positions.get(ShardId(0)).index().0;
         let mut folded = self.folded.subscribe();
         // After a timeout, the events are still applied later.
-        let _ = tokio::time::timeout(deadline, folded.wait_for(|folded| *folded >= index)).await;
+        let reached = tokio::time::timeout(deadline, folded.wait_for(|folded| *folded >= index));
+        reached.await.is_ok()
     }
 
     /// Applies the next available entries. Returns whether there were any.

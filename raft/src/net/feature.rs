@@ -26,6 +26,8 @@ pub enum Feature {
     Routing,
     /// The events of scenarios.
     Scenarios,
+    /// Events that hold only the changed roles and views, and position tokens that cover them.
+    CatalogAmendments,
 }
 
 impl Feature {
@@ -39,6 +41,7 @@ impl Feature {
             | Self::TruncatePrivilege
             | Self::Routing
             | Self::Scenarios => 7,
+            Self::CatalogAmendments => 8,
         }
     }
 }

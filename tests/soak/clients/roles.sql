@@ -1,7 +1,5 @@
 -- Roles, grants and default settings.
 --: clients nodes
--- A node installs roles in the background, so the first DROP can miss those of the previous round.
---: tolerates 42710
 DROP ROLE IF EXISTS trainee, planner, team;
 --: covers Utility::CreateRole
 CREATE ROLE trainee LOGIN PASSWORD '{unique}';

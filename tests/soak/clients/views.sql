@@ -1,8 +1,6 @@
 -- Four sessions change different views at once, as `dbt run` does.
 --: clients nodes nodes nodes nodes
 --: pause 2000
--- A node installs views in the background, so the first DROP can miss those of the previous round.
---: tolerates 42P07
 --: covers Bound::Skipped
 DROP VIEW IF EXISTS draft_{client}, model_{client};
 --: covers Bound::CreateView

@@ -12,6 +12,7 @@ mod bad_input;
 mod budgets;
 mod builds;
 mod cancelled_writes;
+mod catalog_replication;
 mod changes;
 mod check;
 mod clocks;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use clap::Args;
 use rotabase_engine::env::Clock as _;
+use rotabase_engine::position::catalog_revision;
 
 use super::error::CliError;
 use super::signals::stop_signal;
@@ -247,8 +248,10 @@ fn until(text: &str) -> Result<RecoveryTarget, CliError> {
         // A bare time of day also matches, but it is not a valid timestamp anyway.
         numbers.is_some_and(|(shard, position)| is_number(shard) && is_number(position))
     });
+    // The token of a session that has changed only roles or views names no log position.
+    let has_shard = text.split(',').any(|pair| catalog_revision(pair).is_none());
     match text.parse() {
-        Ok(positions) if is_position => Ok(RecoveryTarget::Position(positions)),
+        Ok(positions) if is_position && has_shard => Ok(RecoveryTarget::Position(positions)),
         _ => {
             let hint = "--until takes a timestamp such as '2026-12-20 14:00Z', or the result of SHOW rotabase.barrier.";
             Ok(RecoveryTarget::Instant(units::instant(text).map_err(|it| it.with_hint(hint))?))
@@ -268,6 +271,7 @@ mod tests {
         assert!(matches!(until("0:1048575,3:77").unwrap(), RecoveryTarget::Position(_)));
         assert_eq!(until("2000-01-02 00:00Z").unwrap(), RecoveryTarget::Instant(86_400_000_000));
         assert!(until("yesterday evening").is_err());
+        assert!(until("65535:3").is_err() && until("0:77,65535:3").is_ok());
         let position_of_new_session = until("0").unwrap_err().to_string();
         assert!(position_of_new_session.contains("rotabase.barrier"), "{position_of_new_session}");
     }

@@ -344,6 +344,7 @@ async fn open<B: Backend>(
     start: SessionStart,
     bound: Option<&ScramServerAuth>,
 ) -> Outcome<B::Session> {
+    shared.backend.prepare_login().await;
     let login = shared.backend.login(&start.user);
     let is_local = start.peer.is_none_or(|peer| peer.ip().to_canonical().is_loopback());
     // Traffic on the Unix socket never leaves the host.

@@ -327,6 +327,9 @@ impl Health for DatabaseHealth {
                 }
             }
         }
+        if self.database.awaits_catalog() {
+            return Err("roles and views have not caught up yet".to_owned());
+        }
         if !self.database.projections().status().complete {
             return Err("projections have not caught up yet".to_owned());
         }

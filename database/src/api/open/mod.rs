@@ -289,15 +289,7 @@ impl Database {
     fn assemble(config: DatabaseConfig, parts: Parts) -> Result<Self> {
         let Parts { reserve, failures, replica, membership, log, archive, node } = parts;
         let (channels, sessions) = (Arc::<Channels>::default(), Arc::default());
-        let options = || ProjectionOptions {
-            db: db_options(&config, &reserve, &failures),
-            retention: retention(&config),
-            past_bytes_max: config.past_bytes_max,
-            packed_bytes_max: config.packed_bytes_max(),
-            on_failure: failures.on_projection_failure(),
-            violations: Some(Arc::<Channels>::clone(&channels)),
-            clock: Some(Arc::clone(&config.clock)),
-        };
+        let options = || projection_options(&config, &reserve, &failures, &channels);
         let path = config.path.join(PROJECTIONS_DIRECTORY);
         let projections = open_projections(&path, &node, options)?;
         let base = with_system_relations(all_relations(&projections));
@@ -306,6 +298,7 @@ impl Database {
         let (guard, memory) = MemoryGuard::with_pool(&config, &failures, &sessions, &projections);
         let scenarios = ScenarioViews::new(&projections, &memory);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
+        let objects = ObjectStore::open(&config.path)?.with_revision(replica.is_some());
         let shared = DatabaseState {
             _watcher: Watcher::start(&reserve, &config, guard, Arc::clone(&scenarios))?,
             runtime: Handle::current(),
@@ -318,9 +311,11 @@ impl Database {
             cluster: log.identity().cluster,
             backed_up: AtomicI64::new(0),
             reporter: std::sync::OnceLock::new(),
-            objects: ObjectStore::open(&config.path)?.with_origins(&origins),
+            objects: objects.with_origins(&origins),
             directory: files::open_directory(&config.path)?,
             catalog_queue: tokio::sync::Mutex::default(),
+            member_catalog: crate::state::cluster::MemberCatalog::default(),
+            catalog_revision: watch::Sender::new(0),
             origins,
             log,
             archive,
@@ -363,6 +358,9 @@ impl Database {
     async fn begin(&self) -> Result<()> {
         self.refresh_catalog();
         self.start_backup_tasks();
+        if self.has_replicated_catalog() {
+            self.spawn_task(crate::state::node::catalog_barrier::keep_saved);
+        }
         match (self.shared.membership.clone(), self.shared.replica.clone()) {
             (Some(membership), _) => self.start_cluster_tasks(membership).await,
             (None, Some(replica)) => {
@@ -396,8 +394,8 @@ impl Database {
     /// Starts managing the shards together with the other members, and replicating roles and views.
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
         schedule_node::reconcile(&membership, &self.shared.node);
-        crate::state::cluster::publish_initial_catalog(self, &membership).await?;
-        self.spawn_task(crate::state::cluster::publish_origins);
+        crate::state::cluster::install_received(self, &membership).await?;
+        self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
         crate::transaction::idempotency::lookup::serve_write_nodes(self);
         let following =
@@ -530,6 +528,23 @@ fn warn_of_times_ahead(config: &DatabaseConfig, node: &Node<Schedule>) {
 /// Returns whether an open failed because of corruption that other nodes may be able to repair.
 fn is_of_corrupt_log(config: &DatabaseConfig, error: &SqlError) -> bool {
     error.state == SqlState::DATA_CORRUPTED && crate::state::cluster::has_repair_source(config)
+}
+
+fn projection_options(
+    config: &DatabaseConfig,
+    reserve: &Arc<DiskReserve>,
+    failures: &FailurePolicy,
+    channels: &Arc<Channels>,
+) -> ProjectionOptions {
+    ProjectionOptions {
+        db: db_options(config, reserve, failures),
+        retention: retention(config),
+        past_bytes_max: config.past_bytes_max,
+        packed_bytes_max: config.packed_bytes_max(),
+        on_failure: failures.on_projection_failure(),
+        violations: Some(Arc::<Channels>::clone(channels)),
+        clock: Some(Arc::clone(&config.clock)),
+    }
 }
 
 /// Opens the projections. Corrupt ones are deleted and rebuilt from the log.

@@ -1,140 +1,259 @@
-//! Replicates roles, grants and views. They are part of the cluster state, and each node keeps a copy in its catalog
-//! file.
+//! Replicates roles, grants and views through the system shard.
+//!
+//! A change reserves the catalog at the shard's leader, is computed from the latest state, and logs the changed objects.
+//! Every member [applies the records](super::catalog_log) in order. Its catalog file is only a copy of the result.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
-use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_raft::cluster::Cluster;
+use rotabase_engine::entry::EVENT_BYTES_MAX;
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::cluster::control::{Control, Refusal};
-use rotabase_raft::{WriteError, offload};
-use tokio::sync::watch;
+use rotabase_raft::cluster::{BOOTSTRAP_NODE, CatalogRecord, Cluster};
+use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
+use rotabase_raft::{Feature, WriteError, offload};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep};
 
+use super::catalog_log::{CatalogLog, LoggedCatalog};
 use crate::state::node::{Database, schedule_resolve_pending};
-use crate::state::roles;
-use crate::state::roles::{ObjectStore, Objects};
+use crate::state::roles::{Amendment, Objects};
+use crate::state::sqlstate;
 
-/// The delay before the publication of the origins is retried.
-const ORIGINS_RETRY: Duration = Duration::from_secs(1);
+/// The delay before failed background work is retried.
+const BACKGROUND_RETRY: Duration = Duration::from_millis(500);
 
-/// Applies `change` to the cluster's catalog, waits for a quorum, and installs the result in `store`.
-pub(crate) async fn replicate_change<T>(
+/// The delay before a change is retried with another leader, and between the checks of a starting node.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// How long a restarted node waits for connections to a quorum before it admits logins with its stored roles.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// A member's state of the catalog's replication.
+#[derive(Debug, Default)]
+pub(crate) struct MemberCatalog {
+    /// Created on first use. Its lock also orders the installations.
+    log: Mutex<Option<CatalogLog>>,
+    /// Whether the node has had the current catalog at some time since its start.
+    has_caught_up: AtomicBool,
+}
+
+impl MemberCatalog {
+    pub(crate) fn has_caught_up(&self) -> bool {
+        self.has_caught_up.load(Ordering::Acquire)
+    }
+}
+
+/// Puts the records that this node has received into effect. `is_current` specifies that the leader has just confirmed
+/// them to be complete.
+async fn install(
+    database: &Database,
     cluster: &Cluster,
-    store: &ObjectStore,
-    change: impl FnOnce(&mut Objects) -> Result<T>,
+    is_current: bool,
+) -> Result<LoggedCatalog> {
+    let shared = database.shared();
+    let mut log = shared.member_catalog.log.lock().await;
+    let latest = log.get_or_insert_with(|| CatalogLog::new(cluster)).latest(cluster).await?;
+    // After a crash, the file can be ahead of the entries that the node knows to be committed.
+    let is_outdated = !is_current && latest.objects.revision < shared.objects.current().revision;
+    if latest.records > 0 && !is_outdated && shared.objects.install(Arc::clone(&latest.objects)) {
+        database.refresh_catalog();
+        if !latest.objects.pending.is_empty() {
+            schedule_resolve_pending(database);
+        }
+    }
+    Ok(latest)
+}
+
+/// Installs the catalog of the node's own log, without contacting other nodes.
+pub(crate) async fn install_received(database: &Database, cluster: &Cluster) -> Result<()> {
+    install(database, cluster, false).await.map(drop)
+}
+
+/// Installs every change that any node acknowledged before the call.
+pub(crate) async fn catch_up(database: &Database, cluster: &Cluster) -> Result<()> {
+    cluster.catch_up().await.map_err(|error| sqlstate::unconfirmed_catalog(reason(&error)))?;
+    install_current(database, cluster).await.map(drop)
+}
+
+async fn install_current(database: &Database, cluster: &Cluster) -> Result<LoggedCatalog> {
+    let latest = install(database, cluster, true).await?;
+    // A founder of an earlier release publishes nothing once another node has joined.
+    let awaits_founder = latest.records == 0
+        && cluster.node_address().id != BOOTSTRAP_NODE
+        && cluster.state().members.contains_key(&BOOTSTRAP_NODE)
+        && database.node().supports(Feature::CatalogAmendments);
+    if awaits_founder {
+        return Err(sqlstate::unconfirmed_catalog("Node 1 has not published them yet."));
+    }
+    database.shared().member_catalog.has_caught_up.store(true, Ordering::Release);
+    Ok(latest)
+}
+
+/// Applies `change` to the cluster's current catalog, waits for a quorum, and installs the result on this node.
+pub(crate) async fn replicate_change<T>(
+    database: &Database,
+    cluster: &Cluster,
+    change: impl Fn(&mut Objects) -> Result<T>,
 ) -> Result<T> {
-    let state = cluster.state();
-    let (value, catalog) = offload::run(|| {
-        let mut objects = match &state.catalog {
-            Some(catalog) => roles::parse(catalog)?,
-            None => Objects::clone(&store.current()),
+    let until = Instant::now() + LEADER_WAIT_TIMEOUT;
+    let (value, positions) = loop {
+        let error = match cluster.reserve_catalog().await {
+            Ok(reservation) => {
+                let before = install_current(database, cluster).await?;
+                let (value, record) = offload::run(|| compute(database, &before, &change))?;
+                let Some(record) = record else { return Ok(value) };
+                match reservation.store(before.records, record).await {
+                    Ok(positions) => break (value, positions),
+                    Err(error) => error,
+                }
+            }
+            Err(error) => error,
         };
-        let value = change(&mut objects)?;
-        objects.check_count()?;
-        serialize(&objects).map(|catalog| (value, catalog))
-    })?;
-    let replaced = cluster.replace_catalog(state.catalog_revision, catalog.clone()).await;
-    replaced.map_err(replication_error)?;
-    store.install(state.catalog_revision + 1, &catalog)?;
+        let is_reservation_lost = error.is_retryable(true)
+            || matches!(error, WriteError::Refused { refusal: Refusal::CatalogChanged, .. });
+        if !is_reservation_lost || Instant::now() >= until {
+            return Err(replication_error(&error));
+        }
+        sleep(PAUSE).await;
+    };
+    if cluster.wait_for(&positions).await.is_err()
+        || install_received(database, cluster).await.is_err()
+    {
+        // An acknowledgement would promise that this node's sessions see the change.
+        return Err(replication_error(&WriteError::OutcomeUnknown));
+    }
+    // `rotabase recover` reads the file. After a failure, a background task logs the error and retries.
+    let _ = database.shared().objects.save();
     Ok(value)
 }
 
-fn replication_error(error: WriteError<Control>) -> SqlError {
+/// Returns the result of `change`, and the record to log unless it changes nothing.
+fn compute<T>(
+    database: &Database,
+    before: &LoggedCatalog,
+    change: impl Fn(&mut Objects) -> Result<T>,
+) -> Result<(T, Option<CatalogRecord>)> {
+    let mut objects = match before.records {
+        0 => Objects::clone(&database.shared().objects.current()),
+        _ => Objects::clone(&before.objects),
+    };
+    let value = change(&mut objects)?;
+    if objects == *before.objects {
+        return Ok((value, None));
+    }
+    objects.check_count()?;
+    objects.revision += 1;
+    if database.node().supports(Feature::CatalogAmendments) {
+        let amendment = serialize(&Amendment::between(&before.objects, &objects))?;
+        return Ok((value, Some(CatalogRecord::Amendment(amendment))));
+    }
+    Ok((value, Some(CatalogRecord::Replacement(serialize(&objects)?))))
+}
+
+fn serialize(value: &impl serde::Serialize) -> Result<Bytes> {
+    let text = serde_json::to_vec(value);
+    text.map(Bytes::from).map_err(|error| SqlError::internal(error.to_string()))
+}
+
+fn replication_error(error: &WriteError<Control>) -> SqlError {
     match error {
-        WriteError::Refused { refusal: Refusal::CatalogChanged, .. } => {
-            crate::state::sqlstate::conflict()
-        }
-        WriteError::OutcomeUnknown => SqlError::new(
-            SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
-            "the outcome of the statement is unknown: leadership was lost before it was confirmed",
-        ),
-        error => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
-            .with_detail("Nothing was stored."),
+        WriteError::OutcomeUnknown => error!(
+            TRANSACTION_RESOLUTION_UNKNOWN,
+            "the outcome of the statement is unknown: leadership was lost before it was confirmed"
+        )
+        .with_hint("Check whether the change was stored before you retry."),
+        WriteError::TooLarge => error!(PROGRAM_LIMIT_EXCEEDED, "roles and views are too large")
+            .with_detail(format!(
+                "While a node runs an earlier release, all of them together can have at most {} MiB.",
+                EVENT_BYTES_MAX >> 20
+            ))
+            .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."),
+        error => error!(CANNOT_CONNECT_NOW, "could not store the change of roles and views")
+            .with_detail(format!("Nothing was stored. {}", reason(error)))
+            .with_hint("Check that a majority of the cluster's voters is reachable, and retry."),
     }
 }
 
-/// Returns whether this node knows the database's former cluster IDs. A node that has just joined may not.
-pub(crate) fn knows_origins(database: &Database) -> Result<bool> {
-    let Some(cluster) = database.shared().membership() else { return Ok(true) };
-    let state = cluster.state();
-    let catalog = offload::run(|| state.catalog.as_deref().map(roles::parse)).transpose()?;
-    let (published, known) = (catalog.map(|it| it.origins).unwrap_or_default(), database.origins());
-    Ok(state.last >= cluster.node_address().id && published.iter().all(|it| known.contains(it)))
+/// Describes a failure of the system shard, whose number means nothing to a client.
+fn reason(error: &WriteError<Control>) -> String {
+    match error {
+        WriteError::NotLeader { .. } | WriteError::Unavailable { .. } => {
+            "The system shard has no reachable leader.".to_owned()
+        }
+        WriteError::Deadline => "The node timed out waiting for the system shard.".to_owned(),
+        error => format!("The system shard reported: {error}."),
+    }
 }
 
-/// Installs each new revision of the cluster's catalog on this node, until `stop` is signalled.
+/// Installs each change of the cluster's catalog on this node, until `stop` is signalled.
 pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch::Receiver<bool>) {
     let mut changes = cluster.changes();
-    let mut seen = 0;
-    loop {
-        let state = cluster.state();
-        if let Some(catalog) = &state.catalog
-            && state.catalog_revision != seen
-        {
-            seen = state.catalog_revision;
-            match database.shared().objects.install(seen, catalog) {
-                Ok(true) => {
-                    database.refresh_catalog();
-                    if !database.shared().objects.current().pending.is_empty() {
-                        schedule_resolve_pending(&database);
-                    }
-                }
-                Ok(false) => {}
-                Err(error) => tracing::error!(%error, "could not apply replicated roles and views"),
+    let following = async {
+        loop {
+            if let Err(error) = install_received(&database, &cluster).await {
+                tracing::error!(%error, "could not apply replicated roles and views; retrying");
+                sleep(BACKGROUND_RETRY).await;
+            } else if changes.changed().await.is_err() {
+                return;
             }
-        }
-        tokio::select! {
-            changed = changes.changed() => if changed.is_err() { return },
-            _ = stop.wait_for(|stop| *stop) => return,
-        }
-    }
-}
-
-/// Publishes the founder's roles and views as the cluster's initial catalog, unless the cluster already has one.
-pub(crate) async fn publish_initial_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
-    let founder = cluster.node_address().id == rotabase_raft::cluster::BOOTSTRAP_NODE;
-    let state = cluster.state();
-    if !founder || state.catalog.is_some() || state.members.len() != 1 {
-        return Ok(());
-    }
-    publish(cluster, 0, &database.shared().objects.current()).await
-}
-
-/// Adds this node's origins to the cluster's catalog, which lacks them if an earlier release wrote it.
-pub(crate) async fn publish_origins(database: Database, mut stop: watch::Receiver<bool>) {
-    let origins = database.origins();
-    let Some(cluster) = database.shared().membership().filter(|_| !origins.is_empty()) else {
-        return;
-    };
-    let publishing = async {
-        while let Err(error) = add_origins(cluster, &origins).await {
-            tracing::debug!(%error, "could not publish the database's former cluster IDs");
-            tokio::time::sleep(ORIGINS_RETRY).await;
         }
     };
     tokio::select! {
-        () = publishing => {}
+        () = following => {}
         _ = stop.wait_for(|stop| *stop) => {}
     }
 }
 
-async fn add_origins(cluster: &Cluster, origins: &[String]) -> Result<()> {
-    let state = cluster.state();
-    let Some(catalog) = &state.catalog else { return Ok(()) };
-    let mut objects = roles::parse(catalog)?;
-    if !objects.add_origins(origins) {
-        return Ok(());
+/// Retries until the starting node has the cluster's catalog, and the cluster has the parts that only this node knows.
+pub(crate) async fn exchange_catalog(database: Database, mut stop: watch::Receiver<bool>) {
+    let Some(cluster) = database.shared().membership() else { return };
+    let exchanging = async {
+        while let Err(error) = exchange_once(&database, cluster).await {
+            tracing::debug!(%error, "could not exchange roles and views with the cluster");
+            sleep(BACKGROUND_RETRY).await;
+        }
+    };
+    tokio::select! {
+        () = exchanging => {}
+        _ = stop.wait_for(|stop| *stop) => {}
     }
-    publish(cluster, state.catalog_revision, &objects).await
 }
 
-/// Replaces the cluster's catalog if it is still at `revision`.
-async fn publish(cluster: &Cluster, revision: u64, objects: &Objects) -> Result<()> {
-    let replaced = cluster.replace_catalog(revision, serialize(objects)?).await;
-    replaced.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
+async fn exchange_once(database: &Database, cluster: &Cluster) -> Result<()> {
+    if cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().catalog_revision == 0 {
+        // The first change also logs the catalog that the founder had as a single node.
+        replicate_change(database, cluster, |_| Ok(())).await?;
+    }
+    catch_up(database, cluster).await?;
+    // A catalog that an earlier release wrote lacks the former cluster IDs.
+    let (origins, published) = (database.origins(), database.shared().objects.current());
+    if origins.iter().any(|it| !published.origins.contains(it)) {
+        replicate_change(database, cluster, |objects| Ok(objects.add_origins(&origins))).await?;
+    }
+    Ok(())
 }
 
-fn serialize(objects: &Objects) -> Result<Bytes> {
-    let catalog = serde_json::to_vec(objects);
-    catalog.map(Bytes::from).map_err(|error| SqlError::internal(error.to_string()))
+/// Waits until a starting member may admit logins. A node that is joining needs the current roles. A restarted node
+/// falls back on its stored ones, so that an operator can reach it without a quorum.
+pub(crate) async fn wait_for_roles(database: &Database, cluster: &Cluster) {
+    let (state, this_node) = (cluster.state(), cluster.node_address().id);
+    let has_stored_roles =
+        this_node == BOOTSTRAP_NODE || (state.last >= this_node && state.catalog_revision > 0);
+    let is_joining = !has_stored_roles || install_received(database, cluster).await.is_err();
+    if is_joining {
+        tracing::info!("waiting for the cluster's roles before accepting connections");
+    }
+    let started = Instant::now();
+    while database.awaits_catalog() && !database.is_closed() {
+        let timeout = if cluster.reaches_quorum() { LEADER_WAIT_TIMEOUT } else { CONNECT_TIMEOUT };
+        // A node with the wrong data directory rejects every statement, and reports the reason to its clients.
+        if (!is_joining && started.elapsed() >= timeout) || database.check_data_directory().is_err()
+        {
+            return;
+        }
+        sleep(PAUSE).await;
+    }
 }

@@ -12,6 +12,7 @@
 //! A corrupt log is repaired with entries from other nodes (`log_repair.rs`).
 
 mod catalog;
+mod catalog_log;
 pub(crate) mod client_tls;
 mod log_repair;
 mod member;
@@ -19,7 +20,8 @@ mod options;
 mod security;
 
 pub(crate) use catalog::{
-    follow, knows_origins, publish_initial_catalog, publish_origins, replicate_change,
+    MemberCatalog, catch_up, exchange_catalog, follow, install_received, replicate_change,
+    wait_for_roles,
 };
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};

@@ -59,24 +59,18 @@ impl Database {
 
 impl CatalogWriter<'_> {
     /// Like [`Self::rewrite`], but fails with 40001 if a committing transaction changes the same role or view.
-    pub(crate) async fn change(
-        self,
-        change: impl FnOnce(&mut Objects) -> Result<()>,
-    ) -> Result<()> {
-        self.rewrite(|objects| objects.change(change)).await
+    pub(crate) async fn change(self, change: impl Fn(&mut Objects) -> Result<()>) -> Result<()> {
+        self.rewrite(|objects| objects.change(&change)).await
     }
 
     /// Applies `change` to the catalog, including its pending list. On success the change is durable, and visible to
-    /// this node's sessions.
-    pub(crate) async fn rewrite<T>(
-        self,
-        change: impl FnOnce(&mut Objects) -> Result<T>,
-    ) -> Result<T> {
+    /// this node's sessions. In a cluster, `change` runs again if the leader changes.
+    pub(crate) async fn rewrite<T>(self, change: impl Fn(&mut Objects) -> Result<T>) -> Result<T> {
         let shared = self.database.shared();
-        let value = match shared.membership() {
-            Some(cluster) => replicate_change(cluster, &shared.objects, change).await?,
-            None => shared.objects.rewrite(change)?,
-        };
+        if let Some(cluster) = shared.membership() {
+            return Box::pin(replicate_change(self.database, cluster, change)).await;
+        }
+        let value = shared.objects.rewrite(change)?;
         self.database.refresh_catalog();
         Ok(value)
     }

@@ -81,6 +81,9 @@ pub(crate) struct DatabaseState {
     pub(crate) objects: ObjectStore,
     /// Orders the changes to `objects`. Each session has at most one in the queue.
     pub(crate) catalog_queue: tokio::sync::Mutex<()>,
+    pub(crate) member_catalog: crate::state::cluster::MemberCatalog,
+    /// The revision of the objects from which `catalog` was built.
+    pub(crate) catalog_revision: watch::Sender<u64>,
     pub(crate) cluster: uuid::Uuid,
     /// The time at which the last backup taken from this node completed, in microseconds since 2000-01-01 UTC. 0 if
     /// there has been none since startup.
@@ -342,8 +345,16 @@ impl Database {
     }
 
     /// Waits until the node can serve reads. A read replica can once it has caught up, or once all its upstreams have
-    /// failed if it has data from an earlier run.
+    /// failed if it has data from an earlier run. A node that is joining a cluster can once it has the current roles.
     pub async fn wait_until_readable(&self) {
+        if let Some(membership) = self.shared.membership().cloned() {
+            // The caller's executor may have no timers.
+            let database = self.without_owner();
+            let waiting = async move {
+                crate::state::cluster::wait_for_roles(&database, &membership).await;
+            };
+            let _ = self.spawn_supervised(waiting).await;
+        }
         if let Some(replica) = self.replica() {
             tokio::select! {
                 () = replica.wait_until_readable() => {}
@@ -482,10 +493,12 @@ impl Database {
         offload::run(|| {
             // This lock admits readers but no second rebuild, which could otherwise finish first with newer objects.
             let current = self.shared.catalog.upgradable_read();
-            let catalog = self.shared.catalog_of(&self.shared.objects.current());
+            let objects = self.shared.objects.current();
+            let catalog = self.shared.catalog_of(&objects);
             self.shared.system.publish(Arc::clone(&catalog));
             *RwLockUpgradableReadGuard::upgrade(current) = catalog;
             self.shared.generation.fetch_add(1, Ordering::Release);
+            self.shared.catalog_revision.send_replace(objects.revision);
         });
     }
 }

@@ -3,6 +3,7 @@
 pub(crate) mod acknowledged;
 pub(crate) mod advisory_locks;
 pub(crate) mod archive_options;
+pub(crate) mod catalog_barrier;
 pub(crate) mod catalog_changes;
 pub(crate) mod channels;
 pub(crate) mod completeness;

@@ -9,6 +9,7 @@ use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
+use rotabase_raft::offload;
 
 use super::options::ReplicaOptions;
 use super::seeding;
@@ -16,6 +17,7 @@ use super::status::Replica;
 use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
 use crate::state::node::Database;
 use crate::state::node::completeness::CompletenessRecord;
+use crate::state::roles::{self, Objects};
 
 /// The initial reconnect delay. It doubles after each failure.
 const PAUSE_MIN: Duration = Duration::from_millis(50);
@@ -147,7 +149,7 @@ async fn follow_node(
                     rows.rows.push(row);
                 }
                 Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
-                Message::Catalog(catalog) => take_catalog(database, &catalog)?,
+                Message::Catalog(catalog) => take_catalog(database, replica, &catalog).await?,
                 Message::Heartbeat(at, positions) => {
                     rows.store(database).await?;
                     if !positions.covers(&had) {
@@ -215,12 +217,31 @@ fn handle_hello(
     Ok(())
 }
 
-fn take_catalog(database: &Database, catalog: &[u8]) -> Result<(), FollowError> {
+/// Installs the upstream's roles and views, unless it lags behind an earlier upstream.
+async fn take_catalog(
+    database: &Database,
+    replica: &Replica,
+    catalog: &[u8],
+) -> Result<(), FollowError> {
     let refused = |error: SqlError| FollowError::Catalog(error.message);
-    if database.shared().objects.replace(catalog).map_err(refused)? {
+    let objects: Objects = offload::run(|| roles::parse(catalog)).map_err(refused)?;
+    // A lower revision is current only if the count has restarted, as after a downgrade.
+    if (1..database.catalog_revision()).contains(&objects.revision)
+        && replica.catalog_barrier(READ_TIMEOUT).await.map_err(refused)? > objects.revision
+    {
+        return Ok(());
+    }
+    let shared = database.shared();
+    if offload::run(|| objects != *shared.objects.current()) {
+        shared.objects.install(Arc::new(objects));
         database.refresh_catalog();
     }
-    Ok(())
+    // A background task retries a failed write. A new replica must not complete without a file, or it could restart with
+    // the roles of an empty database.
+    match shared.objects.save() {
+        Err(error) if seeding::is_incomplete(&shared.config.path) => Err(refused(error)),
+        _ => Ok(()),
+    }
 }
 
 /// Spawns a task that marks the replica as caught up once its projections reach `target`, the upstream's positions at

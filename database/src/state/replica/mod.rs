@@ -31,6 +31,6 @@ pub(crate) use status::Replica;
 pub(crate) use streams::{ReplicationStreams, StreamProgress};
 pub use tls::UpstreamTls;
 pub(crate) use upstream::{
-    BACKED_UP, BARRIER, CONNECT_TIMEOUT, HEARTBEAT_INTERVAL, Heartbeat, Hello, INSTANT_BARRIER,
-    Kind, Message, Upstream, UpstreamError,
+    BACKED_UP, BARRIER, CATALOG_BARRIER, CONNECT_TIMEOUT, HEARTBEAT_INTERVAL, Heartbeat, Hello,
+    INSTANT_BARRIER, Kind, Message, Upstream, UpstreamError,
 };

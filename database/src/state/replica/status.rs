@@ -1,5 +1,6 @@
 //! The state of a read replica that the rest of the node uses: its upstream, its lag and its read barriers.
 
+use std::str::FromStr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,7 +13,7 @@ use tokio::sync::watch;
 
 use super::freshness::Freshness;
 use super::options::ReplicaOptions;
-use super::upstream::{BARRIER, INSTANT_BARRIER, Upstream};
+use super::upstream::{BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, Upstream};
 
 /// How long a replica counts as advancing after its last update. A writable node sends heartbeats far more often.
 const UPDATE_AGE_MAX: Duration = Duration::from_secs(2);
@@ -158,7 +159,12 @@ impl Replica {
         self.ask_for(INSTANT_BARRIER, deadline).await
     }
 
-    async fn ask_for(&self, barrier: &str, deadline: Duration) -> Result<Positions> {
+    /// Like [`Replica::barrier`], but returns a revision of the roles and views.
+    pub(crate) async fn catalog_barrier(&self, deadline: Duration) -> Result<u64> {
+        self.ask_for(CATALOG_BARRIER, deadline).await
+    }
+
+    async fn ask_for<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Result<T> {
         let asked = tokio::time::timeout(deadline, self.ask(barrier)).await;
         asked.ok().flatten().ok_or_else(|| {
             error!(
@@ -169,22 +175,22 @@ impl Replica {
         })
     }
 
-    async fn ask(&self, barrier: &str) -> Option<Positions> {
+    async fn ask<T: FromStr>(&self, barrier: &str) -> Option<T> {
         let mut asking = self.asking.lock().await;
         if let Some(upstream) = asking.as_ref()
-            && let Ok(positions) = upstream.barrier(barrier).await
+            && let Ok(value) = upstream.show(barrier).await
         {
-            return Some(positions);
+            return Some(value);
         }
         *asking = None;
         let connected = self.upstreams.lock().connected.clone();
         let others = self.options.nodes.iter().filter(|node| connected.as_ref() != Some(*node));
         for node in connected.iter().chain(others) {
             if let Ok(upstream) = Upstream::connect(node, &self.options).await
-                && let Ok(positions) = upstream.barrier(barrier).await
+                && let Ok(value) = upstream.show(barrier).await
             {
                 *asking = Some(upstream);
-                return Some(positions);
+                return Some(value);
             }
         }
         None

@@ -34,6 +34,9 @@ pub(crate) const BARRIER: &str = "rotabase.barrier";
 /// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
 pub(crate) const INSTANT_BARRIER: &str = "rotabase.instant_barrier";
 
+/// Like [`BARRIER`], but `SHOW` returns a revision that covers all acknowledged changes of roles and views.
+pub(crate) const CATALOG_BARRIER: &str = "rotabase.catalog_barrier";
+
 /// The setting that a backup queries with `SHOW` to notify the node that it has saved all entries so far.
 pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
 
@@ -224,6 +227,11 @@ impl Upstream {
 
     /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
     pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
+        self.show(name).await
+    }
+
+    /// Queries and parses the value of a barrier's setting.
+    pub(super) async fn show<T: std::str::FromStr>(&self, name: &str) -> Result<T, UpstreamError> {
         let answer = self.client.simple_query(&format!("SHOW {name}")).await?;
         let text = answer.iter().find_map(|message| match message {
             SimpleQueryMessage::Row(row) => row.get(0),

@@ -1,8 +1,10 @@
 //! The persistent catalog of roles, grants and views, stored as one file in the data directory.
 //!
-//! It changes rarely and every statement reads it, so it is cached as an immutable value. A change writes a new file,
-//! syncs it, renames it into place, and then replaces the cached value.
+//! It changes rarely and every statement reads it, so it is cached as an immutable value. A single node writes a new file,
+//! syncs it, renames it into place, and then replaces the cached value. On a member or replica the change is already
+//! durable elsewhere, so it takes effect first and is saved afterwards.
 
+mod amendment;
 mod effects;
 mod membership;
 mod privileges;
@@ -16,6 +18,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+pub(crate) use amendment::Amendment;
 pub(crate) use effects::Effects;
 pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
@@ -45,6 +48,9 @@ const FILE_MODE: u32 = 0o600;
 pub struct Objects {
     /// The version of the file format.
     version: u32,
+    /// A number that rises with each change, and is the same on all nodes. Earlier releases omit it, which reads as 0.
+    #[serde(default)]
+    pub(crate) revision: u64,
     /// Roles by name.
     pub roles: BTreeMap<String, Role>,
     /// Views by name.
@@ -128,6 +134,7 @@ impl Default for Objects {
         let role = Role { login: true, superuser: true, ..Role::default() };
         Self {
             version: 1,
+            revision: 1,
             roles: BTreeMap::from([(BOOTSTRAP_ROLE.to_owned(), role)]),
             views: BTreeMap::new(),
             pending: Vec::new(),
@@ -137,6 +144,11 @@ impl Default for Objects {
 }
 
 impl Objects {
+    /// Returns the catalog before the first record of a cluster's log, which lacks even the bootstrap role.
+    pub(crate) fn empty() -> Self {
+        Self { revision: 0, roles: BTreeMap::new(), ..Self::default() }
+    }
+
     /// Returns whether `user` has `privilege` on a table in schema `public`, directly, by inheritance or as a
     /// superuser.
     pub fn allows(&self, user: &str, privilege: Privilege, table: &str) -> bool {
@@ -193,8 +205,8 @@ pub struct ObjectStore {
     current: RwLock<Arc<Objects>>,
     /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
-    /// The revision of the cluster's catalog that the file has, or 0. Only [`Self::with_file`] locks it.
-    installed: Mutex<u64>,
+    /// The value of `revision` that the file has. Only [`Self::with_file`] locks it.
+    saved: Mutex<u64>,
 }
 
 impl ObjectStore {
@@ -213,13 +225,20 @@ impl ObjectStore {
             directory: OpenDirectory::open(data).map_err(|error| io_error(data, &error))?,
             current: RwLock::new(Arc::new(objects)),
             revision: AtomicU64::new(0),
-            installed: Mutex::new(0),
+            saved: Mutex::new(0),
         })
     }
 
     /// Adds the origins that the node's log records. The file gets them with the next change.
     pub(crate) fn with_origins(mut self, origins: &[String]) -> Self {
         Arc::make_mut(self.current.get_mut()).add_origins(origins);
+        self
+    }
+
+    /// Gives the catalog of an earlier release its first revision. A replica keeps 0 until its upstream is upgraded.
+    pub(crate) fn with_revision(mut self, is_replica: bool) -> Self {
+        let objects = Arc::make_mut(self.current.get_mut());
+        objects.revision = objects.revision.max(u64::from(!is_replica));
         self
     }
 
@@ -235,52 +254,45 @@ impl ObjectStore {
 
     /// Runs `work` with exclusive access to the file. No runtime worker waits for the lock or for the disk.
     fn with_file<T>(&self, work: impl FnOnce(&mut u64) -> T) -> T {
-        offload::run(|| work(&mut self.installed.lock()))
+        offload::run(|| work(&mut self.saved.lock()))
     }
 
     /// Applies `change` to the catalog of a single node, including its pending list, atomically. The change is durable
     /// on success.
     pub(crate) fn rewrite<T>(&self, change: impl FnOnce(&mut Objects) -> Result<T>) -> Result<T> {
-        self.with_file(|_| {
+        self.with_file(|saved| {
             let mut objects = Objects::clone(&self.current());
             let value = change(&mut objects)?;
             objects.check_count()?;
-            self.store(objects)?;
+            objects.revision += 1;
+            self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
+            self.install(Arc::new(objects));
+            *saved = self.revision();
             Ok(value)
         })
     }
 
-    /// Replaces the catalog with a serialized one from a replica's upstream. Returns whether it changed.
-    pub(crate) fn replace(&self, catalog: &[u8]) -> Result<bool> {
-        self.with_file(|_| self.store_if_different(catalog))
-    }
-
-    /// Replaces the catalog with a revision of the cluster's, unless that one or a later one is installed. Returns
-    /// whether it changed.
-    pub(crate) fn install(&self, revision: u64, catalog: &[u8]) -> Result<bool> {
-        self.with_file(|installed| {
-            if revision <= *installed {
-                return Ok(false);
-            }
-            let is_changed = self.store_if_different(catalog)?;
-            *installed = revision;
-            Ok(is_changed)
-        })
-    }
-
-    fn store_if_different(&self, catalog: &[u8]) -> Result<bool> {
-        let objects = parse(catalog)?;
-        if objects == *self.current() {
-            return Ok(false);
+    /// Puts a catalog into effect without saving it. Returns `false` if it already is in effect.
+    pub(crate) fn install(&self, objects: Arc<Objects>) -> bool {
+        if Arc::ptr_eq(&objects, &self.current()) {
+            return false;
         }
-        self.store(objects).map(|()| true)
+        let replaced = std::mem::replace(&mut *self.current.write(), objects);
+        self.revision.fetch_add(1, Ordering::Release);
+        offload::run_if_large(replaced.roles.len() + replaced.views.len(), || drop(replaced));
+        true
     }
 
-    fn store(&self, objects: Objects) -> Result<()> {
-        self.write(&objects).map_err(|error| io_error(&self.path, &error))?;
-        *self.current.write() = Arc::new(objects);
-        self.revision.fetch_add(1, Ordering::Release);
-        Ok(())
+    /// Writes the installed catalog to the file, unless the file already has it.
+    pub(crate) fn save(&self) -> Result<()> {
+        self.with_file(|saved| {
+            let revision = self.revision();
+            if *saved != revision {
+                self.write(&self.current()).map_err(|error| io_error(&self.path, &error))?;
+                *saved = revision;
+            }
+            Ok(())
+        })
     }
 
     fn write(&self, objects: &Objects) -> std::io::Result<()> {
@@ -301,8 +313,8 @@ impl ObjectStore {
     }
 }
 
-/// Parses a serialized catalog.
-pub(crate) fn parse(catalog: &[u8]) -> Result<Objects> {
+/// Parses a serialized catalog or amendment.
+pub(crate) fn parse<T: serde::de::DeserializeOwned>(catalog: &[u8]) -> Result<T> {
     serde_json::from_slice(catalog)
         .map_err(|error| error!(DATA_CORRUPTED, "could not read roles and views: {error}"))
 }

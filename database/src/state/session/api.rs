@@ -37,6 +37,11 @@ pub trait Backend: Send + Sync + 'static {
     /// The type of its sessions.
     type Session: SessionApi;
 
+    /// Waits briefly for the changes of roles that other nodes have acknowledged. Call it before [`Self::login`].
+    fn prepare_login(&self) -> impl Future<Output = ()> + Send {
+        std::future::ready(())
+    }
+
     /// Returns the login attributes of the role `name`, or `None` if it does not exist.
     fn login(&self, name: &str) -> Option<Login>;
 

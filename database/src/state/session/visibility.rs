@@ -40,6 +40,8 @@ pub(crate) struct Visibility {
     seen: Positions,
     /// The positions that cover all of this session's writes.
     written: Positions,
+    /// The catalog revision that covers this session's changes of roles and views, or 0.
+    defined: u64,
     /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
     /// Whether a stored time zone change has yet to be sent to the write nodes.
@@ -76,6 +78,7 @@ impl Visibility {
             database,
             seen,
             written,
+            defined: 0,
             changes_time_zones: false,
             has_stored_time_zones: false,
             ahead,
@@ -86,6 +89,19 @@ impl Visibility {
     /// Returns the positions that cover all of the session's writes.
     pub(crate) fn written(&self) -> &Positions {
         &self.written
+    }
+
+    /// Returns the catalog revision that covers the session's changes of roles and views, or 0.
+    pub(crate) fn defined(&self) -> u64 {
+        self.defined
+    }
+
+    /// Records a change of roles or views, which the node has already installed.
+    pub(crate) fn note_defined(&mut self) {
+        // A member of an earlier release would reject a token with a revision.
+        if self.database.node().supports(rotabase_raft::Feature::CatalogAmendments) {
+            self.defined = self.database.catalog_revision();
+        }
     }
 
     /// Records a write up to `positions`, which this session and all others on the node must then see.

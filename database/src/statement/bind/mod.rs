@@ -1,6 +1,7 @@
 //! Binds and plans statements against the session's catalog and settings, and rebinds prepared statements when these
 //! change.
 
+pub(crate) mod current_catalog;
 pub(crate) mod planning_thread;
 pub(crate) mod templates;
 

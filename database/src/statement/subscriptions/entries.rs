@@ -21,7 +21,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{RowSubscription, offload};
 use tokio::time::Instant;
 
-use super::cut_off::{CutOffTimer, RECHECK_INTERVAL};
+use super::cut_off::CutOffTimer;
 use super::start::parse_token;
 use crate::state::node::Database;
 use crate::state::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
@@ -95,9 +95,9 @@ struct ReplicationStream {
 impl ReplicationStream {
     async fn step(&mut self) -> Result<CopyStep> {
         if let Some(begun) = self.begun.take() {
-            while !crate::state::cluster::knows_origins(&self.database)? {
-                self.cut_off.check(&self.database)?;
-                self.statement.wait(tokio::time::sleep(RECHECK_INTERVAL)).await?;
+            // A new replica admits logins with the first catalog that it receives.
+            if self.database.shared().membership().is_some() && self.database.reaches_catalog() {
+                self.statement.wait(self.database.catalog_barrier()).await??;
             }
             return self.greet(begun).map(CopyStep::Rows);
         }

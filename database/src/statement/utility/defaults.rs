@@ -1,15 +1,19 @@
 //! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
 
-use rotabase_queries::error::{Result, bail};
+use rotabase_queries::error::{Result, bail, error};
 use rotabase_queries::exec::{SETTINGS_BYTES_MAX, settings_too_long};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
 
 use super::roles::{require_role_admin, role_name};
 use crate::state::node::is_database_name;
-use crate::state::roles::{Objects, PUBLIC_ROLE};
+use crate::state::roles::{Objects, PUBLIC_ROLE, Role};
 use crate::state::session::running;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::transaction::Access;
+
+/// The size up to which a role that is not a superuser can grow a role's stored settings. Every node keeps them in memory,
+/// and a cluster logs them with each change of the role.
+const UNPRIVILEGED_BYTES_MAX: usize = 8 << 10;
 
 /// Changes the session defaults of one role, or of all roles if `role` is `None`.
 pub(super) async fn alter_defaults(
@@ -37,6 +41,7 @@ pub(super) async fn alter_defaults(
         }
     };
     let change = checked(access, change)?;
+    let is_superuser = access.names.is_superuser();
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
@@ -44,11 +49,7 @@ pub(super) async fn alter_defaults(
         let role = objects.role_mut(&name)?;
         match &change {
             CheckedChange::Set(setting, value) => {
-                role.set_default(setting, Some(value));
-                let sizes = role.settings.iter().map(|(name, value)| name.len() + value.len());
-                if sizes.sum::<usize>() > SETTINGS_BYTES_MAX {
-                    return Err(settings_too_long());
-                }
+                set_within_limit(role, setting, value, is_superuser)?;
             }
             CheckedChange::Reset(setting) => role.set_default(setting, None),
             CheckedChange::ResetAll { superuser } => {
@@ -59,6 +60,26 @@ pub(super) async fn alter_defaults(
         Ok(())
     };
     access.define(statement, change).await
+}
+
+/// Sets a default. Fails with 54000 if the role's settings become too large.
+fn set_within_limit(role: &mut Role, setting: &str, value: &str, is_superuser: bool) -> Result<()> {
+    let bytes = |role: &Role| -> usize {
+        role.settings.iter().map(|(name, value)| name.len() + value.len()).sum()
+    };
+    let before = bytes(role);
+    role.set_default(setting, Some(value));
+    if bytes(role) > SETTINGS_BYTES_MAX {
+        return Err(settings_too_long());
+    }
+    if !is_superuser && bytes(role) > before.max(UNPRIVILEGED_BYTES_MAX) {
+        return Err(error!(PROGRAM_LIMIT_EXCEEDED, "stored settings of the role are too long")
+            .with_detail(format!(
+                "Only a superuser can store more than {UNPRIVILEGED_BYTES_MAX} bytes of setting names and values for a role."
+            ))
+            .with_hint("Remove settings with the RESET clause of ALTER ROLE."));
+    }
+    Ok(())
 }
 
 enum CheckedChange {

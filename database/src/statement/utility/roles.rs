@@ -15,6 +15,9 @@ use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
 use crate::transaction::Access;
 
+/// The maximum size of a password that is given as a SCRAM verifier. Every role can store one.
+const VERIFIER_BYTES_MAX: usize = 512;
+
 /// Executes CREATE VIEW.
 pub(crate) async fn create_view(
     access: &mut Access,
@@ -217,6 +220,14 @@ fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
         ScramVerifier::derive(password, salt).to_string()
     };
     let given = options.password.as_ref();
+    if let Some(Some(password)) = given
+        && password.len() > VERIFIER_BYTES_MAX
+        && password.parse::<ScramVerifier>().is_ok()
+    {
+        return Err(error!(PROGRAM_LIMIT_EXCEEDED, "encrypted password is too long")
+            .with_detail(format!("A SCRAM verifier has at most {VERIFIER_BYTES_MAX} bytes."))
+            .with_hint("Use a shorter salt."));
+    }
     let attributes = [
         (Attribute::CreateRole, options.createrole),
         (Attribute::CreateDb, options.createdb),

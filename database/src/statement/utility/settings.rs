@@ -10,7 +10,7 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{Set, Utility};
 use rotabase_queries::types::{Datum, PgType};
 
-use crate::state::replica::{BACKED_UP, BARRIER, INSTANT_BARRIER};
+use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::running;
 use crate::state::session::settings::SessionSettings;
@@ -68,6 +68,15 @@ pub(crate) async fn show_instant_barrier(
     let now = Timestamp(u64::MAX);
     let positions = statement.wait(access.database.instant_barrier(now)).await??;
     Ok(shown(INSTANT_BARRIER, access.database.public_positions(&positions).to_string()))
+}
+
+/// Like [`show_barrier`], but returns a revision of the roles and views.
+pub(crate) async fn show_catalog_barrier(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<Execution> {
+    statement.wait(access.database.catalog_barrier()).await??;
+    Ok(shown(CATALOG_BARRIER, access.database.catalog_revision().to_string()))
 }
 
 pub(crate) fn show(access: &mut Access, name: &str) -> Result<Execution> {

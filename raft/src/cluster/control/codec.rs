@@ -62,6 +62,11 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             level.put(out);
             12
         }
+        Event::CatalogAmended { part, is_last } => {
+            is_last.put(out);
+            out.extend_from_slice(part);
+            13
+        }
     };
     EventKind { event_type, schema_version: 1 }
 }
@@ -85,6 +90,10 @@ pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, Dec
         }
         (11, 1) => Event::WriteNodeAdmitted(Codec::get(&mut from)?, Codec::get(&mut from)?),
         (12, 1) => Event::LevelRaised(Codec::get(&mut from)?),
+        (13, 1) => Event::CatalogAmended {
+            is_last: Codec::get(&mut from)?,
+            part: Bytes::copy_from_slice(from.take(from.remaining())?),
+        },
         (event_type, _) => return Err(from.error(format!("unknown type {event_type}"))),
     };
     from.finish()?;
@@ -120,6 +129,12 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
             out.push(5);
             revision.put(out);
             out.extend_from_slice(catalog);
+        }
+        Command::AmendCatalog { revision, part, is_last } => {
+            out.push(12);
+            revision.put(out);
+            is_last.put(out);
+            out.extend_from_slice(part);
         }
         Command::CountShards(shards) => {
             out.push(6);
@@ -164,6 +179,11 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
         },
         10 => Command::AdmitWriteNode(Codec::get(&mut from)?),
         11 => Command::RaiseLevel(Codec::get(&mut from)?, Codec::get(&mut from)?),
+        12 => Command::AmendCatalog {
+            revision: Codec::get(&mut from)?,
+            is_last: Codec::get(&mut from)?,
+            part: Bytes::copy_from_slice(from.take(from.remaining())?),
+        },
         tag => return Err(from.error(format!("unknown command type {tag}"))),
     };
     from.finish()?;

@@ -1,7 +1,7 @@
 //! The cluster state as an event-sourced domain with a single aggregate.
 //!
 //! It holds the members and their addresses, the target voters of each shard ([`super::voter_placement`]) and the
-//! database's catalog. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader
+//! catalog's revision. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader
 //! moves it toward the target ([`super::manager`]).
 
 mod codec;
@@ -64,9 +64,9 @@ pub struct ClusterState {
     pub shards: u16,
     /// The target voters of each shard.
     pub placement: Placement,
-    /// The roles, grants and views, as encoded by the database layer. `None` until first written.
+    /// The roles, grants and views, as encoded by the database layer, if their last change replaced all of them.
     pub catalog: Option<Bytes>,
-    /// The number of times that the catalog was replaced.
+    /// The number of times that the catalog was replaced or amended.
     pub catalog_revision: u64,
     /// The protocol version that every present and future member supports, or 0 until it is recorded. It never falls.
     pub level: u16,
@@ -169,6 +169,15 @@ pub enum Command {
     },
     /// Replace the catalog, provided that it has the given revision.
     ReplaceCatalog(u64, Bytes),
+    /// Log one part of an amendment of the catalog. All parts must belong to one write.
+    AmendCatalog {
+        /// The revision that the catalog must have.
+        revision: u64,
+        /// The next bytes of the amendment.
+        part: Bytes,
+        /// Whether this part completes the amendment.
+        is_last: bool,
+    },
     /// Raise the protocol level, unless a node was admitted after the one with the given id.
     RaiseLevel(u16, NodeId),
 }
@@ -188,6 +197,13 @@ pub enum Event {
     VotersWanted(u8),
     /// The catalog was replaced.
     CatalogReplaced(Bytes),
+    /// One part of an amendment of the catalog was logged.
+    CatalogAmended {
+        /// The next bytes of the amendment.
+        part: Bytes,
+        /// Whether this part completes the amendment.
+        is_last: bool,
+    },
     /// The number of data shards was recorded.
     ShardsCounted(u16),
     /// A member was excluded from voting.
@@ -294,8 +310,14 @@ impl Domain for Control {
                 let voters = moved(state, *shard, *from, *to)?;
                 return Ok([Event::ShardPlaced(*shard, voters)].into_iter().collect());
             }
-            Command::ReplaceCatalog(revision, _) if *revision != state.catalog_revision => {
+            Command::ReplaceCatalog(revision, _) | Command::AmendCatalog { revision, .. }
+                if *revision != state.catalog_revision =>
+            {
                 return Err(Refusal::CatalogChanged);
+            }
+            Command::AmendCatalog { part, is_last, .. } => {
+                let event = Event::CatalogAmended { part: part.clone(), is_last: *is_last };
+                return Ok([event].into_iter().collect());
             }
             Command::ReplaceCatalog(_, catalog) => {
                 return Ok([Event::CatalogReplaced(catalog.clone())].into_iter().collect());
@@ -344,6 +366,10 @@ impl Domain for Control {
                 if let Some(place) = state.placement.shards.get_mut(usize::from(shard.0)) {
                     place.clone_from(voters);
                 }
+            }
+            Event::CatalogAmended { is_last, .. } => {
+                state.catalog = None;
+                state.catalog_revision += u64::from(*is_last);
             }
             Event::CatalogReplaced(catalog) => {
                 state.catalog = Some(catalog.clone());

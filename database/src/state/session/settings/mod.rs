@@ -16,7 +16,7 @@ use std::time::Duration;
 
 pub(crate) use described::catalog_rows;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::position::Positions;
+use rotabase_engine::position::{Positions, catalog_revision};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::as_of::last_timestamp;
 use rotabase_queries::catalog::quote;
@@ -50,6 +50,7 @@ pub(crate) struct SessionSettings {
     log: StatementLog,
     consistency: Consistency,
     read_after: Option<Positions>,
+    read_after_catalog: u64,
     correlation: Option<String>,
     note: Option<String>,
     idempotency_key: Option<String>,
@@ -108,6 +109,7 @@ impl SessionSettings {
             log: StatementLog::default(),
             consistency: Consistency::Session,
             read_after: None,
+            read_after_catalog: 0,
             correlation: None,
             note: None,
             idempotency_key: None,
@@ -374,6 +376,11 @@ impl SessionSettings {
         self.get(name).is_ok_and(|value| value == "on")
     }
 
+    /// The revision of the roles and views in `rotabase.read_after`, or 0.
+    pub(crate) fn read_after_catalog(&self) -> u64 {
+        self.read_after_catalog
+    }
+
     /// `rotabase.read_after`.
     pub(crate) fn read_after(&self) -> Option<&Positions> {
         self.read_after.as_ref()
@@ -501,6 +508,7 @@ impl SessionSettings {
                 let token = if_set().map(|it| it.parse::<PositionToken>()).transpose();
                 let token = token.map_err(|_| bad_value(setting, value))?;
                 self.read_after = token.as_ref().map(PositionToken::highest);
+                self.read_after_catalog = catalog_revision(value).unwrap_or(0);
             }
             _ => {}
         }

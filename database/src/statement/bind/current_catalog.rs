@@ -1,0 +1,82 @@
+//! Applies the session's consistency level to roles and views, which a statement needs before it is bound.
+
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{Effect, Statement, Utility};
+
+use crate::state::node::Consistency;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::running::CancelState;
+use crate::transaction::Access;
+
+/// Returns whether `statement` must [wait for the current catalog](wait_for_catalog) before it is bound.
+pub(crate) fn needs_current_catalog(access: &Access, statement: &Statement) -> bool {
+    let database = &access.database;
+    if !database.has_replicated_catalog() {
+        return false;
+    }
+    let effect = statement.effect();
+    if effect == Effect::Definition {
+        // A replica rejects the statement anyway.
+        return database.replica().is_none();
+    }
+    let is_needed = match access.settings.consistency() {
+        Consistency::Eventual => false,
+        Consistency::Session => {
+            let token = access.settings.read_after_catalog();
+            (token > 0 && token > database.catalog_revision()) || database.awaits_catalog()
+        }
+        Consistency::Strong => true,
+    };
+    if !is_needed || !uses_catalog(statement) || has_fixed_snapshot(access) {
+        return false;
+    }
+    match effect {
+        // A write node's queries show only its own state, which an operator needs without a quorum too.
+        Effect::None => !database.is_write_node() || database.reaches_catalog(),
+        _ => database.replica().is_none(),
+    }
+}
+
+/// Returns whether a statement must be bound again with the current catalog, because it is a write that reads a view or
+/// that a stale catalog may have refused. Such a write also reads the current rows.
+pub(crate) fn must_confirm_write(
+    access: &Access,
+    statement: &Statement,
+    bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
+) -> bool {
+    let depends_on_views = match bound {
+        Ok(bound) => bound.privileges.involves_owners() && bound.bound.writes(),
+        Err(error) => {
+            matches!(error.state, SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN)
+                && statement.effect() == Effect::Change
+        }
+    };
+    depends_on_views
+        && access.database.shared().membership().is_some()
+        && access.settings.consistency() == Consistency::Session
+        && statement.effect() != Effect::Definition
+}
+
+/// Waits until the node has the current catalog. The time counts towards the timeout of the statement.
+pub(crate) async fn wait_for_catalog(access: &Access, running: &Arc<CancelState>) -> Result<()> {
+    let statement = running.begin(access.settings.statement_timeout());
+    statement.wait(access.database.catalog_barrier()).await??;
+    statement.check()?;
+    statement.carry_time_over();
+    Ok(())
+}
+
+/// Returns whether roles or views determine a statement's result. The other statements must work without a quorum.
+fn uses_catalog(statement: &Statement) -> bool {
+    match statement.utility() {
+        Some(Utility::Set(set)) => matches!(set.name.as_str(), "role" | "session_authorization"),
+        Some(_) => false,
+        None => !statement.is_empty(),
+    }
+}
+
+fn has_fixed_snapshot(access: &Access) -> bool {
+    access.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view())
+}

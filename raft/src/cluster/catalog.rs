@@ -1,0 +1,141 @@
+//! Stores the changes of the database's catalog in the system shard, and reads them back in order. Their encoding
+//! belongs to the database layer.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use rotabase_engine::db::StoreError;
+use rotabase_engine::domain::Domain as _;
+use rotabase_engine::entry::{CommittedEntry, Metadata};
+use rotabase_engine::position::Positions;
+use rotabase_engine::threshold::Threshold;
+
+use super::control::{ClusterId, Command, Control, Event};
+use super::{Cluster, DEADLINE};
+use crate::error::WriteError;
+use crate::feed::subscription::Subscription;
+use crate::request::Request;
+use crate::transactions::write::Write;
+
+/// The maximum size of one event of an amendment.
+const PART_BYTES_MAX: Threshold = Threshold::new(256 << 10, 16);
+
+/// One atomic change of the catalog.
+#[derive(Clone, Debug)]
+pub enum CatalogRecord {
+    /// The whole catalog, which must fit in one event.
+    Replacement(Bytes),
+    /// The changed objects, of any size. All members must support [`crate::Feature::CatalogAmendments`].
+    Amendment(Bytes),
+}
+
+/// Reads the committed catalog records that this node has received, from the first one.
+#[derive(Debug)]
+pub struct CatalogReader {
+    subscription: Subscription,
+    /// The parts of an amendment whose last part has yet to be read.
+    parts: Vec<Bytes>,
+}
+
+impl CatalogReader {
+    /// Returns the next records, or none if it has read all. It is cancel safe, but must not be used after an error.
+    pub async fn read(&mut self) -> Result<Vec<CatalogRecord>, StoreError> {
+        let mut records = Vec::new();
+        while records.is_empty() {
+            let entries = self.subscription.read().await?;
+            if entries.is_empty() {
+                break;
+            }
+            for (_, event) in entries.iter().flat_map(CommittedEntry::events) {
+                records.extend(self.complete(Control::decode_event(event.kind, event.payload)?));
+            }
+        }
+        Ok(records)
+    }
+
+    /// Returns the record that `event` completes, if any.
+    fn complete(&mut self, event: Event) -> Option<CatalogRecord> {
+        match event {
+            Event::CatalogReplaced(catalog) => Some(CatalogRecord::Replacement(catalog)),
+            Event::CatalogAmended { part, is_last } => {
+                self.parts.push(part);
+                let parts = is_last.then(|| std::mem::take(&mut self.parts))?;
+                Some(CatalogRecord::Amendment(parts.concat().into()))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// The exclusive right to store the cluster's next catalog record. It ends when it is dropped, or with the leader's term.
+#[derive(Debug)]
+pub struct CatalogReservation(Write<Control>);
+
+impl CatalogReservation {
+    /// Stores `record`, provided that the log has exactly `revision` records. The record may reach this node later.
+    pub async fn store(
+        mut self,
+        revision: u64,
+        record: CatalogRecord,
+    ) -> Result<Positions, WriteError<Control>> {
+        match record {
+            CatalogRecord::Replacement(catalog) => {
+                self.decide(Command::ReplaceCatalog(revision, catalog)).await?;
+            }
+            CatalogRecord::Amendment(mut rest) => {
+                while !rest.is_empty() {
+                    let part = rest.split_to(rest.len().min(PART_BYTES_MAX.get()));
+                    let is_last = rest.is_empty();
+                    self.decide(Command::AmendCatalog { revision, part, is_last }).await?;
+                }
+            }
+        }
+        Ok(self.0.commit(DEADLINE).await?.positions)
+    }
+
+    async fn decide(&mut self, command: Command) -> Result<(), WriteError<Control>> {
+        self.0.decide(vec![Request::new(ClusterId, command)], DEADLINE).await.map(drop)
+    }
+}
+
+impl Cluster {
+    /// Starts reading the catalog's records.
+    pub fn read_catalog(&self) -> CatalogReader {
+        let subscription = self.inner.control.subscribe(&Positions::start(1));
+        CatalogReader { subscription, parts: Vec::new() }
+    }
+
+    /// Waits until this node has received every entry that the system shard committed before the call.
+    pub async fn catch_up(&self) -> Result<(), WriteError<Control>> {
+        let committed = self.inner.control.read_barrier(DEADLINE).await?;
+        self.wait_for(&committed).await
+    }
+
+    /// Waits until this node has received the entries of the system shard up to `positions`.
+    pub async fn wait_for(&self, positions: &Positions) -> Result<(), WriteError<Control>> {
+        let is_reached = self.inner.view.wait_for(positions, DEADLINE).await;
+        if is_reached { Ok(()) } else { Err(WriteError::Deadline) }
+    }
+
+    /// Waits for the earlier catalog changes of all nodes, in arrival order, and until this node has received them.
+    pub async fn reserve_catalog(&self) -> Result<CatalogReservation, WriteError<Control>> {
+        let mut write = self.inner.control.begin(Metadata::default());
+        let wanted = BTreeSet::from([(ClusterId, None)]);
+        let held = tokio::time::timeout(DEADLINE, write.hold(&wanted)).await;
+        let committed = match held {
+            // Nothing has been proposed, so the outcome is known.
+            Err(_) | Ok(Err(WriteError::OutcomeUnknown)) => return Err(WriteError::Deadline),
+            Ok(held) => held?,
+        };
+        self.wait_for(&committed).await?;
+        Ok(CatalogReservation(write))
+    }
+
+    /// Returns whether this node is connected to a majority of the system shard's voters.
+    pub fn reaches_quorum(&self) -> bool {
+        let state = self.state();
+        let voters = &state.placement.system;
+        let reached = voters.iter().filter(|it| self.reaches(**it)).count();
+        !self.is_removed() && self.rollback().is_none() && 2 * reached > voters.len()
+    }
+}
