@@ -195,9 +195,9 @@ export class BoardLayout {
      */
     headOf(line, from, to) {
         const { board } = this;
-        // Days outside the season do not count towards the daily average.
+        // Days outside the season do not count towards the daily average. A shorter season counts as one day.
         const [first, last] = board.season;
-        const days = (Math.min(to, last) - Math.max(from, first)) / DAY;
+        const days = last - first < DAY ? 1 : (Math.min(to, last) - Math.max(from, first)) / DAY;
         const minutes = this.#minutes(line, from, to);
         const name = rotationsIn(line, from, to);
         return {

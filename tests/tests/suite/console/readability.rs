@@ -99,3 +99,14 @@ fn a_drag_warns_of_an_idle_aircraft_at_another_station() {
         "{BOARD}.parts.said.textContent.includes('Station mismatch: RB9 arrives HAM')"
     ));
 }
+
+#[test]
+fn a_schedule_of_three_hours_counts_as_one_day() {
+    let (_server, browser) =
+        board_with("DELETE FROM legs WHERE day_of_origin > '2026-11-02'", "from=2026-11-02T00:00");
+    browser.keys("1");
+    wait_for_labels(&browser, &["RB100"]);
+    let hours =
+        format!("return {BOARD}.layout.headOf({BOARD}.lines[0], ...{BOARD}.layout.averaged).hours");
+    assert_eq!(browser.run(&hours), "2:00");
+}
