@@ -117,6 +117,7 @@ mod transaction_conflicts;
 mod transactions;
 mod transactions_random;
 mod transcripts;
+mod truncate_filings;
 mod undo;
 mod unique_leg_ids;
 mod unresponsive_node;

@@ -44,9 +44,9 @@ pub(crate) async fn recompute_if_stale(
     written.map_err(|error| error.into_sql_error(statement))
 }
 
-struct WriteStatement<'s> {
-    bound: &'s Arc<BoundStatement>,
-    parameters: &'s [Datum],
+pub(super) struct WriteStatement<'s> {
+    pub(super) bound: &'s Arc<BoundStatement>,
+    pub(super) parameters: &'s [Datum],
 }
 
 impl Attempt for WriteStatement<'_> {

@@ -1,19 +1,30 @@
 //! TRUNCATE, which runs as one DELETE per table. With several tables, the session has opened a transaction to make it
 //! atomic.
+//!
+//! Truncating `legs` also clears the flights' filings in the same change. Otherwise the next SSIM import would take each
+//! missing leg for one that a planner has deleted.
 
 use std::sync::Arc;
 
+use rotabase_engine::schedule::{AggregateId, Command, Filing, Schedule};
 use rotabase_queries::error::Result;
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::{Bound, Truncate};
+use rotabase_queries::tables::Target;
+use rotabase_raft::{AttemptError, Request, WriteError};
 
-use super::recompute::{in_one_write, recompute_if_stale};
+use super::recompute::{WriteStatement, in_one_write, recompute_if_stale};
 use super::update_delete::update_or_delete;
 use super::with::needs_open_write;
+use crate::state::blocking::blocking_for;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
 use crate::statement::bind::plan_part;
-use crate::transaction::Access;
+use crate::statement::read::wait_until_latest;
+use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
+use crate::transaction::{Access, Commands, newest_snapshot, submit};
 
 /// Executes a TRUNCATE.
 pub(crate) async fn truncate(
@@ -25,6 +36,14 @@ pub(crate) async fn truncate(
     access.notices.add_all(&truncate.notices);
     for delete in &truncate.deletes {
         let table = plan_part(access, bound, statement, Bound::Delete(delete.clone())).await?;
+        if delete.table.schema().name == Target::Legs.table() {
+            wait_until_latest(access, statement).await?;
+            if newest_snapshot(access)?.has_filings()? {
+                let truncated = Box::pin(TruncateLegs(&table).store(access, statement)).await;
+                truncated.map_err(|error| error.into_sql_error(statement))?;
+                continue;
+            }
+        }
         if needs_open_write(&table.bound) && access.transaction.open().is_none() {
             in_one_write(access, &table, Vec::new(), statement).await?;
             continue;
@@ -33,4 +52,70 @@ pub(crate) async fn truncate(
         recompute_if_stale(access, &table, statement, deleted).await?;
     }
     Ok(Execution::Done("TRUNCATE TABLE".to_owned()))
+}
+
+/// The DELETE of all legs, followed by the removal of all filings.
+struct TruncateLegs<'s>(&'s Arc<BoundStatement>);
+
+impl TruncateLegs<'_> {
+    /// Stores both as one change, or adds them to the open transaction.
+    async fn store(
+        self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> Result<(), SubmitError> {
+        if access.transaction.open().is_none() {
+            return open_write::in_one_write(access, statement, self).await;
+        }
+        update_or_delete(access, self.0, statement, Vec::new()).await?;
+        let requests = clear_filings(newest_snapshot(access)?, statement).await?;
+        let commands = Commands { requests, computed: true, ..Commands::default() };
+        submit(access, commands, statement).await.map(drop)
+    }
+}
+
+impl Attempt for TruncateLegs<'_> {
+    type Done = ();
+
+    async fn run(
+        &mut self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> AttemptResult<()> {
+        // Both steps read one snapshot, so that a concurrent import keeps or loses its legs together with their filings.
+        let snapshot = newest_snapshot(access).map_err(failed)?;
+        access.parts.begin(snapshot.clone());
+        let deleted =
+            WriteStatement { bound: self.0, parameters: &[] }.run(access, statement).await;
+        access.parts.end();
+        deleted?;
+        let requests = clear_filings(snapshot, statement).await.map_err(failed)?;
+        let subjects = requests.iter().map(Request::subject).collect();
+        let commands = Commands { requests, computed: true, ..Commands::default() };
+        match submit(access, commands, statement).await {
+            Ok(_) => Ok(()),
+            // A flight refuses the command only if its filing has changed.
+            Err(SubmitError::Write(WriteError::Refused { .. })) => {
+                Err(AttemptError::Late(subjects))
+            }
+            Err(error) => Err(classify(error, || subjects)),
+        }
+    }
+}
+
+/// Returns the requests that clear the filings in `snapshot`.
+async fn clear_filings(
+    snapshot: Snapshot,
+    statement: &running::Statement,
+) -> Result<Vec<Request<Schedule>>> {
+    let collect = move || {
+        let mut requests = Vec::new();
+        snapshot.each_filing(&mut |flight, filing| {
+            let replaced = Some(filing.checksum());
+            let command = Command::FileFlight { filing: Filing::default(), replaced };
+            requests.push(Request::new(AggregateId::Flight(flight), command));
+        })?;
+        Ok(requests)
+    };
+    blocking_for(statement, collect).await
 }

@@ -1,0 +1,60 @@
+//! Tests of SSIM imports after TRUNCATE and DELETE.
+
+use rotabase_tests::server::Server;
+use rotabase_tests::ssim::{self, Record};
+
+const COUNTS: &str = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM filed_legs)";
+
+/// Imports two files of one carrier with seven legs each, and returns the notices.
+fn import_both(server: &Server) -> String {
+    let copies = [100, 200].map(|flight| {
+        let record = Record::daily(flight, ("02NOV26", "08NOV26"), (480, 540));
+        format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("RB", "02NOV26", "08NOV26", &[record]))
+    });
+    server.psql(&copies.concat()).err
+}
+
+#[test]
+fn files_load_whole_after_truncate() {
+    let server = Server::start_sharded();
+    import_both(&server);
+    for truncate in [
+        "TRUNCATE legs",
+        "BEGIN; TRUNCATE legs; COMMIT",
+        "CALL chain_open_legs(); TRUNCATE rotations CASCADE",
+        "DELETE FROM legs; TRUNCATE legs",
+        "CREATE ROLE wiper; GRANT TRUNCATE ON legs TO wiper; SET ROLE wiper; TRUNCATE legs",
+    ] {
+        server.run(truncate);
+        assert_eq!(server.run(COUNTS), "0|0\n", "{truncate}");
+        assert!(!import_both(&server).contains("WARNING"), "{truncate}");
+        assert_eq!(server.run(COUNTS), "14|14\n", "{truncate}");
+    }
+}
+
+#[test]
+fn undo_restores_the_filings_and_a_deleted_leg_stays_deleted() {
+    let server = Server::start_sharded();
+    import_both(&server);
+    server.run("DELETE FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-04'");
+    let change =
+        server.rows("TRUNCATE legs; SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
+    assert_eq!(server.run(COUNTS), "0|0\n");
+    server.run(&format!("CALL undo('{}')", change.lines().last().unwrap()));
+    assert_eq!(server.run(COUNTS), "13|14\n");
+    assert!(!import_both(&server).contains("WARNING"));
+    assert_eq!(server.run(COUNTS), "13|14\n");
+}
+
+#[test]
+fn an_import_warns_if_most_of_its_legs_stay_deleted() {
+    let server = Server::start();
+    import_both(&server);
+    server.run("DELETE FROM legs");
+    let notices = import_both(&server);
+    assert!(
+        notices.contains("WARNING:  the import did not restore 7 of the file's 7"),
+        "{notices}"
+    );
+    assert_eq!(server.run(COUNTS), "7|14\n");
+}
