@@ -96,7 +96,9 @@ pub(crate) async fn log_in(
 ) -> Response {
     let is_page = accepts_html(&headers);
     let answer = if is_page {
-        Address::in_plan(local_redirect(&claim.next)).redirect()
+        let start_page = console.start_page.read().clone();
+        let next = if claim.next.is_empty() { &start_page } else { &claim.next };
+        Address::in_plan(local_redirect(next)).redirect()
     } else {
         Json(json!({ "user": claim.user })).into_response()
     };

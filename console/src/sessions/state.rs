@@ -53,6 +53,8 @@ pub(crate) struct ConsoleState {
     pub(crate) key: String,
     /// The name of the login cookie. It includes the port, because browsers share cookies between ports.
     pub(crate) cookie: String,
+    /// The address that a login leads to by default.
+    pub(crate) start_page: RwLock<String>,
     pub(crate) logins: Logins,
     pub(crate) throttle: Throttle,
     pub(crate) steps: Steps,

@@ -153,6 +153,7 @@ impl Session {
             key: crate::transaction::access::KeyProgress::default(),
             has_written_seconds: false,
             import_report: None,
+            import_traces: None,
             cause: LastCause::default(),
             database,
         };

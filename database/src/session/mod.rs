@@ -3,6 +3,8 @@
 //! [`api`] defines the interface that the protocol layer calls, independent of message formats. [`client`] implements
 //! it for a [`crate::Database`].
 
+#[doc(hidden)]
+pub mod check;
 pub mod client;
 mod connect;
 pub mod embedded;

@@ -2,6 +2,7 @@
 //! [`crate::transaction::submit()`].
 
 pub(crate) mod bind;
+pub(crate) mod check;
 pub(crate) mod copy;
 pub(crate) mod flight_series;
 mod known_airports;

@@ -12,6 +12,7 @@ use rotabase_engine::position::CATALOG_PAIR_PREFIX;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{ExecContext, Resources};
+use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::undo::{self, Limits};
 use rotabase_raft::Feature;
 use uuid::Uuid;
@@ -54,6 +55,8 @@ pub(crate) struct Access {
     pub(crate) has_written_seconds: bool,
     /// The report of the last `COPY schedule`, until the caller takes it.
     pub(crate) import_report: Option<rotabase_sheets::Report>,
+    /// The traces of the last COPY until the caller takes them, or `None` if the session keeps none.
+    pub(crate) import_traces: Option<Vec<ImportTrace>>,
     pub(crate) cause: LastCause,
 }
 

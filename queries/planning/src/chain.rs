@@ -41,7 +41,9 @@ pub struct BrokenLink {
     pub leg: usize,
     /// The flight that should follow it.
     pub next: FlightId,
-    /// The reason why it does not.
+    /// The index of the leg of that flight, if it has one.
+    pub next_leg: Option<usize>,
+    /// The reason why it does not follow.
     pub obstacle: LinkObstacle,
 }
 
@@ -126,8 +128,8 @@ impl Links {
                     linked += 1;
                 }
                 Err(obstacle) => {
-                    let Proposal { leg, flight: next, .. } = proposal;
-                    self.broken.push(BrokenLink { leg, next, obstacle });
+                    let Proposal { leg, flight: next, next: next_leg } = proposal;
+                    self.broken.push(BrokenLink { leg, next, next_leg, obstacle });
                 }
             }
         }
@@ -178,11 +180,11 @@ impl Links {
             for (leg, next) in links {
                 self.link(leg, next);
             }
-            short_turns.extend(short.into_iter().map(|(leg, next)| {
-                let (arriving, next) = (&legs[leg], &legs[next]);
+            short_turns.extend(short.into_iter().map(|(leg, at)| {
+                let (arriving, next) = (&legs[leg], &legs[at]);
                 let ground = next.block.departure().0.saturating_sub(arriving.block.arrival().0);
                 let obstacle = LinkObstacle::GroundTime { ground, minimum: minimum(arriving) };
-                BrokenLink { leg, next: next.designator.flight, obstacle }
+                BrokenLink { leg, next: next.designator.flight, next_leg: Some(at), obstacle }
             }));
         }
         short_turns
@@ -328,7 +330,7 @@ mod tests {
         let obstacle = LinkObstacle::GroundTime { ground: 4 * MINUTE, minimum: 5 * MINUTE };
         assert_eq!(
             chained.short_turns,
-            [BrokenLink { leg: 0, next: legs[1].designator.flight, obstacle }]
+            [BrokenLink { leg: 0, next: legs[1].designator.flight, next_leg: Some(1), obstacle }]
         );
         // With an earlier arrival that waits there anyway, the short turn costs nothing.
         let legs = [legs, vec![leg(6, 0, [2, 1], -100, 60)]].concat();

@@ -1,6 +1,6 @@
 //! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, assigning
 //! airplanes to rotations, and ending violations (`routing`). [`undo`] reverses earlier changes, and [`scenario`]
-//! applies the entries of a scenario.
+//! applies the entries of a scenario. [`check`] finds the faults of imported files.
 //!
 //! Each one reads a snapshot and returns the proposed changes. The caller stores them.
 //!
@@ -11,6 +11,7 @@
 
 mod assign;
 mod chain;
+pub mod check;
 mod delay;
 mod ground;
 mod maintenance;

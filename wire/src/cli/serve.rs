@@ -251,6 +251,11 @@ impl ConsoleServer {
         format!("http://{http}/?key={}", self.console.key())
     }
 
+    /// Sets the address that a login leads to.
+    pub(super) fn set_start_page(&self, address: String) {
+        self.console.set_start_page(address);
+    }
+
     pub(super) async fn stop(self) {
         self.http.shutdown(HTTP_GRACE).await;
     }

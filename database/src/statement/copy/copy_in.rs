@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_sheets::in_sheet;
 
@@ -41,6 +42,9 @@ impl CopyIn {
 /// Starts a COPY FROM STDIN, after checking the privileges that any input needs. `CommandSink` checks the others.
 pub(crate) fn copy_from(access: &mut Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
     access.import_report = None;
+    if let Some(traces) = &mut access.import_traces {
+        traces.clear();
+    }
     check_privileges(access, copy)?;
     let (name, columns) = match &copy.target {
         CopyTarget::Table { table, columns } => (table.schema().name, columns.len()),
@@ -89,12 +93,15 @@ pub(crate) async fn finish_copy(
         let sheet = if let PartInput::Sheet(sheet) = &part.input { Some(sheet) } else { None };
         let located = |error| in_sheet(sheet.and_then(|it| it.name.as_deref()), error);
         let stored = store(access, &CommandSource { part, entry: &copy.entry }, statement).await;
-        let ReadRows { counts, notices } =
+        let ReadRows { counts, notices, trace } =
             stored.map_err(|error| match part.copy.options.on_conflict {
                 CopyConflict::Refuse => located(error),
                 CopyConflict::Update | CopyConflict::Ignore => located(raced(error)),
             })?;
         rows += counts.rows;
+        if let Some((trace, traces)) = trace.zip(access.import_traces.as_mut()) {
+            traces.push(ImportTrace { sheet: sheet.and_then(|it| it.name.clone()), ..trace });
+        }
         if let Some((sheet, report)) = sheet.zip(access.import_report.as_mut()) {
             sheet.note_counts(counts, report);
         }

@@ -70,7 +70,7 @@ fn open_legs(arguments: &[Datum]) -> Result<OpenLegs> {
 
 /// The filed links of legs, by flight and departure airport.
 #[derive(Default)]
-struct Filings {
+pub(crate) struct Filings {
     links: FxHashMap<(FlightId, AirportCode), Vec<OnSomeDays>>,
     /// The flights whose filings have been read.
     flights: FxHashSet<FlightId>,
@@ -80,12 +80,29 @@ struct Filings {
 type OnSomeDays = (Vec<DayOfOrigin>, FiledLinks);
 
 impl Filings {
+    /// Reads the filings of all flights.
+    pub(crate) fn read_all(snapshot: &Snapshot, cancel: &Cancel) -> Result<Self> {
+        let (mut filings, mut flights) = (Self::default(), Vec::new());
+        snapshot.each_filing(&mut |flight, _| flights.push(flight))?;
+        filings.read_flights(snapshot, flights, cancel)?;
+        Ok(filings)
+    }
+
     /// Reads the filings of the flights of `legs`.
     fn read(&mut self, snapshot: &Snapshot, legs: &[Leg], cancel: &Cancel) -> Result<()> {
         if !snapshot.has_filings()? {
             return Ok(());
         }
-        for flight in legs.iter().map(|leg| leg.designator.flight) {
+        self.read_flights(snapshot, legs.iter().map(|leg| leg.designator.flight), cancel)
+    }
+
+    fn read_flights(
+        &mut self,
+        snapshot: &Snapshot,
+        flights: impl IntoIterator<Item = FlightId>,
+        cancel: &Cancel,
+    ) -> Result<()> {
+        for flight in flights {
             if !self.flights.insert(flight) {
                 continue;
             }
@@ -110,7 +127,7 @@ impl Filings {
         self.links.values().flatten().filter_map(|(_, links)| Some(links.onward?.flight))
     }
 
-    fn of(&self, leg: &Leg) -> FiledLinks {
+    pub(crate) fn of(&self, leg: &Leg) -> FiledLinks {
         let designator = leg.designator;
         let filed = self.links.get(&(designator.flight, designator.departure_airport));
         let is_of_day =

@@ -22,6 +22,7 @@ use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
 use rotabase_raft::Feature;
 
+pub(crate) use self::chain::Filings;
 pub(crate) use self::scenarios::replay;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;

@@ -4,9 +4,11 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::projection::LegRow;
 use rotabase_queries::tables::Target;
 use rotabase_queries::tables::overruled_edits::overruled_fields;
+use rotabase_queries::types::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
 use crate::state::roles::{Effects, Privilege};
@@ -24,6 +26,8 @@ pub(super) struct ImportCounts {
     pub(super) released: Vec<Leg>,
     /// The total number of legs that became open.
     pub(super) released_count: u64,
+    /// The number of legs in the file that stay deleted.
+    pub(super) deleted: u64,
 }
 
 impl ImportCounts {
@@ -38,6 +42,17 @@ impl ImportCounts {
     pub(super) fn kept_cancelled(&mut self) {
         self.counts.same += 1;
         self.counts.kept += 1;
+        self.deleted += 1;
+    }
+
+    /// Returns a warning if most of a file's `legs` stay deleted, which suggests an attempt to start afresh.
+    pub(super) fn deleted_warning(&self, legs: u64) -> Option<SqlError> {
+        (self.deleted > legs / 2).then(|| {
+            let (deleted, legs) = (grouped(self.deleted), counted(legs, "leg", "legs"));
+            error!(WARNING, "the import did not restore {deleted} of the file's {legs}")
+                .with_detail("A leg that was deleted after an earlier import stays deleted.")
+                .with_hint("Import the file with OVERWRITE to restore its legs. To start afresh, use TRUNCATE legs instead of DELETE.")
+        })
     }
 
     /// Counts a matched leg that the merge changes from `before` to `after`.
@@ -100,6 +115,7 @@ impl ImportCounts {
 
     pub(super) fn add(&mut self, other: Self) {
         self.counts.add(other.counts);
+        self.deleted += other.deleted;
         self.released_count += other.released_count;
         let room = NAMED_MAX - self.released.len();
         self.released.extend(other.released.into_iter().take(room));

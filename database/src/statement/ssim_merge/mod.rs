@@ -44,6 +44,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{Count, Snapshot};
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::first_lines;
 use rotabase_raft::Request;
 use rotabase_ssim::{
@@ -98,7 +99,9 @@ pub(crate) fn load(
         let warning = SqlError::new(SqlState::WARNING, warning.to_string());
         output.notice(Severity::Warning, warning);
     }
-    if let Some(warning) = offset_warning(&records, &snapshot.time_zones()?)? {
+    if let Some(trace) = &mut output.trace {
+        trace.states_offsets = true;
+    } else if let Some(warning) = offset_warning(&records, &snapshot.time_zones()?)? {
         output.notice(Severity::Warning, warning);
     }
     output.leg_ids = LegIdSource::FoundFree;
@@ -121,6 +124,11 @@ pub(crate) fn load(
     load.rotations(&mut loaded, output)?;
     loaded.tally.note_effects(&mut output.effects);
     output.outcome(Outcome::Import(loaded.tally.outcome(summary.legs)));
+    if let Some(warning) = loaded.tally.deleted_warning(summary.legs)
+        && output.effects.may_read(Target::Legs)
+    {
+        output.notice(Severity::Warning, warning);
+    }
     Ok(summary.legs)
 }
 
@@ -373,6 +381,9 @@ impl Import<'_> {
             violations.replanned(rotation, [&legs, &replanned.legs], &mut loaded.tally)?;
             for (record, request) in replanned.requests {
                 output.send(record, [request])?;
+            }
+            if let Some(trace) = &mut output.trace {
+                trace.displaced.extend(replanned.released.iter().map(|leg| (leg.id, rotation)));
             }
             replanned.released.into_iter().for_each(|leg| loaded.tally.released(leg));
         }

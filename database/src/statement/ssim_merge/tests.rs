@@ -107,14 +107,29 @@ fn planner_edits_are_kept_where_the_file_is_unchanged() {
         vec![Leg { block: leg(0, "FRA-MUC", 9, 1, 1).block, ..last[0] }, last[2], last[3]];
     now[1].aircraft_type = "321".parse().ok();
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &last);
-    assert_eq!(compared.tally, tally(LegCounts { same: 4, kept: 3, ..LegCounts::default() }));
+    assert_eq!(
+        compared.tally,
+        ImportCounts {
+            deleted: 1,
+            ..tally(LegCounts { same: 4, kept: 3, ..LegCounts::default() })
+        }
+    );
     assert_eq!(legs, now);
     // The file's new times win, and the planner's aircraft type is kept.
     let file: Vec<Leg> = (0..4).map(|day| leg(day, "FRA-MUC", 10, 1, 1)).collect();
     let (compared, legs) = next_file(&MergeOptions::default(), &last, &now, &file);
     assert_eq!(
         compared.tally,
-        tally(LegCounts { same: 1, retimed: 3, kept: 2, overruled: 1, ..LegCounts::default() })
+        ImportCounts {
+            deleted: 1,
+            ..tally(LegCounts {
+                same: 1,
+                retimed: 3,
+                kept: 2,
+                overruled: 1,
+                ..LegCounts::default()
+            })
+        }
     );
     assert_eq!(legs, [file[0], Leg { aircraft_type: now[1].aircraft_type, ..file[2] }, file[3]]);
     let overwrite = MergeOptions { overwrite: true, ..MergeOptions::default() };

@@ -1,15 +1,19 @@
 //! Queries the loaded schedule for its violations, and for the parts that the rules could not check.
 
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::DayOfOrigin;
 use rotabase_queries::error::Result;
-use rotabase_queries::types::functions::quote_literal;
+use rotabase_queries::types::datetime::DAY;
 use rotabase_queries::types::wording::counted;
 use rotabase_sheets::Format;
 use serde::Serialize;
 
 use super::input::InputFile;
 use crate::session::Session;
+use crate::session::check::ScheduleReport;
 
-/// The number of violations of one kind, or of names in a list, that the text shows.
+/// The number of names in a list that the text shows.
 const SHOWN_MAX: usize = 10;
 
 /// Selects the airports at which some leg arrives without a minimum or a rule for its type.
@@ -23,22 +27,19 @@ const AIRPORTS_WITHOUT_MINIMUM: &str = "SELECT DISTINCT arrival_airport \
 const ROTATIONS_WITHOUT_AIRPLANE: &str = "SELECT coalesce(name, id::text) FROM rotations r \
     WHERE legs > 0 AND NOT EXISTS (SELECT FROM airplane_rotations WHERE rotation_id = r.id) ORDER BY 1";
 
+const VIOLATIONS: &str = "SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, v.detail, v.registration \
+    FROM schedule_violations v LEFT JOIN legs l ON l.id = v.leg_id \
+    ORDER BY v.kind, l.departure_time, v.detail, v.registration";
+
 /// The result of the rules on a loaded schedule.
 pub(super) struct Findings {
     pub(super) legs: u64,
     pub(super) rotations: u64,
     pub(super) airplanes: u64,
-    /// The kinds that have violations.
-    pub(super) kinds: Vec<Violations>,
+    pub(super) report: ScheduleReport,
+    /// The dated violations, which only JSON lists.
+    pub(super) violations: Vec<Violation>,
     pub(super) unchecked: Vec<Unchecked>,
-}
-
-/// The violations of one kind.
-pub(super) struct Violations {
-    pub(super) kind: String,
-    pub(super) count: u64,
-    /// All violations or the first ones, in the order of their legs' departures.
-    pub(super) rows: Vec<Violation>,
 }
 
 /// A row of `schedule_violations`.
@@ -48,11 +49,8 @@ pub(super) struct Violation {
     rotation_id: Option<String>,
     leg_id: Option<String>,
     other_leg_id: Option<String>,
-    pub(super) detail: Option<String>,
-    pub(super) registration: Option<String>,
-    /// The rotation's name, which is not a column of the view.
-    #[serde(skip)]
-    pub(super) rotation: Option<String>,
+    detail: Option<String>,
+    registration: Option<String>,
 }
 
 /// A part of the schedule to which some rules were not applied.
@@ -65,42 +63,50 @@ pub(super) struct Unchecked {
 }
 
 impl Findings {
-    /// Queries the findings, with all violations if `is_complete`.
+    /// Completes the report of a schedule. Reads the dated violations only if `lists_violations`.
     pub(super) async fn query(
         session: &mut Session,
+        report: ScheduleReport,
         files: &[InputFile],
-        is_complete: bool,
+        lists_violations: bool,
     ) -> Result<Self> {
         let mut findings = Self {
             legs: count(session, "legs").await?,
             rotations: count(session, "rotations").await?,
             airplanes: count(session, "airplanes").await?,
-            kinds: Vec::new(),
+            report,
+            violations: Vec::new(),
             unchecked: Vec::new(),
         };
-        let limit = if is_complete { "ALL".to_owned() } else { SHOWN_MAX.to_string() };
-        for row in
-            rows(session, "SELECT kind, count(*) FROM schedule_violations GROUP BY 1 ORDER BY 1")
-                .await?
-        {
-            let [Some(kind), Some(count)] = &row[..] else { continue };
-            let sql = format!(
-                "SELECT v.kind, v.rotation_id, v.leg_id, v.other_leg_id, v.detail, v.registration, r.name \
-                 FROM schedule_violations v LEFT JOIN legs l ON l.id = v.leg_id \
-                   LEFT JOIN rotations r ON r.id = v.rotation_id \
-                 WHERE v.kind = {} ORDER BY l.departure_time, v.detail, v.registration, r.name LIMIT {limit}",
-                quote_literal(kind)
-            );
-            let rows = rows(session, &sql).await?.into_iter().filter_map(Violation::of).collect();
-            findings.kinds.push(Violations {
-                kind: kind.clone(),
-                count: count.parse().unwrap_or(0),
-                rows,
-            });
+        if lists_violations {
+            findings.read_violations(session).await?;
         }
         findings.note_missing_data(session).await?;
         findings.note_skipped_input(files);
         Ok(findings)
+    }
+
+    pub(super) fn has_violations(&self) -> bool {
+        self.report.findings.iter().any(|series| series.kind.is_violation())
+    }
+
+    /// Returns the address of the board at the first finding, or else at the busiest day.
+    pub(super) fn board_address(&self) -> Option<String> {
+        let leg = self.report.findings.first().map(|series| series.first_leg);
+        let time = leg.map(|it| it.block.departure()).or(self.report.busiest_day)?;
+        let day = DayOfOrigin(i32::try_from(time.0.div_euclid(DAY)).ok()?);
+        let selection = leg.map(|it| format!("&leg={}", it.id.0)).unwrap_or_default();
+        Some(format!("/?from={day}T00:00{selection}"))
+    }
+
+    async fn read_violations(&mut self, session: &mut Session) -> Result<()> {
+        let omitted = self.report.omitted_violations.iter();
+        let omitted: BTreeSet<_> =
+            omitted.map(|(kind, leg)| (Some(kind.to_string()), Some(leg.0.to_string()))).collect();
+        let all = rows(session, VIOLATIONS).await?.into_iter().filter_map(Violation::of);
+        self.violations =
+            all.filter(|it| !omitted.contains(&(it.kind.clone(), it.leg_id.clone()))).collect();
+        Ok(())
     }
 
     async fn note_missing_data(&mut self, session: &mut Session) -> Result<()> {
@@ -113,11 +119,12 @@ impl Findings {
             );
             return Ok(());
         }
-        let open = count(session, "open_legs").await?;
+        let open = u64::try_from(self.report.legs_without_rotation).unwrap_or(u64::MAX);
         if open > 0 {
             let legs = counted(open, "leg has", "legs have");
-            let message =
-                format!("{legs} no rotation, so only duplicate flights were checked there");
+            let message = format!(
+                "{legs} no rotation, so turns were checked only at through stops and to filed onward flights"
+            );
             self.note("legs_without_rotation", open, Vec::new(), message);
         }
         let names =
@@ -187,9 +194,9 @@ impl Findings {
 
 impl Violation {
     fn of(row: Vec<Option<String>>) -> Option<Self> {
-        let [kind, rotation_id, leg_id, other_leg_id, detail, registration, rotation] =
+        let [kind, rotation_id, leg_id, other_leg_id, detail, registration] =
             row.try_into().ok()?;
-        Some(Self { kind, rotation_id, leg_id, other_leg_id, detail, registration, rotation })
+        Some(Self { kind, rotation_id, leg_id, other_leg_id, detail, registration })
     }
 }
 

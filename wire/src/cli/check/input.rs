@@ -13,6 +13,7 @@ use rotabase_sheets::{Format, HEAD_BYTES, Input, Layout, Options, Question, Repo
 
 use crate::cli::error::CliError;
 use crate::session::Notice;
+use crate::session::check::ImportTrace;
 
 /// The flags that mirror the options of `COPY schedule`.
 #[derive(Args, Debug)]
@@ -93,6 +94,11 @@ impl ReadArguments {
         self.on_error.as_deref() == Some("ignore") && file.format != Format::Ssim
     }
 
+    /// Returns whether a row that an earlier file has is ignored.
+    pub(super) fn ignores_conflicts(&self) -> bool {
+        self.on_conflict.as_deref() == Some("ignore")
+    }
+
     /// Returns the statement that loads `file`.
     pub(super) fn statement(&self, file: &InputFile, skips_errors: bool) -> String {
         let flags = self.plain_flags().filter(|(_, _, types)| types.contains(&file.format));
@@ -125,6 +131,7 @@ pub(super) struct InputFile {
     layout: Layout,
     pub(super) report: Option<Report>,
     pub(super) notices: Vec<Notice>,
+    pub(super) traces: Vec<ImportTrace>,
     pub(super) error: Option<SqlError>,
     pub(super) is_loaded: bool,
     /// Whether the file loaded only with `ON_ERROR ignore`.
@@ -144,6 +151,7 @@ impl InputFile {
             layout: Layout::default(),
             report: None,
             notices: Vec::new(),
+            traces: Vec::new(),
             error,
             is_loaded: false,
             has_bad_rows: false,

@@ -7,6 +7,7 @@ use std::time::Duration;
 use indicatif::{HumanCount, ProgressBar, ProgressFinish, ProgressStyle};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::types::wording::counted;
+use rotabase_sheets::tables::Table;
 use rotabase_sheets::{Answer, Format};
 
 use super::CheckArguments;
@@ -36,6 +37,7 @@ pub(super) async fn load_all(
     files: &mut [InputFile],
     arguments: &CheckArguments,
 ) -> Result<(), CliError> {
+    session.trace_imports();
     let mut loader = Loader { database, session, arguments: &arguments.read };
     let mut waiting: Vec<&mut InputFile> =
         files.iter_mut().filter(|it| it.error.is_none()).collect();
@@ -112,8 +114,8 @@ impl Loader<'_> {
     /// Repeats a failed attempt with `ON_ERROR ignore`, if the user has chosen that.
     async fn load_good_rows(&mut self, file: &mut InputFile) -> Result<()> {
         if !file.is_loaded && self.arguments.skips_errors(file) {
-            self.load(file, true).await?;
             file.has_bad_rows = true;
+            self.load(file, true).await?;
         }
         Ok(())
     }
@@ -160,6 +162,7 @@ impl Loader<'_> {
             never = show_progress(self.database, file) => match never {},
         };
         file.report = self.session.take_import_report();
+        file.traces = self.session.take_import_traces();
         file.notices = self.session.take_notices();
         (file.is_loaded, file.error) = (result.is_ok(), result.as_ref().err().cloned());
         let Ok(tag) = result else {
@@ -167,9 +170,16 @@ impl Loader<'_> {
             self.session.fail();
             return self.session.sync().await;
         };
+        let copied: u64 = tag.trim_start_matches("COPY ").parse().unwrap_or(0);
+        // A valid row that yields to an earlier file does not count as copied.
+        let may_yield = self.arguments.ignores_conflicts() && legs_before > 0;
+        if file.has_bad_rows && !may_yield && (copied == 0 || skips_all_legs(file)) {
+            (file.is_loaded, file.error) = (false, Some(all_skipped(file)));
+            return Ok(());
+        }
         let message = if file.format == Format::Ssim && legs_before > 0 {
-            let legs: u64 = tag.trim_start_matches("COPY ").parse().unwrap_or(0);
-            let repeated = (legs_before + legs).saturating_sub(count(self.session, "legs").await?);
+            let repeated =
+                (legs_before + copied).saturating_sub(count(self.session, "legs").await?);
             (repeated > 0).then(|| {
                 format!("the file replaced {} of an earlier file", counted(repeated, "leg", "legs"))
             })
@@ -192,6 +202,24 @@ impl Loader<'_> {
         file.notices.extend(message.map(warning));
         Ok(())
     }
+}
+
+/// Returns whether a file has rows of legs, and all of them were skipped.
+fn skips_all_legs(file: &InputFile) -> bool {
+    let sheets = file.report.iter().flat_map(|report| &report.sheets);
+    let mut of_legs = sheets.filter(|sheet| sheet.table.is_ok_and(Table::has_legs));
+    of_legs.clone().any(|it| it.counts.skipped > 0) && of_legs.all(|it| it.counts.rows == 0)
+}
+
+/// Returns the error for a file of which nothing is left to check, with the reasons from its warnings.
+fn all_skipped(file: &InputFile) -> SqlError {
+    let unit = if file.has_sheets() { "row" } else { "message" };
+    let warnings = file.notices.iter().filter(|it| it.severity == Severity::Warning);
+    let reasons: Vec<&str> =
+        warnings.map(|it| it.error.detail.as_deref().unwrap_or(&it.error.message)).collect();
+    SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, format!("every {unit} was skipped"))
+        .with_detail(reasons.join("\n"))
+        .with_hint("Correct the file. Add --verbose to see how it was read.")
 }
 
 /// Sends a file to the statement `sql`, and returns the command tag.

@@ -1,9 +1,11 @@
-//! `rotabase check`: loads files into a private database, and reports the violations and the unchecked parts.
+//! `rotabase check`: loads files into a private database, and reports the findings and the unchecked parts.
 
 mod findings;
 mod input;
+mod json;
 mod load;
-mod output;
+mod messages;
+mod text;
 
 use std::io::{self, Write as _};
 use std::path::PathBuf;
@@ -41,6 +43,9 @@ pub(super) struct CheckArguments {
     /// Print the result as one JSON object, with all violations.
     #[arg(long)]
     json: bool,
+    /// List all findings, and state how each file was read.
+    #[arg(long)]
+    verbose: bool,
     /// Serve the console on the loaded schedule until Ctrl-C.
     #[arg(long)]
     board: bool,
@@ -75,7 +80,7 @@ pub(super) fn run(arguments: &CheckArguments) -> i32 {
         }
         let _ = writeln!(io::stderr(), "error: {error}");
     }
-    check.findings.map_or(FAILED, |findings| i32::from(!findings.kinds.is_empty()))
+    check.findings.map_or(FAILED, |findings| i32::from(findings.has_violations()))
 }
 
 impl Check {
@@ -101,8 +106,8 @@ impl Check {
             database.close().await;
             result
         });
-        // An interrupted statement may still be computing, and its result is not needed.
-        runtime.shutdown_background();
+        // The last task to end closes RocksDB. That must precede the exit, which destroys RocksDB's global mutexes.
+        drop(runtime);
         if result.is_ok() && arguments.data.is_some() {
             directory.keep();
         }
@@ -122,7 +127,12 @@ impl Check {
         let cancel = crate::session::SessionApi::cancel_handle(&session);
         let checked = async {
             load::load_all(database, &mut session, &mut self.files, arguments).await?;
-            Ok::<_, CliError>(Findings::query(&mut session, &self.files, arguments.json).await?)
+            let files = self.files.iter_mut();
+            let traces =
+                files.map(|it| (it.path.display().to_string(), std::mem::take(&mut it.traces)));
+            let report = session.check_schedule(traces.collect()).await?;
+            let findings = Findings::query(&mut session, report, &self.files, arguments.json);
+            Ok::<_, CliError>(findings.await?)
         };
         self.findings = Some(tokio::select! {
             findings = checked => findings?,
@@ -136,6 +146,9 @@ impl Check {
             return self.print(arguments, None);
         }
         let console = ConsoleServer::start(database, config, random).await?;
+        if let Some(address) = self.findings.as_ref().and_then(Findings::board_address) {
+            console.set_start_page(address);
+        }
         let printed = self.print(arguments, None).and_then(|()| {
             let data = if arguments.data.is_some() { "" } else { " and removes its data" };
             let text = format!("\nconsole: {}\nCtrl-C stops the console{data}.\n", console.url());
@@ -155,9 +168,9 @@ impl Check {
     ) -> Result<(), CliError> {
         self.is_printed = true;
         let text =
-            if arguments.json { output::json(self, error) } else { output::text(self, arguments) };
+            if arguments.json { json::report(self, error) } else { text::report(self, arguments) };
         write_text(&text, false)?;
-        write_text(&output::problems(&self.files, &arguments.read), true)
+        write_text(&messages::problems(&self.files, &arguments.read), true)
     }
 }
 

@@ -3,6 +3,7 @@
 
 use rotabase_engine::schedule::{AirportCode, Command, Leg, UtcTime};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::planning::check::offset_text;
 use rotabase_queries::projection::TimeZones;
 use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::types::datetime::{DAY, MINUTE};
@@ -191,10 +192,4 @@ impl FiledOffset {
         let (filed, zone) = (offset_text(self.minutes), offset_text(zone_minutes));
         format!("{filed} at {} instead of {zone}", self.airport)
     }
-}
-
-/// Formats an offset as in an SSIM record, such as `+0530`.
-fn offset_text(minutes: i32) -> String {
-    let sign = if minutes < 0 { '-' } else { '+' };
-    format!("{sign}{:02}{:02}", minutes.abs() / 60, minutes.abs() % 60)
 }

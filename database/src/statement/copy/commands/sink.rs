@@ -5,6 +5,7 @@
 
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::wording::{counted_plain, first_lines};
 use rotabase_raft::{Request, WriteError};
@@ -51,6 +52,8 @@ pub(crate) struct CommandSink {
     /// The effects of the commands, whose privileges are checked at the end.
     pub(crate) effects: Effects,
     pub(crate) cause: LastCause,
+    /// The trace of this input, if the session keeps traces.
+    pub(crate) trace: Option<ImportTrace>,
 }
 
 /// The records that were skipped because of errors.
@@ -78,7 +81,13 @@ impl CommandSink {
             leg_ids: LegIdSource::Generated,
             effects: access.names.effects(),
             cause: access.cause.clone(),
+            trace: access.import_traces.is_some().then(ImportTrace::default),
         }
+    }
+
+    /// Returns whether a leg that would overlap another one stays open, instead of failing the statement.
+    pub(crate) fn opens_overlaps(&self) -> bool {
+        self.skipped.is_some() || self.trace.is_some()
     }
 
     /// Queues the commands of the record on `line`. They are dropped if an earlier record was bad.
@@ -92,6 +101,9 @@ impl CommandSink {
             if let Some(command) = &request.command {
                 self.effects.note(request.id, command);
                 self.airports.of_periods.note(command);
+                if let Some(trace) = &mut self.trace {
+                    trace.note(line, command);
+                }
             }
             is_refused |= self.check_refusal(line, &request)?;
             if !self.faults.is_empty() {

@@ -7,8 +7,9 @@ use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Evaluator, ExecContext, Settings};
+use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom};
+use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
 use rotabase_queries::types::binary::recode;
 use rotabase_queries::types::datetime::DateOrder;
 use rotabase_queries::types::{Datum, PgType, text};
@@ -34,6 +35,7 @@ pub(crate) struct ReadRows {
     pub(crate) counts: Counts,
     /// The notices to send to the client.
     pub(crate) notices: Vec<TypedNotice>,
+    pub(crate) trace: Option<ImportTrace>,
 }
 
 /// The settings, the snapshot and the sink with which one input is converted.
@@ -102,8 +104,13 @@ impl CopyConverter {
     }
 
     /// Sends the last commands, and returns the result or the bad records.
-    pub(super) fn finish(self, counts: Counts) -> Result<ReadRows> {
-        Ok(ReadRows { counts, notices: self.output.finish(&self.snapshot)? })
+    pub(super) fn finish(mut self, counts: Counts) -> Result<ReadRows> {
+        let mut trace = self.output.trace.take();
+        if let (Some(trace), CopyTarget::LegRotations(_)) = (&mut trace, &self.copy.target) {
+            // These lines only assign legs that another file defines.
+            trace.lines.clear();
+        }
+        Ok(ReadRows { counts, notices: self.output.finish(&self.snapshot)?, trace })
     }
 
     /// Queues the commands of the record on `line`.

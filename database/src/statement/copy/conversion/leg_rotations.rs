@@ -251,7 +251,7 @@ impl LegRotations {
                 Ok(None) => self.arrivals.unchanged += 1,
                 Ok(Some(requests)) => {
                     self.rotations.create_if_new(converter, waiting.line, waiting.rotation)?;
-                    if converter.output.skipped.is_some() {
+                    if converter.output.opens_overlaps() {
                         self.arrivals.moved.push(waiting.line, requests.into_iter().collect())?;
                     } else {
                         let [removal, addition] =

@@ -62,7 +62,7 @@ impl MovedLegs {
     /// because they would overlap.
     pub(super) fn send(mut self, converter: &mut CopyConverter) -> Result<u64> {
         let unmoved =
-            if converter.output.skipped.is_some() { self.open_overlapping(converter)? } else { 0 };
+            if converter.output.opens_overlaps() { self.open_overlapping(converter)? } else { 0 };
         let order =
             arrange(&mut self.0.iter_mut().map(|(_, requests)| requests).collect::<Vec<_>>());
         let request = |it: CommandRequest| Request::new(it.id, it.command);
@@ -112,7 +112,11 @@ impl MovedLegs {
                 converter.output.effects.may_read(rotabase_queries::tables::Target::Legs);
             let other =
                 if may_read { format!("leg {}", other.label()) } else { "another leg".to_owned() };
-            opened.add(|| format!("Leg {} in line {line} overlaps {other}.", leg.label()));
+            if let Some(trace) = &mut converter.output.trace {
+                trace.displaced.push((leg.id, rotation));
+            } else {
+                opened.add(|| format!("Leg {} in line {line} overlaps {other}.", leg.label()));
+            }
             *requests = match before {
                 None => CommandRequests::from_iter([legs::add_leg(&leg, None)]),
                 Some((before, None)) if before.eq_ignoring_revision(&leg) => {

@@ -142,7 +142,7 @@ impl TableRows {
         }
         self.suspicious_legs.note(&change.requests);
         let may_wait =
-            self.existing.is_some() && self.has_stored_legs || converter.output.skipped.is_some();
+            self.existing.is_some() && self.has_stored_legs || converter.output.opens_overlaps();
         if may_wait && self.target == Target::Legs && moves_legs(&change.requests) {
             return self.moved.push(line, change.requests).map(|()| true);
         }

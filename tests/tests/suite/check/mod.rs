@@ -1,5 +1,8 @@
 //! Tests of `rotabase check`.
 
+mod findings;
+mod seasons;
+
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -99,8 +102,7 @@ fn the_guide_shows_the_output_for_the_sample_in_any_order() {
     let (folder, mut files) = (Folder::new(), SAMPLE);
     let printed = folder.check(&files.join(" "), 1).out;
     let guide = std::fs::read_to_string(in_repository("docs/guide/check.md")).unwrap();
-    let (_, findings) = printed.split_once("\n\n").unwrap();
-    assert!(guide.contains(findings), "{printed}");
+    assert!(guide.contains(&printed), "{printed}");
     files.reverse();
     assert_eq!(folder.check(&files.join(" "), 1).out, printed);
 }
@@ -192,18 +194,20 @@ fn a_file_that_changes_another_causes_a_warning() {
     folder.check("update.csv legs.csv --min-ground-time 30 --on-conflict ignore", 1);
     let text =
         folder.check("tests/data/ssim/example_local.ssim tests/data/ssim/example_utc.ssim", 0).out;
-    assert!(text.contains("warning: the file replaced 17 legs of an earlier file"), "{text}");
+    assert!(text.contains("utc.ssim: the file replaced 17 legs of an earlier file"), "{text}");
 }
 
 #[test]
 fn long_lists_are_capped_only_in_the_text() {
     let folder = Folder::new();
-    let rows: Vec<String> =
-        (1..=14).map(|day| OUTBOUND.replace("11-02", &format!("11-{day:02}"))).collect();
-    folder.write("legs.csv", &[HEADINGS, &rows.concat()].concat());
-    let text = folder.check("legs.csv", 1).out;
-    assert!(text.contains("(13 violations)") && text.contains("and 3 more. Add --json"), "{text}");
-    assert_eq!(each(&folder.json("legs.csv", 1)["violations"], "kind"), ["continuity"; 13]);
+    let row = |day| OUTBOUND.replace("100,2026-11-02", &format!("{day},2026-11-{day:02}"));
+    let rows: Vec<String> = (1..=20).map(row).collect();
+    let short_turn = INBOUND.replace("11-02", "11-20");
+    folder.write("legs.csv", &[HEADINGS, &rows.concat(), &short_turn].concat());
+    let text = folder.check("legs.csv --min-ground-time 30", 1).out;
+    assert!(text.contains("and 4 more of this kind") && text.contains("Short turn:"), "{text}");
+    assert_eq!(folder.check("legs.csv --verbose", 1).out.matches("Continuity:").count(), 19);
+    assert_eq!(each(&folder.json("legs.csv", 1)["violations"], "kind"), ["continuity"; 19]);
 }
 
 #[test]
@@ -324,16 +328,22 @@ fn listening_ports(child: &Child) -> usize {
     tables.concat().lines().filter(is_own_listener).count()
 }
 
-#[test]
-fn the_board_is_the_only_port_and_needs_its_key() {
-    let folder = Folder::new();
-    let mut child = folder.spawn("legs.csv --min-ground-time 30 --board");
-    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines().map(Result::unwrap);
+/// Waits for the console of `--board`, and returns its port and its key.
+fn console(child: &mut Child) -> (u16, String) {
+    let mut lines = BufReader::new(child.stdout.as_mut().unwrap()).lines().map(Result::unwrap);
     let url = lines
         .find_map(|line| Some(line.strip_prefix("console: http://127.0.0.1:")?.to_owned()))
         .unwrap();
     let (port, key) = url.split_once("/?key=").unwrap();
-    let (origin, port) = (format!("http://127.0.0.1:{port}"), port.parse().unwrap());
+    (port.parse().unwrap(), key.to_owned())
+}
+
+#[test]
+fn the_board_is_the_only_port_and_needs_its_key() {
+    let folder = Folder::new();
+    let mut child = folder.spawn("legs.csv --min-ground-time 30 --board");
+    let (port, key) = console(&mut child);
+    let origin = format!("http://127.0.0.1:{port}");
     let log_in = |key: &str| {
         let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", &origin)];
         let answer =
@@ -341,7 +351,7 @@ fn the_board_is_the_only_port_and_needs_its_key() {
         Some(answer.header("set-cookie")?.split(';').next()?.to_owned())
     };
     let (ports, without_key, cookie) =
-        (listening_ports(&child), log_in(""), log_in(key).unwrap_or_default());
+        (listening_ports(&child), log_in(""), log_in(&key).unwrap_or_default());
     let page = ask(port, "GET", "/violations", &[("Cookie", &cookie)], b"");
     signal(&child, "-TERM");
     let outcome = folder.finish(child);
@@ -350,6 +360,30 @@ fn the_board_is_the_only_port_and_needs_its_key() {
     let shown = ["Edits are temporary", ">Users<", ">Cluster<"].map(|it| page.body.contains(it));
     assert_eq!(shown, [true, false, false]);
     assert_eq!((outcome.status, outcome.err.as_str()), (1, ""));
+}
+
+#[test]
+fn the_board_opens_on_the_first_finding_or_else_on_the_busiest_day() {
+    let folder = Folder::new();
+    let eve = INBOUND.replace("11-02", "11-01");
+    folder.write("legs.csv", &[HEADINGS, &eve, OUTBOUND, INBOUND].concat());
+    for (minimum, status) in [(30, 1), (20, 0)] {
+        let mut child = folder.spawn(&format!("legs.csv --min-ground-time {minimum} --board"));
+        let (port, key) = console(&mut child);
+        let origin = format!("http://127.0.0.1:{port}");
+        let headers = [
+            ("Content-Type", "application/x-www-form-urlencoded"),
+            ("Origin", &origin),
+            ("Accept", "text/html"),
+        ];
+        let answer =
+            ask(port, "POST", "/login", &headers, format!("user=rotabase&key={key}").as_bytes());
+        signal(&child, "-INT");
+        assert_eq!(folder.finish(child).status, status);
+        let page = answer.header("location").unwrap();
+        assert!(page.starts_with("/?from=2026-11-02T00:00"), "{page}");
+        assert_eq!(page.contains("&leg="), status == 1, "{page}");
+    }
 }
 
 #[test]

@@ -1,0 +1,29 @@
+//! The facts about an imported file that a check of the schedule needs, and that are not stored.
+
+use rotabase_engine::schedule::{Command, LegId, RotationId};
+
+/// The legs that one file or sheet has written. The size limit of a statement also bounds these lists.
+#[derive(Debug, Default)]
+pub struct ImportTrace {
+    /// The name of the sheet, if the file is a workbook.
+    pub sheet: Option<String>,
+    /// Whether the file states the UTC offsets of all its legs, as an SSIM file does.
+    pub states_offsets: bool,
+    /// The line that defines each leg.
+    pub lines: Vec<(LegId, u64)>,
+    /// The legs that stay open because of an overlap, each with the rotation that the file specifies.
+    pub displaced: Vec<(LegId, RotationId)>,
+}
+
+impl ImportTrace {
+    /// Records the line of the leg that `command` writes. The commands of messages have the line 0.
+    pub fn note(&mut self, line: u64, command: &Command) {
+        if let Command::AddLeg(leg)
+        | Command::ScheduleOpenLeg(leg)
+        | Command::RescheduleLeg { leg, .. }
+        | Command::RescheduleOpenLeg { leg, .. } = command
+        {
+            self.lines.push((leg.id, line));
+        }
+    }
+}

@@ -1,0 +1,126 @@
+//! Describes the rows of `schedule_violations` without their dates, so that they form series.
+
+use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_projection::finding::Finding;
+use rotabase_projection::finding_scan::FindingScan;
+use rotabase_projection::{MaintenanceProblem, MaintenanceViolation, Snapshot};
+use rotabase_values::context::Cancel;
+use rotabase_values::error::{Result, SqlError};
+use rustc_hash::FxHashSet;
+
+use super::collector::{Collector, flown_by, route};
+use super::report::FindingKind;
+
+/// The number of violations read between two checks for cancellation.
+const BATCH_ROWS: usize = 4096;
+
+/// The legs near which the stored rotations differ from the files, because overlapping legs stay open.
+#[derive(Default)]
+pub(super) struct Gaps {
+    /// The legs whose continuity has been checked against the files instead.
+    pub(super) rechecked: FxHashSet<LegId>,
+    /// The legs of overlaps, after which the airplane's location is unknown.
+    pub(super) overlapping: FxHashSet<LegId>,
+}
+
+impl Gaps {
+    fn explain(&self, violation: &Finding) -> bool {
+        match violation {
+            Finding::Continuity(it) => self.rechecked.contains(&it.leg),
+            Finding::Maintenance(it) => {
+                matches!(it.problem, MaintenanceProblem::Location(_))
+                    && self.overlapping.contains(&it.leg)
+            }
+            Finding::GroundTime(_) | Finding::Designator(_) | Finding::Airplane(_) => false,
+        }
+    }
+}
+
+/// Reports the stored violations. Returns the kinds and legs of those that it omits, because `gaps` cause them.
+pub(super) fn check(
+    snapshot: &Snapshot,
+    gaps: &Gaps,
+    found: &mut Collector<'_>,
+    cancel: &Cancel,
+) -> Result<Vec<(&'static str, LegId)>> {
+    let mut omitted = Vec::new();
+    each_violation(snapshot, FindingScan::all(), cancel, &mut |violation| {
+        if gaps.explain(violation) {
+            omitted.push((violation.kind(), violation.leg()));
+            return Ok(());
+        }
+        report(snapshot, violation, found)
+    })?;
+    Ok(omitted)
+}
+
+pub(super) fn each_violation(
+    snapshot: &Snapshot,
+    mut scan: FindingScan,
+    cancel: &Cancel,
+    visit: &mut dyn FnMut(&Finding) -> Result<()>,
+) -> Result<()> {
+    loop {
+        cancel.check()?;
+        let batch = scan.read(snapshot, BATCH_ROWS)?;
+        batch.iter().try_for_each(&mut *visit)?;
+        if batch.len() < BATCH_ROWS {
+            return Ok(());
+        }
+    }
+}
+
+fn report(snapshot: &Snapshot, violation: &Finding, found: &mut Collector<'_>) -> Result<()> {
+    let read = |id: LegId| -> Result<Leg> {
+        let leg = snapshot.leg(id)?.map(|row| row.leg);
+        leg.ok_or_else(|| SqlError::internal("a violation refers to a missing leg"))
+    };
+    let leg = &read(violation.leg())?;
+    let (series, registration) = match violation {
+        Finding::Continuity(it) => (found.add_break(leg, &read(it.next_leg)?), it.registration),
+        Finding::GroundTime(it) => {
+            let (next, minimum) = (read(it.next_leg)?, it.required.microseconds());
+            (found.add_short_turn(FindingKind::GroundTime, (leg, &next), minimum), it.registration)
+        }
+        Finding::Designator(it) => {
+            let (flight, airport) = (leg.flight(), it.designator.departure_airport);
+            let message = format!("{flight} departs from {airport} more than once a day");
+            (found.add(FindingKind::Designator, message, leg, None), None)
+        }
+        Finding::Airplane(it) => {
+            let (first, other) = (route(leg), it.other_leg.map(read).transpose()?);
+            let message = match other.as_ref().map(route) {
+                Some(other) => format!("the rotations that start with {first} and {other} overlap"),
+                None => format!("the rotation that starts with {first} has several airplanes"),
+            };
+            let series = found.add(FindingKind::Airplane, message, leg, other.as_ref());
+            if other.is_none() {
+                series.flown_by.extend(flown_by(snapshot, it.rotation, None)?);
+            }
+            (series, Some(it.registration))
+        }
+        Finding::Maintenance(it) => {
+            let series = found.add(FindingKind::Maintenance, maintenance(it, leg), leg, None);
+            (series, Some(it.period.registration))
+        }
+    };
+    if let Some(rotation) = violation.rotation(snapshot)? {
+        series.flown_by.extend(flown_by(snapshot, rotation, registration)?);
+    }
+    Ok(())
+}
+
+fn maintenance(violation: &MaintenanceViolation, leg: &Leg) -> String {
+    let place = violation.period.airport.map(|it| format!(" at {it}")).unwrap_or_default();
+    let flight = route(leg);
+    match violation.problem {
+        MaintenanceProblem::Overlap => format!("{flight} flies during maintenance{place}"),
+        MaintenanceProblem::Location(airport) => {
+            if leg.block.departure() < violation.period.starts() {
+                format!("{flight} leaves the airplane at {airport} before its maintenance{place}")
+            } else {
+                format!("{flight} needs the airplane at {airport} after its maintenance{place}")
+            }
+        }
+    }
+}

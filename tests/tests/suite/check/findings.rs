@@ -1,0 +1,189 @@
+//! Tests of the findings and the summary of `rotabase check`.
+
+use rotabase_tests::files::{in_repository, read};
+use rotabase_tests::server::Server;
+use serde_json::{Value, json};
+
+use super::{Folder, HEADINGS, INBOUND, OUTBOUND, each};
+
+const WEEK: &str = "7 days, 2026-11-02 to 2026-11-08";
+
+fn arguments(file: &str) -> String {
+    format!("tests/data/findings/{file} --min-ground-time 30")
+}
+
+fn content(file: &str) -> String {
+    read(&in_repository(&format!("tests/data/findings/{file}")))
+}
+
+/// Returns the lines of the report's first section.
+fn violations(folder: &Folder, arguments: &str) -> Vec<String> {
+    let report = folder.check(arguments, 1).out;
+    assert!(report.starts_with("Violations\n"), "{report}");
+    report.lines().skip(1).map_while(|line| line.strip_prefix("  ")).map(str::to_owned).collect()
+}
+
+#[test]
+fn an_overlap_names_both_legs_and_causes_no_other_finding() {
+    let folder = Folder::new();
+    let overlap = "Overlap: X1100 FRA-MUC arrives 10 minutes after X1101 MUC-FRA departs \
+        (D-XAAA; 1 day, 2026-11-02; lines 2, 3)";
+    for file in ["overlap.csv", "overlap-in-a-chain.csv"] {
+        for flag in ["", "--on-error ignore"] {
+            assert_eq!(violations(&folder, &format!("{} {flag}", arguments(file))), [overlap]);
+        }
+    }
+    let result = folder.json(&arguments("overlap-in-a-chain.csv"), 1);
+    assert_eq!((&result["violations"], &result["warnings"]), (&json!([]), &json!([])));
+    assert_eq!(each(&result["unchecked"], "kind"), ["no_maintenance_periods"]);
+}
+
+#[test]
+fn an_overlap_hides_no_fault_of_the_next_leg() {
+    let (folder, chain) = (Folder::new(), content("overlap-in-a-chain.csv"));
+    for (third, kind) in [("TXL,HAM,11:00", "continuity"), ("FRA,HAM,10:00", "ground_time")] {
+        folder.write("legs.csv", &chain.replace("FRA,HAM,11:00", third));
+        let findings = &folder.json("legs.csv --min-ground-time 30", 1)["findings"];
+        assert_eq!(each(findings, "kind"), ["overlap", kind]);
+        assert!(each(findings, "message")[1].starts_with("X1101 MUC-FRA"), "{findings:#}");
+    }
+}
+
+#[test]
+fn assignments_rotations_and_messages_can_cause_an_overlap() {
+    let folder = Folder::new();
+    let overlap = content("overlap.csv");
+    folder.write("open.csv", &overlap.replace(",Reg", "").replace(",D-XAAA", ""));
+    folder.write(
+        "assigned.csv",
+        "rotation,carrier,flight_number,departure_airport,day_of_origin\n\
+         A,X1,100,FRA,2026-11-02\nA,X1,101,MUC,2026-11-02\n",
+    );
+    let found = violations(&folder, "open.csv assigned.csv");
+    assert!(
+        found[0].ends_with("(rotation A; 1 day, 2026-11-02; open.csv lines 2, 3)"),
+        "{found:?}"
+    );
+
+    let named = overlap.replace("Reg", "Rotation,Reg").replace("00,D-", "00,A,D-");
+    folder.write("two.csv", &named.replace("50,D-", "50,B,D-"));
+    assert_eq!(each(&folder.json("two.csv", 1)["findings"], "kind"), ["overlap", "airplane"]);
+
+    folder.write("late.asm", "ASM\nUTC\nTIM\nRB100/02NOV26\nFRA020830 MUC020930\n");
+    assert_eq!(each(&folder.json("legs.csv late.asm", 1)["findings"], "kind"), ["overlap"]);
+}
+
+#[test]
+fn short_filed_turns_are_violations_and_no_rotation_is_stored() {
+    let folder = Folder::new();
+    let onward = format!(
+        "Short onward turn: X1100 FRA-MUC to X1101 MUC-FRA has 10 minutes at MUC, but needs 30 minutes ({WEEK}; lines 3, 4)"
+    );
+    let kept = format!("{} --data kept", arguments("short-onward-turn.ssim"));
+    assert_eq!(violations(&folder, &kept), [onward]);
+    let server = Server::start_on(&folder.path("kept"), &[]);
+    assert_eq!(server.run("SELECT count(*) FROM rotations"), "0\n");
+    let through = format!(
+        "Short through stop: X1100 FRA-MUC to X1100 MUC-FCO has 5 minutes at MUC, but needs 30 minutes ({WEEK}; lines 3, 4)"
+    );
+    assert_eq!(violations(&folder, &arguments("short-through-stop.ssim")), [through]);
+    folder.check("tests/data/findings/short-through-stop.ssim --min-ground-time 5", 0);
+}
+
+#[test]
+fn other_broken_links_are_warnings() {
+    let (folder, file) = (Folder::new(), content("short-onward-turn.ssim"));
+    for (old, new, kind, part) in [
+        ("X1  101 ", "X1  109 ", "onward_missing", "X1109, which does not leave MUC"),
+        ("MUC09100910", "MUC08500850", "onward_missing", "misses X1101 MUC-FRA by 10 minutes"),
+        ("320Y", "321Y", "type_change", "(321) continues as X1101 MUC-FRA (320)"),
+        ("X1  101 ", "        ", "return_turn", "has 10 minutes at MUC"),
+    ] {
+        folder.write("changed.ssim", &file.replacen(old, new, 1));
+        let findings = &folder.json("changed.ssim --min-ground-time 30", 0)["findings"];
+        assert_eq!(each(findings, "kind"), [kind]);
+        assert!(each(findings, "message")[0].contains(part), "{findings:#}");
+    }
+}
+
+#[test]
+fn an_offset_is_compared_with_the_stored_or_else_the_known_zone() {
+    let (folder, file) = (Folder::new(), arguments("summer-offset-in-winter.ssim"));
+    let warning = format!("X1100 FRA-LHR has +0200 at FRA instead of +0100 ({WEEK}; line 3)");
+    assert!(folder.check(&file, 0).out.contains(&warning));
+    for (zone, count) in [("Europe/Berlin", 1), ("Europe/Athens", 0)] {
+        folder.write("airports.csv", &format!("code,time_zone\nFRA,{zone}\n"));
+        let result = folder.json(&format!("airports.csv {file}"), 0);
+        assert_eq!(each(&result["warnings"], "message").len(), count, "{result:#}");
+    }
+}
+
+#[test]
+fn a_series_of_duplicates_is_one_line() {
+    let expected = [
+        "Duplicate flight: X1100 departs from FRA more than once a day (28 days, 2026-11-02 to 2026-11-29; lines 2, 3)",
+        "Duplicate flight: X1200 departs from FRA more than once a day (1 day, 2026-11-29; lines 4, 5)",
+    ];
+    assert_eq!(violations(&Folder::new(), &arguments("duplicate-series.csv")), expected);
+}
+
+/// Returns the summary of a week with two daily round trips, without the leg whose row starts with `missing`.
+fn summary_without(missing: &str) -> Value {
+    let mut text = "Flight,Date,From,To,STD (UTC),STA (UTC)\n".to_owned();
+    for day in 2..=8 {
+        for (flight, route, hour) in
+            [(100, "FRA,MUC", 10), (101, "MUC,FRA", 12), (102, "FRA,MUC", 16), (103, "MUC,FRA", 18)]
+        {
+            let row = format!("RB{flight},2026-11-0{day},{route},{hour}:00,{hour}:55\n");
+            if !row.starts_with(missing) {
+                text += &row;
+            }
+        }
+    }
+    let folder = Folder::new();
+    folder.write("week.csv", &text);
+    folder.json("week.csv", 0)["summary"][0].take()
+}
+
+#[test]
+fn the_first_and_the_last_day_cause_no_imbalance() {
+    for missing in ["RB100,2026-11-02", "RB103,2026-11-08"] {
+        let summary = summary_without(missing);
+        assert_eq!((&summary["airplanes_needed"], &summary["imbalances"]), (&json!(1), &json!([])));
+    }
+}
+
+#[test]
+fn an_imbalance_names_its_flight_and_withholds_the_fleet_size() {
+    for (missing, unpaired) in [("RB100", "RB101 MUC-FRA"), ("RB103", "RB102 FRA-MUC")] {
+        let summary = summary_without(&format!("{missing},2026-11-05"));
+        assert!(summary["airplanes_needed"].is_null(), "{summary:#}");
+        assert_eq!(each(&summary["imbalances"], "airport"), ["FRA", "MUC"]);
+        let flights = &summary["imbalances"][1]["flights"];
+        assert_eq!(each(flights, "flight"), [unpaired]);
+        assert_eq!(flights[0]["days"], json!(["2026-11-05"]));
+    }
+}
+
+#[test]
+fn details_of_reading_need_verbose() {
+    let folder = Folder::new();
+    assert!(!folder.check("legs.csv", 0).out.contains("new airplanes"));
+    assert!(folder.check("legs.csv --verbose", 0).out.contains("new airplanes: D-RBAA"));
+}
+
+#[test]
+fn skipping_every_row_fails_and_hints_name_flags() {
+    let folder = Folder::new();
+    let rows = [OUTBOUND.replace("08:00", "soon"), INBOUND.replace("10:20", "later")];
+    folder.write("legs.csv", &[HEADINGS, &rows.concat()].concat());
+    let error = folder.check("legs.csv --on-error ignore", 2).err;
+    assert!(error.contains("every row was skipped") && error.contains("soon"), "{error}");
+    let open_ended = content("short-through-stop.ssim").replace("08NOV26", "00XXX00");
+    folder.write("open.ssim", &open_ended);
+    let error = folder.check("legs.csv open.ssim", 2).err;
+    assert!(error.contains("--on-error ignore") && error.contains("--horizon YYYY"), "{error}");
+    for sql in ["COPY", "ON_ERROR", "LAYOUT", "HORIZON"] {
+        assert!(!error.contains(sql), "{error}");
+    }
+}

@@ -1,0 +1,80 @@
+//! Checks two real seasons, as published and with planted faults. They are in a directory `shared` beside the repository.
+
+use std::io::Write as _;
+
+use rotabase_tests::files::{in_repository, read};
+
+use super::Folder;
+
+const REGIONAL: &str = "bq_2026_regional.ssim";
+const LONG_HAUL: &str = "gna_2005_season_utc.ssim";
+
+const SCREEN_LINES: usize = 24;
+
+/// The start of a record, the 1-based position and the new text of a field, and the words that must report the fault.
+type Fault = (&'static str, usize, &'static str, &'static str);
+
+/// Returns the report of a season with `faults`, or `None` if the file is missing.
+fn report(name: &str, faults: &[Fault], status: i32) -> Option<String> {
+    let path = in_repository("../shared/data/seasons").join(name);
+    if !path.exists() {
+        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
+        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", path.display());
+        return None;
+    }
+    let (folder, mut season) = (Folder::new(), read(&path));
+    for (record, position, text, _) in faults {
+        let start = season.find(record).unwrap() + position - 1;
+        season.replace_range(start..start + text.len(), text);
+    }
+    folder.write(name, &season);
+    Some(folder.check(&format!("{name} --min-ground-time 30"), status).out)
+}
+
+fn assert_on_first_screen(name: &str, faults: &[Fault]) {
+    let Some(report) = report(name, faults, 1) else { return };
+    for (.., words) in faults {
+        assert!(
+            report.lines().take(SCREEN_LINES).any(|it| it.contains(words)),
+            "{words}\n{report}"
+        );
+    }
+}
+
+#[test]
+fn the_regional_season_is_valid_and_needs_eight_airplanes() {
+    let Some(report) = report(REGIONAL, &[], 0) else { return };
+    assert!(report.contains("Type DH4: 8 airplanes for 4,226 legs\n"), "{report}");
+}
+
+#[test]
+fn an_unbalanced_type_has_no_fleet_size() {
+    let Some(report) = report(LONG_HAUL, &[], 0) else { return };
+    assert!(report.contains("Type 772: unknown"), "{report}");
+    assert!(report.contains("CDG has 194 arrivals and 175 departures"), "{report}");
+    // An airplane is delivered from Seattle on the first day.
+    assert!(!report.contains("SEA has"), "{report}");
+}
+
+#[test]
+fn faults_planted_in_the_regional_season_are_on_the_first_screen() {
+    let overlapping_periods = ("3 BQ 19020201", 15, "23MAY26", "Duplicate flight: BQ1902");
+    let winter_offset = ("3 BQ 19040201", 48, "+0100", "BQ1904 BZO-BDS has +0100 at BZO");
+    let early_return = ("3 BQ 19090201", 40, "09550955", "BQ1909 CTA-BZO has 10 minutes at CTA");
+    let missing_return = ("3 BQ 19210101", 22, "28FEB26", "after BQ1920 BZO-BLL (2 days");
+    let wrong_airport = ("3 BQ 19110901", 37, "OLB", "before BQ1911 OLB-BZO (18 days");
+    let faults = [overlapping_periods, winter_offset, early_return, missing_return, wrong_airport];
+    assert_on_first_screen(REGIONAL, &faults);
+}
+
+#[test]
+fn faults_planted_in_the_long_haul_season_are_on_the_first_screen() {
+    let faults = [
+        ("3 XX  9450102", 40, "06250625", "Short through stop: XX945 RUN-DZA to XX945 DZA-HAH"),
+        ("3 XX  3720201", 40, "11251125", "Short onward turn: XX371 RUN-JNB to XX372 JNB-RUN"),
+        ("3 XX  1280101", 138, "XX  139", "No onward flight: XX128 RUN-MRU should turn to XX139"),
+        ("3 XX  1290301", 73, "733", "Type change: XX128 RUN-MRU (772) continues as XX129"),
+        ("3 XX  1290201", 138, "XX  975", "Onward conflict: XX129 MRU-RUN should turn to XX975"),
+    ];
+    assert_on_first_screen(LONG_HAUL, &faults);
+}

@@ -1,0 +1,122 @@
+//! Formats the result of a check as JSON.
+
+use rotabase_sheets::Question;
+use serde_json::{Value, json};
+
+use super::Check;
+use super::input::InputFile;
+use super::messages::{flag, hint, notices, warnings};
+use super::text::Style;
+use crate::cli::error::CliError;
+use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
+
+/// Returns the result as one JSON object.
+pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
+    let mut all_warnings: Vec<Value> =
+        check.warnings.iter().map(|it| json!({"file": null, "message": it})).collect();
+    for file in check.files.iter().filter(|file| file.is_loaded) {
+        all_warnings.extend(
+            warnings(file).map(|it| json!({"file": file.path.to_string_lossy(), "message": it})),
+        );
+    }
+    let findings = check.findings.as_ref();
+    let series = findings.iter().flat_map(|it| &it.report.findings);
+    all_warnings.extend(series.filter(|it| !it.kind.is_violation()).map(warning_json));
+    let result = json!({
+        "error": error.map(ToString::to_string),
+        "files": check.files.iter().map(|file| file_json(file, &check.files)).collect::<Value>(),
+        "warnings": all_warnings,
+        "legs": findings.map(|it| it.legs),
+        "rotations": findings.map(|it| it.rotations),
+        "airplanes": findings.map(|it| it.airplanes),
+        "violations": findings.map(|it| &it.violations),
+        "findings": findings.map(|it| it.report.findings.iter().map(finding_json).collect::<Value>()),
+        "summary": findings.map(|it| it.report.fleets.iter().map(fleet_json).collect::<Value>()),
+        "unchecked": findings.map(|it| &it.unchecked),
+    });
+    format!("{result:#}\n")
+}
+
+fn file_json(file: &InputFile, files: &[InputFile]) -> Value {
+    let question = |question: &Question| {
+        let choices = question
+            .choices
+            .iter()
+            .map(|it| json!({"text": it.text, "flag": flag(&it.answer, file, files)}));
+        json!({"sheet": question.sheet, "text": question.text, "choices": choices.collect::<Value>()})
+    };
+    let sheets = file.report.iter().flat_map(|report| &report.sheets).map(|sheet| {
+        let (table, counts) = (sheet.table.ok().map(|table| table.name), sheet.counts);
+        json!({
+            "name": sheet.name,
+            "table": table,
+            "rows": counts.rows,
+            "changed": counts.changed,
+            "skipped": counts.skipped,
+        })
+    });
+    let error = file.error.as_ref().map(|error| {
+        json!({
+            "code": error.state.0,
+            "message": error.message,
+            "detail": error.detail,
+            "hint": hint(error),
+            "context": error.context,
+        })
+    });
+    json!({
+        "path": file.path.to_string_lossy(),
+        "format": file.content.as_ref().map(|_| file.format.name()),
+        "loaded": file.is_loaded,
+        "sheets": sheets.collect::<Value>(),
+        "notices": notices(file).collect::<Value>(),
+        "error": error,
+        "questions": file.open_questions().map(question).collect::<Value>(),
+    })
+}
+
+fn warning_json(series: &Series) -> Value {
+    let message = Style { is_verbose: false, names_files: false }.finding(series);
+    json!({"file": series.lines.first().map(|it| &*it.file), "message": message})
+}
+
+fn finding_json(series: &Series) -> Value {
+    json!({
+        "kind": series.kind.name(),
+        "severity": if series.kind.is_violation() { "violation" } else { "warning" },
+        "message": series.message,
+        "days": series.days.iter().map(ToString::to_string).collect::<Value>(),
+        "flown_by": series.flown_by,
+        "lines": series.lines.iter().map(line_json).collect::<Value>(),
+    })
+}
+
+fn line_json(source: &SourceLine) -> Value {
+    json!({"file": &*source.file, "sheet": source.sheet.as_deref(), "line": source.line})
+}
+
+fn fleet_json(fleet: &Fleet) -> Value {
+    json!({
+        "aircraft_type": fleet.aircraft_type.map(|it| it.to_string()),
+        "legs": fleet.legs,
+        "airplanes_needed": fleet.airplanes_needed,
+        "busy_at_peak": fleet.busy_at_peak,
+        "imbalances": fleet.unbalanced.iter().map(imbalance_json).collect::<Value>(),
+    })
+}
+
+fn imbalance_json(unbalanced: &UnbalancedAirport) -> Value {
+    let flights = unbalanced.flights.iter().map(|series| {
+        json!({
+            "flight": series.message,
+            "days": series.days.iter().map(ToString::to_string).collect::<Value>(),
+            "lines": series.lines.iter().map(line_json).collect::<Value>(),
+        })
+    });
+    json!({
+        "airport": unbalanced.airport.as_str(),
+        "arrivals": unbalanced.arrivals,
+        "departures": unbalanced.departures,
+        "flights": flights.collect::<Value>(),
+    })
+}

@@ -1,0 +1,145 @@
+//! Words the errors, questions and notices of the files for the command line, with flags in place of SQL.
+
+use rotabase_queries::error::{Remedy, SqlError, SqlState};
+use rotabase_sheets::{Answer, Format, Layout};
+
+use super::input::{InputFile, ReadArguments};
+use super::load::lacks_references;
+use crate::session::Severity;
+
+/// The options of `COPY schedule` that messages mention, with their flags.
+const FLAGS: [(&str, &str); 7] = [
+    ("ENCODING", "--encoding"),
+    ("FORMAT", "--format"),
+    ("HORIZON", "--horizon"),
+    ("LAYOUT", "--layout"),
+    ("ON_ERROR", "--on-error"),
+    ("SENT_ON", "--sent-on"),
+    ("TIME_MODE", "--time-mode"),
+];
+
+/// Returns the text for standard error: the questions or the error of each file that could not be loaded.
+pub(super) fn problems(files: &[InputFile], arguments: &ReadArguments) -> String {
+    let mut lines = Vec::new();
+    for file in files {
+        let (Some(error), name) = (&file.error, file.path.display()) else { continue };
+        for question in file.open_questions() {
+            let sheet =
+                question.sheet.as_ref().map(|it| format!(", sheet \"{it}\"")).unwrap_or_default();
+            lines.push(format!("error: {name}{sheet}: {}", question.text));
+            let choices = question.choices.iter();
+            lines.extend(
+                choices.map(|it| format!("  {}:\n    {}", it.text, flag(&it.answer, file, files))),
+            );
+        }
+        if file.open_questions().next().is_some() {
+            continue;
+        }
+        lines.push(format!("error: {name}: {}", message(error)));
+        let has_bad_rows = file.report.iter().flat_map(|it| &it.sheets).any(|it| it.table.is_ok());
+        if lacks_references(file)
+            && files.iter().any(|it| it.error.is_some() && !lacks_references(it))
+        {
+            lines.push(
+                "  The missing rows may be in another file that could not be loaded.".to_owned(),
+            );
+        } else if (has_bad_rows || file.format == Format::Messages)
+            && !arguments.skips_errors(file)
+            && error.remedy() != Some(Remedy::SkipErrors)
+        {
+            lines.push(
+                "  To skip bad rows or messages and check the others, add --on-error ignore."
+                    .to_owned(),
+            );
+        }
+    }
+    lines.into_iter().map(|line| line + "\n").collect()
+}
+
+/// Returns the flag that gives an answer for `file`, with an example where only the user knows the value.
+pub(super) fn flag(answer: &Answer, file: &InputFile, files: &[InputFile]) -> String {
+    let layout = |layout: &Layout| {
+        let is_only_one = files.iter().filter(|it| it.has_sheets()).count() == 1;
+        let name = if is_only_one { String::new() } else { format!("{}=", file.path.display()) };
+        format!("--layout {}", quoted(&format!("{name}{layout}")))
+    };
+    match answer {
+        Answer::TimeMode(mode) => format!("--time-mode {}", mode.name()),
+        Answer::DateOrder(order) => format!("--date-order {}", order.name()),
+        Answer::Layout(choices) | Answer::LayoutLike(choices) => layout(choices),
+        Answer::Carrier => "--carrier CODE".to_owned(),
+        Answer::Days => "--date YYYY-MM-DD or --period YYYY-MM-DD/YYYY-MM-DD".to_owned(),
+        Answer::Horizon => "--horizon YYYY-MM-DD".to_owned(),
+        Answer::Zones(airports) => {
+            let zones =
+                airports.iter().map(|code| (code.as_str().to_owned(), "AREA/CITY".to_owned()));
+            let mut example = Layout::default();
+            example.zones.extend(zones);
+            layout(&example)
+        }
+        _ => answer.to_string(),
+    }
+}
+
+/// Returns the notices that state how a file was read. Their hints are for SQL clients.
+pub(super) fn notices(file: &InputFile) -> impl Iterator<Item = String> {
+    let notices = file.notices.iter().filter(|notice| notice.severity != Severity::Warning);
+    // Later files and --min-ground-time can register the airports, and the unchecked parts list the others.
+    let notices = notices.filter(|it| it.error.table.as_deref() != Some("unregistered_airports"));
+    notices.map(|notice| message(&SqlError { hint: None, ..notice.error.clone() }))
+}
+
+pub(super) fn warnings(file: &InputFile) -> impl Iterator<Item = String> {
+    file.notices.iter().filter(|it| it.severity == Severity::Warning).map(|it| message(&it.error))
+}
+
+/// Returns the message, followed by the indented context, detail and hint.
+fn message(error: &SqlError) -> String {
+    let parts = [error.context.clone(), error.detail.as_deref().map(with_flags), hint(error)];
+    let parts = parts.into_iter().flatten();
+    parts.fold(with_flags(&error.message), |text, part| format!("{text}\n{}", indented(&part)))
+}
+
+/// Returns the hint of an error for a user who has files and flags, but no SQL.
+pub(super) fn hint(error: &SqlError) -> Option<String> {
+    let for_sql = error.hint.as_deref()?;
+    let hint = match error.remedy() {
+        Some(Remedy::SetHorizon) => "Specify the last day of operation with --horizon YYYY-MM-DD.",
+        Some(Remedy::SetSentOn) => "Specify the day of sending with --sent-on YYYY-MM-DD.",
+        Some(Remedy::ReadAsSsim) => "Use --format ssim.",
+        Some(Remedy::ReadAsMessages) => "Use --format messages.",
+        Some(Remedy::SetTimeZones) => "Add a CSV file with the columns code and time_zone.",
+        Some(Remedy::IgnoreRevisions) => {
+            "Check this export without the other versions of its rows."
+        }
+        None if error.state == SqlState::CARDINALITY_VIOLATION => {
+            "Remove or correct the duplicate."
+        }
+        _ => return Some(with_flags(for_sql)),
+    };
+    Some(hint.to_owned())
+}
+
+/// Spells the options in a text as flags. Quoted headings and cells stay as they are.
+fn with_flags(text: &str) -> String {
+    let mut is_quoted = false;
+    let words = text.split_inclusive([' ', '\n']).map(|word| {
+        is_quoted ^= word.matches('"').count() % 2 == 1;
+        let name = word.trim_end_matches([' ', '\n', ',', '.', ':']);
+        match FLAGS.iter().find(|(option, _)| *option == name && !is_quoted) {
+            Some((option, flag)) => word.replace(option, flag),
+            None => word.to_owned(),
+        }
+    });
+    words.collect()
+}
+
+pub(super) fn indented(text: &str) -> String {
+    format!("  {}", text.replace('\n', "\n  "))
+}
+
+/// Quotes a word for the shell, if it needs that.
+pub(super) fn quoted(word: &str) -> String {
+    let is_plain = word.chars().all(|it| it.is_alphanumeric() || "/._-".contains(it));
+    if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}

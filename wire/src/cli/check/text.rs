@@ -1,0 +1,196 @@
+//! Formats the report of a check for a planner. The findings come first, with one line for each series.
+
+use rotabase_queries::types::wording::{counted, grouped, listed};
+
+use super::findings::Findings;
+use super::messages::{indented, notices, quoted, warnings};
+use super::{Check, CheckArguments};
+use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
+
+/// The number of findings that fit on the first screen. Every kind gets a share.
+const FINDINGS_MAX: usize = 16;
+
+/// The length of the lists within a finding or a summary: of airplanes and of flights.
+const LISTED_MAX: usize = 3;
+
+/// The number of line numbers of one finding.
+const LINE_NUMBERS_MAX: usize = 4;
+
+/// The number of unbalanced airports of one aircraft type.
+const AIRPORTS_MAX: usize = 5;
+
+/// The number of lines of one warning about a file.
+const WARNING_LINES_MAX: usize = 6;
+
+/// Returns the text for standard output.
+pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
+    let style = Style { is_verbose: arguments.verbose, names_files: check.files.len() > 1 };
+    let Some(findings) = &check.findings else {
+        return joined([section("Warnings", style.file_warnings(check)), style.reading(check)]);
+    };
+    let (violations, mut warnings) = style.findings(&findings.report.findings);
+    warnings.extend(style.file_warnings(check));
+    let fleets = findings.report.fleets.iter().flat_map(|fleet| style.fleet(fleet));
+    let unchecked = findings.unchecked.iter().map(|part| part.message.clone());
+    let kept = arguments.data.as_ref().map(|data| {
+        let data = quoted(&data.display().to_string());
+        format!("The database is kept. Open it with: rotabase start --data {data}\n")
+    });
+    joined([
+        section("Violations", violations).or_else(|| Some("No violations found\n".to_owned())),
+        section("Warnings", warnings),
+        section("Airplanes needed", fleets.collect()),
+        section("Not checked", unchecked.collect()),
+        style.reading(check),
+        Some(totals(findings) + &kept.unwrap_or_default()),
+    ])
+}
+
+fn section(title: &str, lines: Vec<String>) -> Option<String> {
+    let lines: String = lines.into_iter().map(|line| indented(&line) + "\n").collect();
+    (!lines.is_empty()).then(|| format!("{title}\n{lines}"))
+}
+
+fn joined(sections: impl IntoIterator<Item = Option<String>>) -> String {
+    sections.into_iter().flatten().collect::<Vec<_>>().join("\n")
+}
+
+fn totals(findings: &Findings) -> String {
+    let series = findings.report.findings.iter().filter(|it| it.kind.is_violation());
+    let violations: usize = series.map(|it| it.days.len()).sum();
+    let mut schedule = counted(findings.legs, "leg", "legs");
+    if findings.rotations + findings.airplanes > 0 {
+        let rotations = counted(findings.rotations, "rotation", "rotations");
+        let airplanes = counted(findings.airplanes, "airplane", "airplanes");
+        schedule = format!("{schedule}, {rotations} and {airplanes}");
+    }
+    let gaps = if findings.unchecked.is_empty() { "" } else { " Some parts were not checked." };
+    format!("{} in {schedule}.{gaps}\n", counted(violations, "violation", "violations"))
+}
+
+/// The level of detail.
+#[derive(Clone, Copy)]
+pub(super) struct Style {
+    pub(super) is_verbose: bool,
+    pub(super) names_files: bool,
+}
+
+impl Style {
+    fn limit(self, usual: usize) -> usize {
+        if self.is_verbose { usize::MAX } else { usual }
+    }
+
+    /// Returns the lines of the violations and of the warnings.
+    fn findings(self, findings: &[Series]) -> (Vec<String>, Vec<String>) {
+        let kinds: Vec<&[Series]> = findings.chunk_by(|one, next| one.kind == next.kind).collect();
+        let fits = |share: &usize| {
+            kinds.iter().map(|kind| kind.len().min(*share)).sum::<usize>() <= FINDINGS_MAX
+        };
+        let share = self.limit((1..=FINDINGS_MAX).rfind(fits).unwrap_or(1));
+        let (mut violations, mut warnings) = (Vec::new(), Vec::new());
+        for series in kinds {
+            let lines = if series[0].kind.is_violation() { &mut violations } else { &mut warnings };
+            lines.extend(series.iter().take(share).map(|it| self.finding(it)));
+            lines.extend(omitted(series.len(), share, "of this kind"));
+        }
+        (violations, warnings)
+    }
+
+    pub(super) fn finding(self, series: &Series) -> String {
+        format!("{}: {}", series.kind.title(), self.series(series))
+    }
+
+    /// Formats a series, as in `RB100 FRA-MUC (D-RBAA; 7 days, 2026-11-02 to 2026-11-08; line 3)`.
+    fn series(self, series: &Series) -> String {
+        let mut facts = Vec::new();
+        if !series.flown_by.is_empty() {
+            facts.push(listed(series.flown_by.iter(), self.limit(LISTED_MAX)));
+        }
+        if let (Some(first), Some(last)) = (series.days.first(), series.days.last()) {
+            facts.push(match series.days.len() {
+                1 => format!("1 day, {first}"),
+                days => format!("{} days, {first} to {last}", grouped(days)),
+            });
+        }
+        let lines: Vec<&SourceLine> = series.lines.iter().collect();
+        let sheets = lines.chunk_by(|one, next| one.file == next.file && one.sheet == next.sheet);
+        facts.extend(sheets.map(|lines| self.location(lines)));
+        format!("{} ({})", series.message, facts.join("; "))
+    }
+
+    /// Formats lines of one file or sheet.
+    fn location(self, lines: &[&SourceLine]) -> String {
+        let SourceLine { file, sheet, .. } = lines[0];
+        let file = if self.names_files { format!("{file} ") } else { String::new() };
+        let noun = sheet.as_ref().map_or("line".into(), |name| format!("sheet \"{name}\" row"));
+        let plural = if lines.len() == 1 { "" } else { "s" };
+        let numbers = listed(lines.iter().map(|it| it.line), self.limit(LINE_NUMBERS_MAX));
+        format!("{file}{noun}{plural} {numbers}")
+    }
+
+    fn fleet(self, fleet: &Fleet) -> Vec<String> {
+        let name = fleet.aircraft_type.map_or("No aircraft type".into(), |it| format!("Type {it}"));
+        let legs = counted(fleet.legs, "leg", "legs");
+        if let Some(needed) = fleet.airplanes_needed {
+            let airplanes = counted(needed, "airplane", "airplanes");
+            let idle = (needed > 2 * fleet.busy_at_peak).then(|| {
+                let busy = counted(fleet.busy_at_peak, "is", "are");
+                format!(". At most {busy} busy at once, so positioning flights may be missing")
+            });
+            return vec![format!("{name}: {airplanes} for {legs}{}", idle.unwrap_or_default())];
+        }
+        let limit = self.limit(AIRPORTS_MAX);
+        let mut lines =
+            vec![format!("{name}: unknown for {legs}, because arrivals and departures differ")];
+        lines.extend(fleet.unbalanced.iter().take(limit).map(|it| indented(&self.airport(it))));
+        lines
+            .extend(omitted(fleet.unbalanced.len(), limit, "of this type").map(|it| indented(&it)));
+        lines
+    }
+
+    fn airport(self, unbalanced: &UnbalancedAirport) -> String {
+        let UnbalancedAirport { airport, arrivals, departures, flights, .. } = unbalanced;
+        let lack = if arrivals > departures { "no departure after" } else { "no arrival before" };
+        let flight = |series: &Series| {
+            if self.is_verbose || flights.len() == 1 {
+                return self.series(series);
+            }
+            format!("{} ({})", series.message, counted(series.days.len(), "day", "days"))
+        };
+        format!(
+            "{airport} has {} and {}: {lack} {}",
+            counted(arrivals, "arrival", "arrivals"),
+            counted(departures, "departure", "departures"),
+            listed(flights.iter().map(flight), self.limit(LISTED_MAX))
+        )
+    }
+
+    fn file_warnings(self, check: &Check) -> Vec<String> {
+        let (mut lines, limit) = (check.warnings.clone(), self.limit(WARNING_LINES_MAX));
+        for file in check.files.iter().filter(|file| file.is_loaded) {
+            for warning in warnings(file) {
+                let text = format!("{}: {warning}", file.path.display());
+                lines.extend(text.lines().take(limit).map(str::to_owned));
+                let more = omitted(text.lines().count(), limit, "in this warning");
+                lines.extend(more.map(|it| indented(&it)));
+            }
+        }
+        lines
+    }
+
+    /// Returns the section that states how each file was read.
+    fn reading(self, check: &Check) -> Option<String> {
+        let mut lines = Vec::new();
+        for file in check.files.iter().filter(|file| self.is_verbose && !file.notices.is_empty()) {
+            lines.push(file.path.display().to_string());
+            lines.extend(notices(file).map(|notice| indented(&notice)));
+        }
+        section("Files", lines)
+    }
+}
+
+/// Returns the last line of a shortened list.
+fn omitted(count: usize, shown: usize, scope: &str) -> Option<String> {
+    let more = count.saturating_sub(shown);
+    (more > 0).then(|| format!("… and {} more {scope}. Add --verbose to see all.", grouped(more)))
+}
