@@ -132,7 +132,8 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
             )
         }
     };
-    let layouts = open.iter().filter_map(|it| {
+    // If two answers concern one column, that of the earlier question is merged last and prevails.
+    let layouts = open.iter().rev().filter_map(|it| {
         if let Answer::Layout(layout) = &it.choices.first()?.answer { Some(layout) } else { None }
     });
     let (count, merged) = layouts.fold((0, Layout::default()), |(count, mut merged), layout| {

@@ -1,10 +1,11 @@
 //! Reads the flight of each row. Its carrier, number and suffix can be in one cell or in three.
 
-use rotabase_engine::schedule::{Carrier, FlightId, Suffix};
+use rotabase_engine::schedule::{Carrier, FlightId, FlightNumber, Suffix};
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 
 use crate::field::{Field, Role};
 use crate::findings::quoted;
+use crate::layout::ColumnLayout;
 use crate::parsed::Parsed;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
@@ -17,6 +18,8 @@ pub(crate) struct Flights<'s> {
     suffixes: Parsed<'s, Suffix>,
     /// The carrier of the flights that have none.
     carrier: Option<Carrier>,
+    /// Whether a row may lack its flight number.
+    allows_unnumbered: bool,
 }
 
 impl<'s> Flights<'s> {
@@ -33,23 +36,30 @@ impl<'s> Flights<'s> {
             .map(|it| it.trim().parse().map_err(|_| invalid(it)))
             .transpose()?;
         let mut carriers = sheet.parse(ColumnId::Carrier, CARRIER, |text| text.parse().ok());
+        let numbers_all = sheet.numbers_flights() && flights.field.is_none_or(Field::is_empty);
+        let needs_carrier =
+            |row| numbers_all || flights.valid(row).is_some_and(|it| it.carrier.is_none());
         let lacking = |carriers: &Parsed<'_, Carrier>| {
-            let lacks = |row: &&usize| {
-                flights.valid(**row).is_some_and(|it| it.carrier.is_none())
-                    && carriers.field.is_none_or(|it| it.value(**row).text().is_empty())
-            };
-            sheet.rows.iter().find(lacks).copied()
+            let is_blank = |row| carriers.field.is_none_or(|it| it.value(row).text().is_empty());
+            sheet.rows.iter().copied().find(|row| needs_carrier(*row) && is_blank(*row))
         };
         if carrier.is_none() && carriers.field.is_none() && lacking(&carriers).is_some() {
             // The statistics of regulators name only the airline that flies.
             carriers = sheet.parse(ColumnId::OperatingCarrier, CARRIER, codes::carrier);
         }
-        match (lacking(&carriers), carrier, flights.field) {
-            (Some(row), None, Some(field)) => ask_for_carrier(sheet, field, row),
-            (Some(_), Some(carrier), _) => {
+        if !sheet.has(ColumnId::Carrier) {
+            sheet.check_assumed_carriers(|row| {
+                carriers.valid(row).copied().or(carrier).filter(|_| needs_carrier(row))
+            });
+        }
+        match (lacking(&carriers), carrier) {
+            (Some(row), None) => {
+                ask_for_carrier(sheet, flights.field.filter(|_| !numbers_all), row);
+            }
+            (Some(_), Some(carrier)) => {
                 sheet.state_reading(format!("Flights without a carrier belong to {carrier}."));
             }
-            (None, Some(_), _) => {
+            (None, Some(_)) if sheet.rows.iter().all(|row| flights.valid(*row).is_some()) => {
                 sheet.ignore(|| "the given carrier (all flights have one)".to_owned());
             }
             _ => {}
@@ -59,6 +69,7 @@ impl<'s> Flights<'s> {
             carriers,
             suffixes: sheet.parse(ColumnId::Suffix, "a suffix such as A", |text| text.parse().ok()),
             carrier,
+            allows_unnumbered: sheet.numbers_flights(),
         })
     }
 
@@ -68,8 +79,26 @@ impl<'s> Flights<'s> {
             || self.flights.values.iter().flatten().any(|it| it.suffix != Suffix::NONE)
     }
 
+    /// Returns the numbers that the sheet has.
+    pub(crate) fn numbers(&self) -> impl Iterator<Item = FlightNumber> {
+        self.flights.values.iter().flatten().map(|it| it.number)
+    }
+
+    /// Returns whether the legs of a row are to be numbered, which requires a carrier.
+    pub(crate) fn is_unnumbered(&self, row: usize) -> bool {
+        self.allows_unnumbered
+            && matches!(self.flights.get(row), Ok(None))
+            && (self.carrier.is_some() || self.carriers.valid(row).is_some())
+    }
+
+    /// Returns the flight of a row. If the row [is unnumbered](Self::is_unnumbered), the caller must replace the number.
     pub(crate) fn of(&self, row: usize) -> Result<FlightId> {
-        let Flight { carrier, number, suffix } = *self.flights.required(row)?;
+        let Flight { carrier, number, suffix } = if self.is_unnumbered(row) {
+            let number = FlightNumber::new(1).expect("1 is a flight number");
+            Flight { carrier: None, number, suffix: Suffix::NONE }
+        } else {
+            *self.flights.required(row)?
+        };
         let contradiction = |name: &str, other: &str| {
             self.flights
                 .invalid(row, &format!("the flight contradicts the {name} {}", quoted(other)))
@@ -103,36 +132,34 @@ impl<'s> Flights<'s> {
 }
 
 /// Asks for the carrier that the flight in `row` lacks.
-fn ask_for_carrier(sheet: &Sheet<'_>, field: &Field<'_>, row: usize) {
-    let names = sheet
-        .fields
-        .iter()
-        .find(|it| matches!(it.role, Role::Unfit(it) if it.id == ColumnId::Carrier));
-    let choices = [Choice {
+fn ask_for_carrier(sheet: &Sheet<'_>, flights: Option<&Field<'_>>, row: usize) {
+    let mut choices = Vec::new();
+    if let Some(column) = sheet.table.get(ColumnId::Carrier) {
+        choices.extend(sheet.unused_like(column.id).map(|it| sheet.choice_to_use(it, column)));
+    }
+    choices.push(Choice {
         text: "All such flights belong to one airline".to_owned(),
         answer: Answer::Carrier,
-    }]
-    .into_iter();
-    let translated = names.and_then(|field| {
-        let values = [(field.texts().next()?.text().to_owned(), "RB".to_owned())].into();
-        let choices =
-            crate::ColumnLayout { values, ..crate::ColumnLayout::named(ColumnId::Carrier.name()) };
-        Some(
-            sheet
-                .choice_for(
-                    format!("Replace each name in {} with its code, as in", field.name()),
-                    &[field],
-                    &choices,
-                )
-                .into_example(),
-        )
     });
-    let text =
-        format!("{}: flight {} has no carrier", sheet.place(field, row), field.value(row).text());
-    sheet.ask(
-        SqlState::NOT_NULL_VIOLATION,
-        text,
-        choices.chain(translated).collect(),
-        First::IsNotCustomary,
-    );
+    choices.extend(choice_to_replace_names(sheet));
+    let text = match flights {
+        Some(field) => format!(
+            "{}: flight {} has no carrier",
+            sheet.place(field, row),
+            field.value(row).text()
+        ),
+        None => format!("the leg in line {} has no carrier", sheet.grid.lines[row]),
+    };
+    sheet.ask(SqlState::NOT_NULL_VIOLATION, text, choices, First::IsNotCustomary);
+}
+
+/// Returns an example of a layout that gives codes to the airlines, if a column has their names.
+fn choice_to_replace_names(sheet: &Sheet<'_>) -> Option<Choice> {
+    let has_names =
+        |field: &&Field<'_>| matches!(field.role, Role::Unfit(it) if it.id == ColumnId::Carrier);
+    let field = sheet.fields.iter().find(has_names)?;
+    let values = [(field.texts().next()?.text().to_owned(), "RB".to_owned())].into();
+    let choices = ColumnLayout { values, ..ColumnLayout::named(ColumnId::Carrier.name()) };
+    let text = format!("Replace each name in {} with its code, as in", field.name());
+    Some(sheet.choice_for(text, &[field], &choices).into_example())
 }

@@ -36,6 +36,8 @@ pub(crate) enum CellKind {
     Text,
     /// A time of day whose format hides the whole days that it also holds.
     HiddenDays,
+    /// A date with a time, whose format shows only the time.
+    HiddenDate,
     /// A cell without a usable value. The text completes the sentence "cell B7 …".
     Fault,
 }
@@ -117,6 +119,8 @@ pub(crate) struct Grid {
     pub(crate) widths: Vec<u16>,
     /// The lines that the spreadsheet hides, in ascending order.
     pub(crate) hidden: Vec<RangeInclusive<u32>>,
+    /// The line and the 0-based column of each struck-through value, in ascending order.
+    pub(crate) struck: Vec<(u32, usize)>,
 }
 
 impl Grid {

@@ -109,6 +109,14 @@ pub(crate) struct Assignment {
     pub(crate) fit: Fit,
 }
 
+impl Assignment {
+    /// Returns whether the sheet has all columns of legs, except perhaps their flights.
+    pub(crate) fn lacks_only_flights(&self) -> bool {
+        let has = |id| id == ColumnId::FlightNumber || user_of(&self.roles, id).is_some();
+        self.table.has_legs() && self.table.missing(has).is_empty()
+    }
+}
+
 /// The inputs for matching one sheet.
 pub(crate) struct Matcher<'m> {
     pub(crate) fields: &'m [Field<'m>],
@@ -206,6 +214,9 @@ impl Matcher<'_> {
     fn rank(&self, field: &Field<'_>, column: &'static Column, is_named: bool) -> Option<Rank> {
         let meaning = &field.meaning;
         if meaning.is_number && matches!(column.kind, Kind::Time(_)) {
+            return None;
+        }
+        if column.kind == Kind::Flight && field.counts_flights() {
             return None;
         }
         let patterns =

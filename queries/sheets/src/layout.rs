@@ -31,6 +31,12 @@ pub struct Layout {
     /// Whether the hidden rows of a workbook are loaded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub hidden_rows: Option<bool>,
+    /// Whether the rows with struck-through values are loaded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub struck_rows: Option<bool>,
+    /// The first number for legs without a flight number. Without it, such legs are refused.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub number_flights_from: Option<u16>,
     /// The clock of the times whose column states none, as in [`ColumnLayout::time_mode`].
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_mode: Option<String>,
@@ -91,6 +97,8 @@ impl Layout {
         self.heading_line = other.heading_line.or(self.heading_line);
         self.hidden_rows = other.hidden_rows.or(self.hidden_rows);
         self.time_mode = other.time_mode.clone().or(self.time_mode.take());
+        self.struck_rows = other.struck_rows.or(self.struck_rows);
+        self.number_flights_from = other.number_flights_from.or(self.number_flights_from);
         self.days = other.days.clone().or(self.days.take());
         self.zones.extend(other.zones.clone());
         for (key, choices) in &other.columns {

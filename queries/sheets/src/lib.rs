@@ -7,7 +7,7 @@
 //! 1. **One reading per column.** Each notation is tried on all cells of a column (`notation`).
 //! 2. **No default for a meaning.** A missing time mode, time zone, date or end of a period is a [`Question`].
 //! 3. **Unused data must agree.** Other times, block times and weekdays are checked against the legs (`legs::checks`), and
-//!    other columns of dates, times or statuses are questions (`unused`).
+//!    other columns of dates, times or statuses are questions (`unused`). So are rival columns that differ (`rivals`).
 //! 4. **Only the set of rows matters.** No step depends on the order of rows or columns, and the result is sorted.
 //!
 //! # Stages
@@ -42,6 +42,8 @@ mod parsed;
 mod plain;
 mod recognise;
 mod report;
+mod rivals;
+mod row_dates;
 mod rows;
 mod sheet;
 pub mod stamps;
@@ -53,7 +55,7 @@ mod words;
 mod workbook;
 mod zones;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{Read, Seek};
 
 use fleet::Fleet;
@@ -64,7 +66,7 @@ pub use layout::{ColumnLayout, Layout};
 pub use options::{DateOrder, Options, Stored, TimeMode};
 use recognise::{Recognised, layout_of, recognise};
 pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Topic};
-use rotabase_engine::schedule::{AirportCode, TimeZoneName};
+use rotabase_engine::schedule::{AirportCode, FlightNumber, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
 use rotabase_values::wording::counted_plain;
@@ -145,6 +147,8 @@ impl<'m> Budget<'m> {
 struct Known {
     zones: BTreeMap<AirportCode, TimeZoneName>,
     fleet: Fleet,
+    /// The flight numbers that are taken, which no leg without one gets.
+    flight_numbers: BTreeSet<FlightNumber>,
     /// The last day of open-ended periods.
     horizon: Option<i64>,
 }
@@ -244,6 +248,7 @@ pub fn read(
     let mut known = Known {
         zones: stored.zones,
         fleet: Fleet::new(&stored.registrations),
+        flight_numbers: BTreeSet::new(),
         horizon: horizon.map(|(_, last)| last),
     };
     let file = File::load(input, options, u32::MAX, budget)?;
@@ -314,12 +319,11 @@ fn read_sheet<'g>(
     let mut sheet = Sheet::new(found, assignment.table, options, calendar);
     let is_complete = sheet.check_required();
     sheet.calendar.order = sheet.date_order();
-    for (used, other) in assignment.ties {
-        sheet.check_tie(&sheet.fields[used], &sheet.fields[other]);
-    }
+    sheet.check_rivals(&assignment.ties);
     assignment.doubtful.into_iter().for_each(|at| sheet.check_doubtful(&sheet.fields[at]));
     sheet.check_name();
     sheet.check_hidden_rows();
+    sheet.check_struck_rows();
     sheet.check_unused();
     let mut rows = match sheet.table.has_legs() {
         true => legs::read(&sheet, known, budget)?,

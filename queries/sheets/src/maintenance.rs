@@ -65,7 +65,7 @@ impl<'s> Periods<'s> {
             )
         };
         let bases = sheet
-            .time_bases([timed(0)?, timed(1)?], &|row| zones.name(*airports.valid(row)?))?
+            .time_bases([timed(0)?, timed(1)?], &|row| zones.name(*airports.valid(row)?), &|| None)?
             .map(|it| it.unwrap_or(UTC));
         let covers_last_day = covers_last_day(sheet, &dates, &clocks[1])?;
         Ok(Self { dates, clocks, bases, airports, zones, covers_last_day })

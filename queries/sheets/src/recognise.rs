@@ -70,13 +70,7 @@ pub(crate) fn recognise<'g>(
     let mut found: Vec<Recognised<'g>> = with_content
         .map(|(index, (sheet, layout))| Recognised::new(index, sheet, layout, calendar, fleet))
         .collect::<Result<_>>()?;
-    if found.iter().all(|it| it.assignment.is_err()) {
-        for sheet in &mut found {
-            if let Some(reserve) = sheet.reserve.take() {
-                sheet.assignment = Ok(reserve);
-            }
-        }
-    }
+    use_reserves(&mut found);
     for sheet in &mut found {
         let Ok(Assignment { table, roles, .. }) = &sheet.assignment else { continue };
         for (field, role) in sheet.fields.iter_mut().zip(roles) {
@@ -112,6 +106,20 @@ pub(crate) fn recognise<'g>(
         }
     }
     check_keys(layout, sheets, &found).map(|()| found)
+}
+
+/// Reads the sheets with incomplete headings if the file has no others, or if they are its only legs and get numbers.
+fn use_reserves(found: &mut [Recognised<'_>]) {
+    let has_no_table = found.iter().all(|it| it.table().is_none());
+    let has_no_legs = !found.iter().any(|it| it.table().is_some_and(Table::has_legs));
+    for sheet in found {
+        let Some(reserve) = sheet.reserve.take() else { continue };
+        let is_numbered =
+            sheet.layout.number_flights_from.is_some() && reserve.lacks_only_flights();
+        if has_no_table || (has_no_legs && is_numbered) {
+            sheet.assignment = Ok(reserve);
+        }
+    }
 }
 
 /// Fails for a key of the layout that selects nothing, because it is probably mistyped.

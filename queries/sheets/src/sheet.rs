@@ -1,6 +1,7 @@
 //! A sheet whose table is known: its data rows, and the means to report on them.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::wording::counted_plain;
@@ -27,6 +28,15 @@ const NOTES_MAX: usize = 100;
 pub(crate) enum First {
     IsCustomary,
     IsNotCustomary,
+}
+
+/// The reason for which a layout skips a row.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Skip {
+    /// The field at this position has one of its skipped values.
+    ByField(usize),
+    Hidden,
+    Struck,
 }
 
 pub(crate) struct Sheet<'g> {
@@ -56,41 +66,66 @@ impl<'g> Sheet<'g> {
         let (rows, notes, findings) = Default::default();
         let mut sheet =
             Self { name, table, options, layout, grid, fields, rows, notes, calendar, findings };
-        let (mut rows, mut notes, mut skipped) =
-            (Vec::new(), Vec::new(), vec![0_u64; sheet.fields.len() + 1]);
+        let (mut rows, mut notes) = (Vec::new(), Vec::new());
+        let mut skipped: BTreeMap<Skip, u64> = BTreeMap::new();
         let read: Vec<&Field<'_>> = sheet.read_fields().collect();
-        let skipping: Vec<(usize, &Field<'_>)> =
-            sheet.fields.iter().enumerate().filter(|(_, it)| !it.choices.skip.is_empty()).collect();
-        let is_read = |row: &usize| {
-            *row < head_rows || edited_rows.as_ref().is_none_or(|it| it.contains(row))
-        };
-        for row in (0..grid.lines.len()).filter(|row| row + 1 != head_rows).filter(is_read) {
-            if let Some(reason) =
-                if row < head_rows { Some("title") } else { sheet.reason_to_ignore(row, &read) }
-            {
+        for row in 0..grid.lines.len() {
+            let is_in_head = row < head_rows;
+            let is_unedited =
+                !is_in_head && edited_rows.as_ref().is_some_and(|it| !it.contains(&row));
+            if row + 1 == head_rows || is_unedited {
+                continue;
+            }
+            let ignored =
+                if is_in_head { Some("title") } else { sheet.reason_to_ignore(row, &read) };
+            if let Some(reason) = ignored {
                 let Some((_, text)) = grid.texts(row).next() else { continue };
                 sheet.ignore(|| format!("line {} ({reason}): {}", grid.lines[row], quoted(text)));
                 notes.extend(grid.texts(row).map(|(_, text)| text).take(NOTES_MAX - notes.len()));
-            } else if let Some((at, _)) = skipping
-                .iter()
-                .find(|(_, it)| it.choices.skip.iter().any(|text| text == it.value(row).text()))
-            {
-                skipped[*at] += 1;
-            } else if layout.hidden_rows == Some(false) && grid.is_hidden(grid.lines[row]) {
-                skipped[sheet.fields.len()] += 1;
+            } else if let Some(skip) = sheet.reason_to_skip(row) {
+                *skipped.entry(skip).or_default() += 1;
             } else {
                 rows.push(row);
             }
         }
-        for (at, count) in skipped.into_iter().enumerate().filter(|(_, count)| *count > 0) {
-            let reason = sheet
-                .fields
-                .get(at)
-                .map_or_else(|| "hidden".to_owned(), |it| format!("skipped by {}", it.name()));
+        for (skip, count) in skipped {
+            let reason = match skip {
+                Skip::ByField(at) => format!("skipped by {}", sheet.fields[at].name()),
+                Skip::Hidden => "hidden".to_owned(),
+                Skip::Struck => "struck through".to_owned(),
+            };
             sheet.ignore(|| format!("{} ({reason})", counted_plain(count, "row", "rows")));
         }
         sheet.fields.iter_mut().for_each(|field| field.count(rows.iter().copied()));
         Self { rows, notes, ..sheet }
+    }
+
+    fn reason_to_skip(&self, row: usize) -> Option<Skip> {
+        let skips =
+            |field: &Field<'_>| field.choices.skip.iter().any(|it| it == field.value(row).text());
+        if let Some(at) = self.fields.iter().position(skips) {
+            Some(Skip::ByField(at))
+        } else if self.layout.hidden_rows == Some(false)
+            && self.grid.is_hidden(self.grid.lines[row])
+        {
+            Some(Skip::Hidden)
+        } else if self.layout.struck_rows == Some(false) && self.is_struck(row) {
+            Some(Skip::Struck)
+        } else {
+            None
+        }
+    }
+
+    /// Returns whether an imported value of a row is struck through.
+    pub(crate) fn is_struck(&self, row: usize) -> bool {
+        let (struck, line) = (&self.grid.struck, self.grid.lines[row]);
+        !struck.is_empty()
+            && self.read_fields().any(|it| struck.binary_search(&(line, it.at)).is_ok())
+    }
+
+    /// Returns whether legs without a flight number get one.
+    pub(crate) fn numbers_flights(&self) -> bool {
+        self.table.has_legs() && self.layout.number_flights_from.is_some()
     }
 
     /// Returns the fields whose cells the table reads.

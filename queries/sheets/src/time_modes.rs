@@ -1,4 +1,5 @@
-//! Determines the clock of each column of times: from the layout, its heading, the options or the sheet's title.
+//! Determines the clock of each column of times: from the layout, its heading, the options, the sheet's title or its
+//! block times.
 
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::{Result, SqlState};
@@ -66,63 +67,36 @@ pub(crate) fn ends_in_half_day(text: &str) -> bool {
 
 impl Sheet<'_> {
     /// Returns the clock of each column for the cells that state none, or `None` where the user must still answer.
-    /// `zone_in` names the time zone of a row's local time, for the example.
+    /// `zone_in` names the time zone of a row's local time, for the example. `fitting` returns the mode that the block times prove.
     pub(crate) fn time_bases<const N: usize>(
         &self,
         columns: [&Parsed<'_, Moment>; N],
         zone_in: &dyn Fn(usize) -> Option<String>,
+        fitting: &dyn Fn() -> Option<TimeMode>,
     ) -> Result<[Option<TimeBase>; N]> {
         self.check_half_days(&columns);
         let stated = self.stated_bases();
-        let note = stated.first().filter(|(_, first)| stated.iter().all(|(_, it)| it == first));
-        let option = self
-            .layout
-            .time_mode
-            .as_deref()
-            .map(parse)
-            .transpose()?
-            .or(self.options.time_mode.map(of_option));
+        let of_layout = self.layout.time_mode.as_deref().map(parse).transpose()?;
+        let option = of_layout.clone().or(self.options.time_mode.map(of_option));
+        let general = match (&option, stated.first()) {
+            (Some(_), _) => option.clone(),
+            (None, Some((_, first))) if stated.iter().all(|(_, it)| it == first) => first.clone(),
+            (None, Some(_)) => None,
+            (None, None) => fitting().inspect(|it| self.report_fitting(*it)).map(of_option),
+        };
         let (mut bases, mut open) = ([const { Some(UTC) }; N], Vec::new());
         for (column, base) in columns.into_iter().zip(&mut bases) {
             let Some(field) = column.field else { continue };
-            let bare = column
-                .values
-                .iter()
-                .zip(&field.values)
-                .find(|(moment, _)| moment.as_ref().is_some_and(|it| it.base.is_none()));
+            let mut cells = column.values.iter().zip(&field.values);
+            let bare =
+                cells.find(|(moment, _)| moment.as_ref().is_some_and(|it| it.base.is_none()));
             let Some((Some(moment), value)) = bare else { continue };
-            let own = own_base(field)?;
-            let general = option.clone().or(note.and_then(|it| it.1.clone()));
-            *base =
-                own.clone().or(general
-                    .filter(|_| !field.meaning.names_zone || self.layout.time_mode.is_some()));
-            let Some(base) = base else {
-                open.push((field, value.row, moment));
-                continue;
-            };
-            self.state_reading(format!("The times in {} are in {}.", field.name(), base.title()));
-            if let Some((text, stated)) =
-                stated.iter().find(|(_, stated)| own.is_none() && stated.as_ref() != Some(base))
-            {
-                self.doubt(|| {
-                    format!(
-                        "{} was read in {}, although {} suggests {}",
-                        field.name(),
-                        base.title(),
-                        text,
-                        stated.as_ref().map_or_else(|| "a time zone".to_owned(), TimeBase::title)
-                    )
-                });
-            } else if field.choices.time_mode.is_none()
-                && option.as_ref().is_some_and(|it| it != base)
-            {
-                self.doubt(|| {
-                    format!(
-                        "{} was read in {}, as its heading states, and not in the given time mode",
-                        field.name(),
-                        base.title()
-                    )
-                });
+            // Only a layout overrules the abbreviation of a time zone in a heading.
+            let fallback = if field.meaning.names_zone { &of_layout } else { &general };
+            *base = own_base(field)?.or(fallback.clone());
+            match base {
+                Some(base) => self.report_base(field, base, option.as_ref(), &stated),
+                None => open.push((field, value.row, moment)),
             }
         }
         if let Some((field, row, moment)) = open.first() {
@@ -138,6 +112,38 @@ impl Sheet<'_> {
             );
         }
         Ok(if self.options.assumes_answers { bases.map(|it| it.or(Some(UTC))) } else { bases })
+    }
+
+    fn report_fitting(&self, mode: TimeMode) {
+        self.state_reading(format!("Only {} fits the block times.", of_option(mode).title()));
+        if mode == TimeMode::Utc {
+            let text = "the times were read in UTC, which fits the block times, as any other single time zone would";
+            self.doubt(|| text.to_owned());
+        }
+    }
+
+    /// States the clock of a column, and warns if the user's `option` or a `stated` clock differs.
+    fn report_base(
+        &self,
+        field: &Field<'_>,
+        base: &TimeBase,
+        option: Option<&TimeBase>,
+        stated: &[(String, Option<TimeBase>)],
+    ) {
+        let (name, title) = (field.name(), base.title());
+        self.state_reading(format!("The times in {name} are in {title}."));
+        if field.choices.time_mode.is_some() {
+            return;
+        }
+        if field.meaning.base.is_some() {
+            if option.is_some_and(|it| it != base) {
+                self.doubt(|| format!("{name} was read in {title}, as its heading states, and not in the given time mode"));
+            }
+        } else if let Some((text, other)) = stated.iter().find(|(_, it)| it.as_ref() != Some(base))
+        {
+            let other = other.as_ref().map_or_else(|| "a time zone".to_owned(), TimeBase::title);
+            self.doubt(|| format!("{name} was read in {title}, although {text} suggests {other}"));
+        }
     }
 
     /// Returns the notes and the cells of unused columns that name a clock. An abbreviation such as `IST` has no certain one.

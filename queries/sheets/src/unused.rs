@@ -8,16 +8,17 @@ use crate::findings::{listed, quoted};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
 use crate::notation::MIXED;
 use crate::report::Choice;
+use crate::row_dates::RowDates;
 use crate::sheet::{First, Sheet};
 use crate::tables::{Column, ColumnId, Kind, Usage, WEEKDAY_COLUMNS};
 use crate::time_modes::ends_in_half_day;
 use crate::values::days::DAYS;
 use crate::values::times::TIMES;
-use crate::values::{codes, is_digits, whole_number};
+use crate::values::{is_digits, whole_number};
 use crate::words::{Stage, folded};
 
 /// The maximum number of columns or values that a question offers.
-const OFFERED_MAX: usize = 5;
+pub(crate) const OFFERED_MAX: usize = 5;
 
 /// The maximum number of questions about unused columns. A sheet with more has another shape than a table.
 const QUESTIONS_MAX: usize = 40;
@@ -39,9 +40,15 @@ fn is_false(text: &str) -> bool {
 impl Sheet<'_> {
     /// Asks for the required columns that the sheet lacks. Returns whether it has all.
     pub(crate) fn check_required(&self) -> bool {
-        let missing = self.table.missing(|id| self.has(id));
+        let is_numbered = |id| id == ColumnId::FlightNumber && self.numbers_flights();
+        let missing = self.table.missing(|id| self.has(id) || is_numbered(id));
+        // The first choices of all questions form one layout, so each proposes another field.
+        let mut proposed = Vec::new();
         for column in &missing {
-            let mut choices: Vec<Choice> = self.choices_for(column).collect();
+            let fields = self.fields_for(column, &proposed);
+            proposed.extend(fields.first().map(|it| it.at));
+            let mut choices: Vec<Choice> =
+                fields.iter().map(|it| self.choice_to_use(it, column)).collect();
             if choices.is_empty() {
                 let layout = Layout::of_column("HEADING", ColumnLayout::named(column.name));
                 let text = "No column has such values. Add one, or select it by its heading or letter, as in";
@@ -50,6 +57,10 @@ impl Sheet<'_> {
             if self.read_fields().next().is_none() && self.layout.heading_line.is_none() {
                 let layout = Layout { heading_line: Some(0), ..Layout::default() };
                 choices.push(self.choice("The file has no headings", layout));
+            }
+            if column.id == ColumnId::FlightNumber && self.table.has_legs() {
+                let layout = Layout { number_flights_from: Some(1), ..Layout::default() };
+                choices.push(self.choice("The legs have no flight numbers. Number them", layout));
             }
             choices.extend(self.choice_to_skip());
             let text = format!("{} needs the column {}", self.table.title, column.title());
@@ -72,49 +83,25 @@ impl Sheet<'_> {
         };
         let mut own = self.choice_to_use(field, column);
         own.text.push_str(", and skip the rows with other values");
-        let choices = [own].into_iter().chain(self.choices_for(column)).collect();
+        let mut choices = vec![own];
+        choices
+            .extend(self.fields_for(column, &[]).iter().map(|it| self.choice_to_use(it, column)));
         let text =
             format!("most values in {} are not of the kind {}", field.name(), column.title());
         self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
     }
 
-    /// Returns the choices of unused fields whose values fit a column.
-    fn choices_for(&self, column: &'static Column) -> impl Iterator<Item = Choice> {
-        let is_free = move |field: &&Field<'_>| {
-            field.column().is_none() && !field.is_empty() && field.fits(column, &self.calendar)
+    /// Returns the unused fields whose values fit a column, with the likeliest first and those at the positions `taken` last.
+    pub(crate) fn fields_for(&self, column: &'static Column, taken: &[usize]) -> Vec<&Field<'_>> {
+        let unused = self.fields.iter().filter(|it| it.column().is_none() && !it.is_empty());
+        let mut fields: Vec<_> = unused.filter(|it| it.fits(column, &self.calendar)).collect();
+        let is_likely = |field: &Field<'_>| match column.kind {
+            Kind::Time(_) => field.is_mostly(|text| any_moment(text, &self.calendar).is_some()),
+            _ => field.has_shape_of(column.id),
         };
-        let free = self.fields.iter().filter(is_free).take(OFFERED_MAX);
-        free.map(move |field| self.choice_to_use(field, column))
-    }
-
-    /// Asks which of two equally good columns is meant, unless they agree.
-    pub(crate) fn check_tie(&self, used: &Field<'_>, other: &Field<'_>) {
-        let Some(column) = used.column() else { return };
-        let differs = |row: &&usize| {
-            let (one, other) = (used.value(**row).text(), other.value(**row).text());
-            one != other
-                && (column.kind != Kind::Airport || codes::airport(one) != codes::airport(other))
-        };
-        let Some(row) = self.rows.iter().find(differs) else { return };
-        let choice = |chosen: &Field<'_>, ignored: &Field<'_>| {
-            let mut layout = Layout::of_column(&chosen.key, ColumnLayout::named(column.name));
-            layout.merge(&Layout::of_column(&ignored.key, ColumnLayout::named(IGNORED)));
-            self.choice(
-                format!(
-                    "Read column {}, with {}",
-                    column_letters(chosen.at),
-                    self.example(chosen, *row)
-                ),
-                layout,
-            )
-        };
-        let text = format!("{} and {} can both be {}", used.name(), other.name(), column.title());
-        self.ask(
-            SqlState::BAD_COPY_FILE_FORMAT,
-            text,
-            vec![choice(used, other), choice(other, used)],
-            First::IsCustomary,
-        );
+        fields.sort_by_cached_key(|it| (taken.contains(&it.at), !is_likely(it)));
+        fields.truncate(OFFERED_MAX);
+        fields
     }
 
     /// Asks whether the values under a heading such as "Aircraft" are registrations.
@@ -152,6 +139,23 @@ impl Sheet<'_> {
             vec![choice("Load", true), choice("Skip", false)],
             First::IsCustomary,
         );
+    }
+
+    /// Asks about struck-through rows, which planners use for cancelled flights and for finished work alike.
+    pub(crate) fn check_struck_rows(&self) {
+        if self.layout.struck_rows.is_some() {
+            return;
+        }
+        let mut struck = self.rows.iter().filter(|row| self.is_struck(**row));
+        let Some(first) = struck.next().map(|row| self.grid.lines[*row]) else { return };
+        let rows = counted_plain(struck.count() + 1, "row has", "rows have");
+        let choice = |verb: &str, loads| {
+            let layout = Layout { struck_rows: Some(loads), ..Layout::default() };
+            self.choice(format!("{verb} these rows, such as line {first}"), layout)
+        };
+        let choices = vec![choice("Load", true), choice("Skip", false)];
+        let text = format!("{rows} struck-through values");
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
     }
 
     /// Asks whether to load a sheet whose name marks its rows as not operating.
@@ -326,6 +330,12 @@ impl Sheet<'_> {
             Role::Unused(Some(column)) => {
                 ("values that may matter", std::slice::from_ref(&column.kind))
             }
+            _ if field.is_mostly(is_timed) && self.is_mere_record(field) => {
+                let name = field.name();
+                return self.doubt(|| {
+                    format!("{name} is ignored, but has dates or times, such as {example}")
+                });
+            }
             _ if field.is_mostly(is_timed) => (
                 "dates or times",
                 &[Kind::Date, Kind::Instant, Kind::Clock, Kind::BlockTime, Kind::Minutes],
@@ -346,21 +356,39 @@ impl Sheet<'_> {
             }
             _ => return,
         };
-        let is_offered = |column: &&'static Column| {
-            (kinds.contains(&column.kind)
-                || matches!(column.kind, Kind::Time(_)) && kinds.len() > 1)
-                && !self.has(column.id)
-                && field.fits(column, calendar)
-        };
-        let uses = self
-            .table
-            .columns
-            .iter()
-            .filter(is_offered)
-            .take(OFFERED_MAX + 2)
-            .map(|column| self.choice_to_use(field, column));
-        let choices = [self.choice_to_ignore(field)].into_iter().chain(uses).collect();
         let text = format!("{} is not used, but has {what}, such as {example}", field.name());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(
+            SqlState::BAD_COPY_FILE_FORMAT,
+            text,
+            self.choices_among(field, kinds),
+            First::IsCustomary,
+        );
+    }
+
+    /// Returns the choices to ignore a field, or to use it as a missing column of one of the `kinds`.
+    fn choices_among(&self, field: &Field<'_>, kinds: &[Kind]) -> Vec<Choice> {
+        let is_wanted = |column: &&Column| match column.kind {
+            Kind::Time(_) => kinds.contains(&Kind::Clock),
+            kind => kinds.contains(&kind),
+        };
+        let missing = self.table.columns.iter().filter(is_wanted).filter(|it| !self.has(it.id));
+        let fitting =
+            missing.filter(|it| field.fits(it, &self.calendar)).take(WEEKDAY_COLUMNS.len());
+        let uses = fitting.map(|column| self.choice_to_use(field, column));
+        [self.choice_to_ignore(field)].into_iter().chain(uses).collect()
+    }
+
+    /// Returns whether a further column of dates or times cannot change the legs: they have scheduled times of their own,
+    /// and it has no later date, which could end a period.
+    fn is_mere_record(&self, field: &Field<'_>) -> bool {
+        let is_scheduled =
+            |id| self.field(id).is_some_and(|it| it.meaning.stage < Stage::Estimated);
+        let has_end = is_scheduled(ColumnId::ArrivalTime) || is_scheduled(ColumnId::BlockTime);
+        let names_schedule = field.meaning.stage == Stage::Scheduled
+            || field.meaning.has_any(&["period", "from", "to"]);
+        is_scheduled(ColumnId::DepartureTime)
+            && has_end
+            && !names_schedule
+            && !RowDates::read(self).may_precede(field)
     }
 }

@@ -27,7 +27,7 @@ use crate::values::times::{Moment, TIMES, TimeBase};
 use crate::words::Stage;
 
 /// The greatest difference of block times that rounding explains, as in 1.6 hours for 95 minutes.
-const ROUNDING_MAX: i64 = 3 * MINUTE;
+pub(super) const ROUNDING_MAX: i64 = 3 * MINUTE;
 
 /// The greatest distance between a day of origin and its departure that is no contradiction.
 const ORIGIN_DAYS_MAX: i64 = 2;
@@ -199,7 +199,11 @@ impl<'s> Checks<'s> {
                 });
                 if let Some(row) = several {
                     let timetable = sheet.choice(
-                        "The rows are a timetable, whose periods begin on their dates",
+                        if sheet.has(ColumnId::DayOfOrigin) {
+                            "The rows are a timetable, whose periods begin on their dates"
+                        } else {
+                            "The rows are a timetable"
+                        },
                         Layout {
                             table: Some(TableId::Timetable.name().to_owned()),
                             ..Layout::default()

@@ -229,7 +229,10 @@ impl<'s> Dates<'s> {
             };
             (first, last.ok_or_else(|| self.first.invalid(row, "the period has no end"))?)
         } else if let Some(period) = self.sheet.calendar.period.filter(|_| self.is_given) {
-            period
+            match self.last.get(row)? {
+                Some(End::Day(last)) => (period.0, period.1.min(*last)),
+                _ => period,
+            }
         } else if let Some(field) = self.day.field {
             let Moment { date, clock, .. } = *self.day.required(row)?;
             if let Some(date) = date.filter(|_| clock.unwrap_or(0) != 0) {

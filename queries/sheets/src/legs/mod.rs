@@ -1,8 +1,11 @@
 //! Reads a sheet of legs or a timetable.
 
+mod cell_dates;
 mod checks;
 mod dates;
+mod fitting_mode;
 mod timing;
+mod unnumbered;
 mod weekdays;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,6 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checks::{Checks, ReadLeg};
 use dates::Dates;
 pub(crate) use dates::date;
+use rotabase_engine::schedule::AirportCode;
 use rotabase_values::Datum;
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::{Result, SqlError, SqlState};
@@ -105,13 +109,20 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         Ok(())
     })?;
     checks.finish();
-    if !without_zone.is_empty() {
-        sheet.doubt(|| format!("no time zone is known for {}, so the day of origin there is the date of the written time", listed(without_zone.iter())));
-    }
+    warn_of_missing_zones(sheet, &without_zone);
+    known.flight_numbers.extend(flights.numbers());
+    unnumbered::number(sheet, &flights, &mut legs, &rows, &mut known.flight_numbers)?;
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
     arrange(&mut legs, &rows, numbering(sheet));
     Ok(Rows { order: Order::Legs(legs), ..rows })
+}
+
+fn warn_of_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
+    if !airports.is_empty() {
+        let airports = listed(airports.iter());
+        sheet.doubt(|| format!("no time zone is known for {airports}, so the day of origin there is the date of the written time"));
+    }
 }
 
 /// Converts the position of a leg in its through flight to its leg sequence.

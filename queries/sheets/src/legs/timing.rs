@@ -7,6 +7,7 @@ use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND, zone};
 use rotabase_values::error::{Result, bail};
 
 use super::dates::date;
+use super::{cell_dates, fitting_mode};
 use crate::Known;
 use crate::grid::CellKind;
 use crate::parsed::Parsed;
@@ -147,11 +148,17 @@ impl<'s> TimeColumns<'s> {
             .flat_map(|it| it.values.iter().flatten())
             .chain(routes.values.iter().flatten().flatten());
         let zones = Zones::new(sheet, codes.copied(), &known.zones)?;
-        let times =
+        let mut times =
             sheet.parse_together([ColumnId::DepartureTime, ColumnId::ArrivalTime], &TIMES)?;
-        let zone_in =
-            |row| zones.name(*airports[0].valid(row).or(routes.valid(row).map(|it| &it[0]))?);
-        let bases = sheet.time_bases([&times[0], &times[1]], &zone_in)?;
+        cell_dates::remove(sheet, &mut times);
+        let airport = |row, end: usize| {
+            airports[end].valid(row).copied().or_else(|| Some(routes.valid(row)?[end]))
+        };
+        let zone_at = |row, end| Some(&zones.get(airport(row, end)?)?.zone);
+        let zones_in = |row| Some([zone_at(row, 0)?, zone_at(row, 1)?]);
+        let fitting = || fitting_mode::find(sheet, &times, zones_in);
+        let bases =
+            sheet.time_bases(times.each_ref(), &|row| zones.name(airport(row, 0)?), &fitting)?;
         // Beside an arrival, the block times are only checked, in any notation.
         let [block_times] = if sheet.has(ColumnId::ArrivalTime) {
             [Parsed::absent(sheet)]
@@ -163,18 +170,7 @@ impl<'s> TimeColumns<'s> {
         let dated = sheet.field(ColumnId::DayOfOrigin).or(sheet.field(ColumnId::PeriodFrom));
         let is_origin =
             dated.is_some_and(|it| folded(it.heading) == folded(ColumnId::DayOfOrigin.name()));
-        for field in times
-            .iter()
-            .filter_map(|it| it.field)
-            .filter(|it| it.meaning.stage == Stage::Actual && it.choices.column.is_none())
-        {
-            sheet.doubt(|| {
-                format!(
-                    "{} has actual times, which were used because there are no scheduled ones",
-                    field.name()
-                )
-            });
-        }
+        warn_of_actual_times(sheet, &times);
         Ok(Self {
             sheet,
             airports,
@@ -436,6 +432,19 @@ impl<'s> TimeColumns<'s> {
             (Some(minutes), _) => Value::Derived(minutes),
             (None, Some(_)) => Value::Empty,
             (None, None) => Value::Absent,
+        }
+    }
+}
+
+fn warn_of_actual_times(sheet: &Sheet<'_>, times: &[Parsed<'_, Moment>]) {
+    for field in times.iter().filter_map(|it| it.field) {
+        if field.meaning.stage == Stage::Actual && field.choices.column.is_none() {
+            let name = field.name();
+            sheet.doubt(|| {
+                format!(
+                    "{name} has actual times, which were used because there are no scheduled ones"
+                )
+            });
         }
     }
 }

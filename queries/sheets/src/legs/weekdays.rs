@@ -76,6 +76,20 @@ impl<'s> Weekdays<'s> {
     }
 }
 
+/// Returns whether any row has more than one day of operation.
+pub(super) fn has_several_days(sheet: &Sheet<'_>) -> bool {
+    if let Some(field) = sheet.field(ColumnId::DaysOfOperation) {
+        let readings = sheet.readings(field, &DAYS);
+        return readings
+            .iter()
+            .flat_map(|it| it.values.iter().flatten())
+            .any(|it| it.count_ones() > 1);
+    }
+    let marks = parse_marks(sheet);
+    let days_in = |row| marks.iter().filter(|it| it.valid(row) == Some(&true)).count();
+    sheet.layout.days.is_some() || sheet.rows.iter().any(|row| days_in(*row) > 1)
+}
+
 /// Warns that all flights operate daily, if a title, a remark or an unused column could name their days.
 fn check_daily(sheet: &Sheet<'_>) {
     let names_days = |text: &&str| {
@@ -175,6 +189,10 @@ impl Mark {
 /// Reads the seven columns of marks together.
 fn read_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
     check_signs(sheet);
+    parse_marks(sheet)
+}
+
+fn parse_marks<'s>(sheet: &'s Sheet<'s>) -> [Parsed<'s, bool>; 7] {
     std::array::from_fn(|day| {
         let operates = |text| Mark::parse(text, day).map(|it| it != Mark::NoFlight);
         sheet.parse(WEEKDAY_COLUMNS[day], "a mark such as X", operates)

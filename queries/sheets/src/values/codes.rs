@@ -46,7 +46,13 @@ fn numbered(carrier: Option<Carrier>, text: &str) -> Option<Flight> {
     })
 }
 
-fn designator(text: &str) -> Option<Flight> {
+/// Parses a flight with or without its carrier.
+pub(crate) fn flight(text: &str) -> Option<Flight> {
+    numbered(None, whole_number(text)).or_else(|| designator(text))
+}
+
+/// Parses a flight with its carrier.
+pub(crate) fn designator(text: &str) -> Option<Flight> {
     let separated = text.find([' ', '\u{a0}', '-', '_']).filter(|at| matches!(at, 2 | 3));
     let length =
         separated.unwrap_or(2 + usize::from(text.as_bytes().get(2)?.is_ascii_alphabetic()));

@@ -1,10 +1,14 @@
 //! Reads the sheets of an `.xlsx`, `.xls` or `.ods` workbook into grids.
 //!
 //! `calamine` decodes the cells. The submodules first check the sizes, and find the parts that it does not report, such as
-//! hidden rows.
+//! hidden rows and the appearance of cells.
 
+mod appearance;
 mod ods;
+mod ods_appearance;
 mod xls;
+mod xls_appearance;
+mod xls_records;
 mod xls_strings;
 mod xlsx;
 mod xml;
@@ -12,6 +16,7 @@ mod xml;
 use std::collections::BTreeMap;
 use std::io::{BufReader, Read as _, SeekFrom};
 
+use appearance::{Appearance, Shown, StyledCell};
 use calamine::{Data, DataRef, Dimensions, ExcelDateTime, Range, Sheet, SheetType, SheetVisible};
 use rotabase_values::error::{Result, SqlError, error};
 use zip::ZipArchive;
@@ -149,13 +154,15 @@ impl SheetBuilder {
         }
     }
 
-    /// Adds the cell at a 0-based row and column.
+    /// Adds the cell at a 0-based row and column, unless it is empty.
     fn push(
         &mut self,
         (row, column): (u32, u32),
-        cell: OwnedCell,
+        value: &DataRef<'_>,
+        appearance: &Appearance,
         budget: &mut Budget<'_>,
     ) -> Result<()> {
+        let Some(cell) = shown_cell(value, &appearance.shown) else { return Ok(()) };
         let (line, column) = (row.saturating_add(1), index(column));
         if line > self.line {
             self.end_row(budget)?;
@@ -167,6 +174,10 @@ impl SheetBuilder {
         }
         if line < self.line || self.cells.last().is_some_and(|(before, _)| *before >= column) {
             return Err(unreadable("its cells are out of order"));
+        }
+        if appearance.is_struck {
+            budget.charge(size_of::<(u32, usize)>())?;
+            self.grid.struck.push((line, column));
         }
         self.cells.push((column, cell));
         Ok(())
@@ -206,14 +217,19 @@ impl SheetBuilder {
         self.end_row(budget).map(|()| self.grid)
     }
 
-    /// Adds the cells of a decoded sheet, and returns its grid.
+    /// Adds the cells of a decoded sheet, and returns its grid. `styled` has the cells with a special appearance.
     fn finish_with(
         mut self,
         range: &Range<Data>,
+        mut styled: Vec<StyledCell>,
         last_line: u32,
         budget: &mut Budget<'_>,
     ) -> Result<Grid> {
         let (top, left) = range.start().unwrap_or_default();
+        styled.retain(|((row, _), _)| *row < last_line);
+        styled.sort_unstable_by_key(|(position, _)| *position);
+        styled.dedup_by_key(|(position, _)| *position);
+        let mut styled = styled.into_iter().peekable();
         for (row, column, data) in range.used_cells() {
             let position =
                 |start: u32, at: usize| start.saturating_add(u32::try_from(at).unwrap_or(u32::MAX));
@@ -221,31 +237,62 @@ impl SheetBuilder {
                 Data::Int(number) => DataRef::Int(*number),
                 Data::Float(number) => DataRef::Float(*number),
                 Data::Bool(value) => DataRef::Bool(*value),
-                Data::String(text) | Data::DateTimeIso(text) | Data::DurationIso(text) => {
-                    DataRef::SharedString(text)
-                }
+                Data::DateTimeIso(text) => DataRef::DateTimeIso(text.clone()),
+                Data::String(text) | Data::DurationIso(text) => DataRef::SharedString(text),
                 Data::DateTime(time) => DataRef::DateTime(*time),
                 Data::Error(error) => DataRef::Error(error.clone()),
                 Data::Empty => DataRef::Empty,
             };
-            if let Some(cell) = cell(value).filter(|_| position(top, row) < last_line) {
-                self.push((position(top, row), position(left, column)), cell, budget)?;
+            let own = (position(top, row), position(left, column));
+            if own.0 >= last_line {
+                break;
             }
+            // An uncomputed formula can lack a value.
+            while let Some((before, appearance)) = styled.next_if(|it| it.0 < own) {
+                self.push(before, &DataRef::Empty, &appearance, budget)?;
+            }
+            let (_, appearance) = styled.next_if(|it| it.0 == own).unwrap_or_default();
+            self.push(own, &value, &appearance, budget)?;
+        }
+        for (position, appearance) in styled {
+            self.push(position, &DataRef::Empty, &appearance, budget)?;
         }
         self.finish(budget)
     }
 }
 
+/// Returns a cell as a spreadsheet shows it, unless it is empty.
+fn shown_cell(value: &DataRef<'_>, shown: &Shown) -> Option<OwnedCell> {
+    let has_date = match value {
+        DataRef::DateTime(time) => !time.is_duration() && time.as_f64() >= FIRST_SERIAL_DATE,
+        other => matches!(other, DataRef::DateTimeIso(_)),
+    };
+    match shown {
+        Shown::Uncomputed => {
+            Some(("has a formula without a stored result".to_owned(), CellKind::Fault))
+        }
+        Shown::Text(text) => Some((text.to_string(), CellKind::Text)),
+        Shown::Digits(format) if matches!(value, DataRef::Int(_) | DataRef::Float(_)) => {
+            let (number, kind) = cell(value)?;
+            Some((format.apply(&number).unwrap_or(number), kind))
+        }
+        Shown::TimeOfDay if has_date => Some((cell(value)?.0, CellKind::HiddenDate)),
+        _ => cell(value),
+    }
+}
+
 /// Returns a cell's value as text, unless it is empty.
-fn cell(value: DataRef<'_>) -> Option<OwnedCell> {
+fn cell(value: &DataRef<'_>) -> Option<OwnedCell> {
     let text = match value {
         DataRef::Empty => return None,
         DataRef::Int(number) => number.to_string(),
         DataRef::Float(number) => number.to_string(),
         DataRef::Bool(value) => value.to_string(),
-        DataRef::SharedString(text) => text.to_owned(),
-        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => text,
-        DataRef::DateTime(time) => return Some(time_cell(&time)),
+        DataRef::SharedString(text) => (*text).to_owned(),
+        DataRef::String(text) | DataRef::DateTimeIso(text) | DataRef::DurationIso(text) => {
+            text.clone()
+        }
+        DataRef::DateTime(time) => return Some(time_cell(time)),
         DataRef::Error(error) => {
             return Some((format!("contains the error {error}"), CellKind::Fault));
         }

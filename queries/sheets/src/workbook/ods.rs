@@ -8,6 +8,7 @@ use calamine::{Data, Dimensions, ExcelDateTime, ExcelDateTimeType, Ods, Reader a
 use quick_xml::events::BytesStart;
 use rotabase_values::error::Result;
 
+use super::ods_appearance::Appearances;
 use super::xml::{Item, attribute, scan};
 use super::{
     DECODED_CELLS_MAX, DECODED_COPIES, SHEETS_MAX, Selection, SheetBuilder, Workbook, too_large,
@@ -31,9 +32,10 @@ const VALUE_ATTRIBUTES: [&str; 7] =
 struct Outline {
     hidden: Vec<RangeInclusive<u32>>,
     merged: Vec<Dimensions>,
-    /// The 0-based positions of the current row, of the next row and of the next cell.
+    /// The 0-based positions of the current and the next row, and of the current and the next cell.
     row: u32,
     next_row: u32,
+    column: u32,
     next_column: u32,
     /// The numbers of rows and columns up to the last cell with a value.
     size: (u32, u32),
@@ -56,7 +58,8 @@ impl Outline {
                 }
             }
             "table-cell" | "covered-table-cell" => {
-                let start = (self.row, self.next_column);
+                self.column = self.next_column;
+                let start = (self.row, self.column);
                 self.next_column = start.1.saturating_add(count("number-columns-repeated"));
                 self.copies = 0;
                 if let Some(bytes) = value_bytes(tag) {
@@ -106,38 +109,59 @@ fn time(duration: &str, shows_days: bool) -> Option<Data> {
     )))
 }
 
+/// The result of the first pass over a workbook.
+#[derive(Default)]
+struct Survey {
+    outlines: Vec<Outline>,
+    appearances: Appearances,
+    /// Whether the workbook has a format such as `[HH]:MM`. `calamine` does not report the format of a cell.
+    shows_days: bool,
+}
+
+impl Survey {
+    fn visit(&mut self, item: Item<'_>) -> Result<()> {
+        self.appearances.visit(item)?;
+        if let Item::Tag(tag) = item {
+            match tag.local_name().as_ref() {
+                "time-style" => {
+                    self.shows_days |=
+                        attribute(tag, "truncate-on-overflow").as_deref() == Some("false");
+                }
+                "table" => self.outlines.push(Outline::default()),
+                _ => {}
+            }
+        }
+        let count = self.outlines.len();
+        let Some(outline) = self.outlines.last_mut() else { return Ok(()) };
+        match item {
+            Item::Tag(tag) => outline.visit(tag),
+            Item::Text(text) | Item::CData(text) => outline.add_text(text.len()),
+            Item::End("table-cell") if outline.copies > 0 => {
+                self.appearances.end_cell(
+                    count - 1,
+                    outline.row..outline.next_row,
+                    outline.column..outline.next_column,
+                )?;
+            }
+            Item::End(_) => {}
+        }
+        if count > SHEETS_MAX || outline.merged.len() + outline.hidden.len() > RANGES_MAX {
+            return Err(too_large("has too many sheets, or too many merged or hidden ranges"));
+        }
+        Ok(())
+    }
+}
+
 pub(super) fn read(
     input: &mut dyn Seekable,
     selection: Selection<'_>,
     budget: &mut Budget<'_>,
 ) -> Result<Workbook> {
-    let mut outlines: Vec<Outline> = Vec::new();
-    // Whether the workbook has a format such as `[HH]:MM`. `calamine` does not report the format of a cell.
-    let mut shows_days = false;
-    let mut visit = |_: &str, item: Item<'_>| {
-        let tag = match item {
-            Item::Tag(tag) => tag,
-            Item::Text(bytes) => {
-                if let Some(outline) = outlines.last_mut() {
-                    outline.add_text(bytes);
-                }
-                return Ok(());
-            }
-        };
-        shows_days |= tag.local_name().as_ref() == "time-style"
-            && attribute(tag, "truncate-on-overflow").as_deref() == Some("false");
-        if tag.local_name().as_ref() == "table" {
-            outlines.push(Outline::default());
-        }
-        let count = outlines.len();
-        let Some(outline) = outlines.last_mut() else { return Ok(()) };
-        outline.visit(tag);
-        if count > SHEETS_MAX || outline.merged.len() + outline.hidden.len() > RANGES_MAX {
-            return Err(too_large("has too many sheets, or too many merged or hidden ranges"));
-        }
-        Ok(())
-    };
-    scan(input, |part| matches!(part, "content.xml" | "styles.xml"), &mut visit, budget)?;
+    let mut survey = Survey::default();
+    let is_scanned = |part: &str| matches!(part, "content.xml" | "styles.xml" | "meta.xml");
+    scan(input, is_scanned, &mut |_, item| survey.visit(item), budget)?;
+    let Survey { mut outlines, appearances, shows_days } = survey;
+    budget.charge(appearances.bytes)?;
     let cells = outlines.iter().map(Outline::cells).fold(0, usize::saturating_add);
     if cells > DECODED_CELLS_MAX {
         return Err(too_large(&format!("has more than {DECODED_CELLS_MAX} cells")));
@@ -164,7 +188,8 @@ pub(super) fn read(
                 }
             }
         }
-        sheet.finish_with(&range, selection.last_line, budget)
+        let styled = appearances.cells(at, budget)?;
+        sheet.finish_with(&range, styled, selection.last_line, budget)
     })?;
     Ok(Workbook { sheets, counts_from_1904: false })
 }

@@ -6,20 +6,15 @@ use std::ops::RangeInclusive;
 use calamine::{Data, Reader as _, Xls, XlsOptions};
 use rotabase_values::error::Result;
 
+use super::xls_appearance::Styles;
+use super::xls_records::{
+    CONTINUE, ROW, SHARED_STRING_CELL, SHARED_STRINGS, number_at, records, sheet_streams,
+};
 use super::{
     DECODED_CELLS_MAX, DECODED_COPIES, Selection, SheetBuilder, WORKBOOK_BYTES_MAX, Workbook,
     check_sheet_count, unreadable, worksheets, xls_strings,
 };
-use crate::grid::index;
 use crate::{Budget, Seekable};
-
-// The types of records, as in Microsoft's specification [MS-XLS].
-const EOF: u16 = 0x000a;
-const CONTINUE: u16 = 0x003c;
-const BOUND_SHEET: u16 = 0x0085;
-const SHARED_STRINGS: u16 = 0x00fc;
-const SHARED_STRING_CELL: u16 = 0x00fd;
-const ROW: u16 = 0x0208;
 
 /// The offset of the string's number in a record of type [`SHARED_STRING_CELL`].
 const STRING_NUMBER: usize = 6;
@@ -30,28 +25,6 @@ const IS_HIDDEN: u8 = 0x20;
 
 /// The memory that the decoded cells of a file need, as a multiple of its size.
 const DECODED_SIZE_FACTOR: usize = 8;
-
-/// Returns the type and the content of the records up to the end of the workbook's or a sheet's part of `stream`.
-fn records(mut stream: &[u8]) -> impl Iterator<Item = (u16, &[u8])> {
-    std::iter::from_fn(move || {
-        let ([kind, kind_high, length, length_high], rest) = stream.split_first_chunk()?;
-        let content;
-        (content, stream) =
-            rest.split_at_checked(usize::from(u16::from_le_bytes([*length, *length_high])))?;
-        Some((u16::from_le_bytes([*kind, *kind_high]), content)).filter(|(kind, _)| *kind != EOF)
-    })
-}
-
-/// Returns the rest of `stream` from the start of each sheet.
-fn sheet_streams(stream: &[u8]) -> impl Iterator<Item = &[u8]> {
-    records(stream).filter(|(kind, _)| *kind == BOUND_SHEET).map(|(_, bound)| {
-        number_at(bound, 0).and_then(|start| stream.get(start..)).unwrap_or_default()
-    })
-}
-
-fn number_at(record: &[u8], offset: usize) -> Option<usize> {
-    Some(index(u32::from_le_bytes(*record.get(offset..)?.first_chunk()?)))
-}
 
 /// Charges the text that the cells will copy from the shared strings. The size of the file does not bound it.
 fn charge_shared_strings(stream: &[u8], budget: &mut Budget<'_>) -> Result<()> {
@@ -99,13 +72,15 @@ pub(super) fn read(
     options.max_cells = DECODED_CELLS_MAX;
     let mut file = Xls::new_with_options(BufReader::new(input), options).map_err(unreadable)?;
     let (sheets, counts_from_1904) = (file.sheets_metadata().to_vec(), file.has_1904_epoch());
+    let styles = Styles::read(&stream);
     let sheets = worksheets(&sheets, selection, |at, name| {
         let range = file.worksheet_range(name).map_err(unreadable)?;
         budget.charge(range.width() * range.height() * size_of::<Data>())?;
         let mut sheet =
             SheetBuilder::new(file.merge_cells_by_sheet_name(name).map_err(unreadable)?);
         sheet.grid.hidden = hidden_lines(&stream, at).unwrap_or_default();
-        sheet.finish_with(&range, selection.last_line, budget)
+        let styled = styles.cells(sheet_streams(&stream).nth(at).unwrap_or_default(), budget)?;
+        sheet.finish_with(&range, styled, selection.last_line, budget)
     })?;
     Ok(Workbook { sheets, counts_from_1904 })
 }

@@ -4,19 +4,22 @@ use std::collections::BTreeMap;
 use std::io::BufReader;
 use std::ops::RangeInclusive;
 
-use calamine::{DataRef, Reader as _, Xlsx};
+use calamine::{DataRef, Reader as _, Style, Xlsx};
 use rotabase_values::error::Result;
 
+use super::appearance::{Appearance, Shown};
 use super::xml::{Item, attribute, scan};
 use super::{
-    MERGED_RANGES_MAX, ROWS_MAX, SHEETS_MAX, Selection, SheetBuilder, Workbook, cell, too_large,
+    MERGED_RANGES_MAX, ROWS_MAX, SHEETS_MAX, Selection, SheetBuilder, Workbook, too_large,
     unreadable, worksheets,
 };
-use crate::grid::CellKind;
 use crate::{Budget, Seekable};
 
 /// The maximum number of relationships of a workbook that are remembered.
 const LINKS_MAX: usize = 100 * SHEETS_MAX;
+
+/// The maximum number of styles whose appearance is cached.
+const STYLES_MAX: usize = 4096;
 
 /// The facts about a workbook that `calamine` does not report.
 #[derive(Default)]
@@ -31,6 +34,7 @@ struct Outline {
     /// The current part, and the line of its last row.
     position: (String, u32),
     merged_ranges: usize,
+    has_formulas: bool,
     /// Whether the writer has asked Excel to compute all formulas. Such a writer stores 0 in place of their results.
     lacks_results: bool,
 }
@@ -54,6 +58,7 @@ impl Outline {
                     ranges.push(before.map_or(line, |it| *it.start())..=line);
                 }
             }
+            "f" => self.has_formulas = true,
             "mergeCell" => self.merged_ranges += 1,
             "calcPr" => self.lacks_results = is_set("fullCalcOnLoad"),
             "sheet" if self.sheets.len() <= SHEETS_MAX => {
@@ -74,8 +79,49 @@ impl Outline {
         Ok(())
     }
 
+    /// Returns the positions of a sheet's formulas without a result. One pass yields either formulas or styles.
+    fn uncomputed_cells(
+        &self,
+        file: &mut Xlsx<impl Seekable>,
+        sheet: &str,
+        last_line: u32,
+        budget: &mut Budget<'_>,
+    ) -> Result<Vec<(u32, u32)>> {
+        let mut positions = Vec::new();
+        if !self.has_formulas {
+            return Ok(positions);
+        }
+        let mut cells = file.worksheet_cells_reader(sheet).map_err(unreadable)?;
+        while let Some(found) = cells.next_cell_with_formula_metadata().map_err(unreadable)? {
+            if found.pos.0 >= last_line {
+                break;
+            }
+            budget.charge(0)?;
+            let lacks_result = match &found.value {
+                DataRef::Empty => true,
+                DataRef::Int(number) => self.lacks_results && *number == 0,
+                DataRef::Float(number) => self.lacks_results && *number == 0.0,
+                DataRef::DateTime(time) => self.lacks_results && time.as_f64() == 0.0,
+                _ => false,
+            };
+            if lacks_result && found.formula.is_some() {
+                budget.charge(size_of_val(&found.pos))?;
+                positions.push(found.pos);
+            }
+        }
+        Ok(positions)
+    }
+
     fn take_hidden(&mut self, sheet: usize) -> Option<Vec<RangeInclusive<u32>>> {
         self.hidden.remove(self.links.get(self.sheets.get(sheet)?)?)
+    }
+}
+
+fn appearance_of(style: &Style) -> Appearance {
+    let format = style.number_format.as_ref();
+    Appearance {
+        shown: format.map(|it| Shown::of_format(&it.format_code)).unwrap_or_default(),
+        is_struck: style.font.as_ref().is_some_and(|it| it.strikethrough),
     }
 }
 
@@ -104,24 +150,24 @@ pub(super) fn read(
         };
         let mut sheet = SheetBuilder::new(ranges);
         sheet.grid.hidden = outline.take_hidden(at).unwrap_or_default();
+        let uncomputed = outline.uncomputed_cells(&mut file, name, selection.last_line, budget)?;
         let mut cells = file.worksheet_cells_reader(name).map_err(unreadable)?;
-        while let Some(found) = cells.next_cell_with_formula_metadata().map_err(unreadable)? {
-            if found.pos.0 >= selection.last_line {
+        let mut styles = BTreeMap::new();
+        while let Some((cell, style)) = cells.next_cell_with_style_id().map_err(unreadable)? {
+            let position = cell.get_position();
+            if position.0 >= selection.last_line {
                 break;
             }
-            let lacks_result = match &found.value {
-                DataRef::Empty => true,
-                DataRef::Int(number) => outline.lacks_results && *number == 0,
-                DataRef::Float(number) => outline.lacks_results && *number == 0.0,
-                DataRef::DateTime(time) => outline.lacks_results && time.as_f64() == 0.0,
-                _ => false,
+            let mut appearance = match cells.styles().get(style) {
+                Some(own) if styles.len() < STYLES_MAX => {
+                    styles.entry(style).or_insert_with(|| appearance_of(own)).clone()
+                }
+                own => own.map(appearance_of).unwrap_or_default(),
             };
-            let value = if lacks_result && found.formula.is_some() {
-                Some(("has a formula without a stored result".to_owned(), CellKind::Fault))
-            } else {
-                cell(found.value)
-            };
-            value.map_or(Ok(()), |value| sheet.push(found.pos, value, budget))?;
+            if uncomputed.binary_search(&position).is_ok() {
+                appearance.shown = Shown::Uncomputed;
+            }
+            sheet.push(position, cell.get_value(), &appearance, budget)?;
         }
         sheet.finish(budget)
     })?;

@@ -2,6 +2,7 @@
 
 use std::io::{BufReader, Read};
 
+use quick_xml::escape::unescape;
 use quick_xml::events::{BytesStart, Event};
 use rotabase_values::error::Result;
 use zip::ZipArchive;
@@ -23,8 +24,11 @@ const CELL_BYTES_MAX: u64 = 1 << 20;
 pub(super) enum Item<'i> {
     /// A start tag.
     Tag(&'i BytesStart<'i>),
-    /// Text of this many bytes.
-    Text(usize),
+    /// The end of the element with this local name.
+    End(&'i str),
+    Text(&'i str),
+    /// The text of a CDATA section.
+    CData(&'i str),
 }
 
 /// Receives the name of a part in lower case, and each of its items.
@@ -40,7 +44,10 @@ pub(super) fn scan(
 ) -> Result<()> {
     let mut archive = ZipArchive::new(BufReader::new(input)).map_err(unreadable)?;
     let (mut total, mut resident) = (DECOMPRESSED_BYTES_MAX, RESIDENT_BYTES_MAX);
-    for index in 0..archive.len() {
+    // The cells of an `.ods` workbook refer to these styles.
+    let styles = archive.index_for_name("styles.xml");
+    let others = (0..archive.len()).filter(|index| Some(*index) != styles);
+    for index in styles.into_iter().chain(others) {
         let part = archive.by_index(index).map_err(unreadable)?;
         let name = String::from_utf8_lossy(part.name_raw()).to_ascii_lowercase().replace('\\', "/");
         let is_sheet = name == "content.xml" || name.starts_with("xl/worksheets/") && wanted(&name);
@@ -92,15 +99,24 @@ fn scan_part(
         }
         match event.map_err(unreadable)? {
             Event::Eof => return Ok(()),
-            Event::Empty(tag) => visit(Item::Tag(&tag))?,
+            Event::Empty(tag) => {
+                visit(Item::Tag(&tag))?;
+                visit(Item::End(tag.local_name().as_ref()))?;
+            }
             Event::Start(tag) => {
                 open_cells += usize::from(is_cell(tag.local_name().as_ref()));
                 visit(Item::Tag(&tag))?;
             }
-            Event::Text(text) => visit(Item::Text(text.len()))?,
-            Event::GeneralRef(name) => visit(Item::Text(name.len()))?,
-            Event::End(tag) if is_cell(tag.local_name().as_ref()) => {
-                open_cells = open_cells.saturating_sub(1);
+            Event::Text(text) => visit(Item::Text(&text))?,
+            Event::CData(text) => visit(Item::CData(&text))?,
+            Event::GeneralRef(name) => {
+                let reference = ["&", &name, ";"].concat();
+                visit(Item::Text(unescape(&reference).as_deref().unwrap_or(&reference)))?;
+            }
+            Event::End(tag) => {
+                open_cells =
+                    open_cells.saturating_sub(usize::from(is_cell(tag.local_name().as_ref())));
+                visit(Item::End(tag.local_name().as_ref()))?;
             }
             _ => {}
         }

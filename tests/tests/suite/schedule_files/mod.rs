@@ -1,5 +1,6 @@
 //! Tests of `COPY schedule`, with the files in `tests/data/sheets/`.
 
+mod cells;
 mod readings;
 mod statement;
 mod workbooks;

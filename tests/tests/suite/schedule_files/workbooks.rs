@@ -41,7 +41,9 @@ fn text_format_refuses_a_workbook() {
 #[test]
 fn formula_that_was_never_computed_is_refused() {
     let server = with_base(Server::start());
-    assert_refused(&server, "uncomputed-formula.xlsx", "on_conflict update", &["B2", "formula"]);
+    for file in ["uncomputed-formula.xlsx", "uncomputed-formula.xls", "uncomputed-formula.ods"] {
+        assert_refused(&server, file, "on_conflict update", &["B2", "formula"]);
+    }
 }
 
 #[test]
@@ -63,4 +65,51 @@ fn other_versions_of_a_schedule_are_questions() {
     let (legs, notices) = preview(&server, file, layout, LEGS);
     assert_eq!(legs, ["X1100/02 FRA 02 08:00 MUC 02 09:00", "X1100/13 FRA 13 08:00 MUC 13 09:00"]);
     assert!(notices.contains("mixes text with dates"), "{notices}");
+}
+
+#[test]
+fn numbers_are_read_as_their_formats_show_them() {
+    let server = Server::start();
+    for file in ["digit-formats.xlsx", "digit-formats.xls", "digit-formats.ods"] {
+        assert_eq!(
+            preview(&server, file, "", LEGS).0,
+            ["X1100/08 FRA 08 08:05 MUC 08 09:35"],
+            "{file}"
+        );
+    }
+}
+
+#[test]
+fn hidden_date_counts_only_without_a_visible_one() {
+    let server = Server::start();
+    for file in ["hidden-date.xlsx", "hidden-date.xls", "hidden-date.ods"] {
+        let (legs, notices) = preview(&server, file, "", LEGS);
+        assert_eq!(legs[1], "X1101/04 MUC 04 00:00 FRA 04 01:00", "{file}");
+        assert!(notices.contains("without the dates") && notices.contains("line 3"), "{notices}");
+        let (legs, _) = preview(&server, file, r#"layout '{"columns":{"Date":null}}'"#, LEGS);
+        assert_eq!(legs[0], "X1101/02 MUC 02 00:00 FRA 02 01:00", "{file}");
+    }
+}
+
+#[test]
+fn struck_through_row_is_a_question() {
+    let server = Server::start();
+    for file in ["struck-row.xlsx", "struck-row.xls", "struck-row.ods"] {
+        assert_refused(&server, file, "", &["1 row has struck-through", "line 3", "struck_rows"]);
+        let legs = |options| preview(&server, file, options, LEGS).0;
+        assert_eq!(
+            legs(r#"layout '{"struck_rows":false}'"#),
+            ["X1100/02 FRA 02 08:00 MUC 02 09:00"]
+        );
+        assert_eq!(legs(r#"layout '{"struck_rows":true}'"#).len(), 2, "{file}");
+    }
+}
+
+#[test]
+fn value_in_a_cdata_section_is_read() {
+    let server = Server::start();
+    for file in ["cdata.xlsx", "cdata.ods"] {
+        let (rows, _) = preview(&server, file, "", "SELECT minimum_ground_time FROM airports;");
+        assert_eq!(rows, ["00:45:00"], "{file}");
+    }
 }

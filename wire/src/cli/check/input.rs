@@ -162,6 +162,11 @@ impl InputFile {
         SHEETS.contains(&self.format)
     }
 
+    /// Makes the reader number the legs without a flight number. Numbers up to `last` may belong to other files.
+    pub(super) fn number_flights_after(&mut self, last: u16) {
+        self.layout.number_flights_from = self.layout.number_flights_from.max(Some(last + 1));
+    }
+
     /// Returns the questions that refuse the file.
     pub(super) fn open_questions(&self) -> impl Iterator<Item = &Question> {
         self.report.iter().flat_map(|report| &report.questions).filter(|it| !it.is_assumed)

@@ -122,6 +122,11 @@ impl Loader<'_> {
 
     /// Attempts to load a file, and records the result in it.
     async fn load(&mut self, file: &mut InputFile, skips_errors: bool) -> Result<()> {
+        if file.has_sheets() {
+            let last = rows(self.session, "SELECT max(flight_number) FROM legs").await?;
+            let last = last.iter().flatten().flatten().find_map(|it| it.parse().ok());
+            file.number_flights_after(last.unwrap_or(0));
+        }
         let sql = self.arguments.statement(file, skips_errors);
         // An attempt that skips errors would skip the rows with unregistered airports too.
         if !skips_errors {

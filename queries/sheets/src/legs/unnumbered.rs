@@ -1,0 +1,84 @@
+//! Gives flight numbers to the legs that have none.
+//!
+//! The first leg of each day on a route gets one number, the second another, and so on. A daily flight thus forms a
+//! series, and no two legs share a designator.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::FlightNumber;
+use rotabase_values::error::{Result, SqlError, error};
+use rotabase_values::wording::counted_plain;
+
+use crate::flights::Flights;
+use crate::grid::index;
+use crate::parsed::names;
+use crate::plain::compare_values;
+use crate::rows::{DatedLeg, Rows};
+use crate::sheet::Sheet;
+use crate::tables::ColumnId;
+
+/// Numbers the legs of the unnumbered rows, and adds their numbers to those that are `taken`.
+pub(super) fn number(
+    sheet: &Sheet<'_>,
+    flights: &Flights<'_>,
+    legs: &mut [DatedLeg],
+    rows: &Rows,
+    taken: &mut BTreeSet<FlightNumber>,
+) -> Result<()> {
+    let Some(first) = sheet.layout.number_flights_from.map(i64::from) else { return Ok(()) };
+    let unnumbered = sheet.rows.iter().filter(|row| flights.is_unnumbered(**row));
+    let lines: Vec<u32> = unnumbered.map(|row| sheet.grid.lines[*row]).collect();
+    let is_unnumbered =
+        |leg: &&mut DatedLeg| lines.binary_search(&rows.lines[index(leg.row)]).is_ok();
+    let mut legs: Vec<&mut DatedLeg> = legs.iter_mut().filter(is_unnumbered).collect();
+    let order = |leg: &DatedLeg| (leg.times, leg.airports, leg.flight, leg.origin);
+    legs.sort_unstable_by(|one, other| {
+        order(one)
+            .cmp(&order(other))
+            .then_with(|| compare_values(rows.own(one.row), rows.own(other.row)))
+    });
+
+    // After the highest number, the search continues with 1.
+    let candidates = (first.max(1)..)
+        .map_while(FlightNumber::new)
+        .chain((1..first).map_while(FlightNumber::new));
+    let mut free = candidates.filter(|number| taken.insert(*number));
+    let mut numbers_of_routes: BTreeMap<_, Vec<FlightNumber>> = BTreeMap::new();
+    let mut legs_of_days: BTreeMap<_, usize> = BTreeMap::new();
+    for leg in &mut legs {
+        let numbers = numbers_of_routes.entry(leg.airports).or_default();
+        let earlier =
+            legs_of_days.entry((leg.flight.carrier, leg.airports, leg.origin)).or_default();
+        if numbers.len() == *earlier {
+            numbers.push(free.next().ok_or_else(too_many)?);
+        }
+        leg.flight.number = numbers[*earlier];
+        *earlier += 1;
+    }
+    if let Some(leg) = legs.first() {
+        sheet.warn(warning(sheet, legs.len(), leg, rows.lines[index(leg.row)]));
+    }
+    Ok(())
+}
+
+fn too_many() -> SqlError {
+    error!(PROGRAM_LIMIT_EXCEEDED, "too many legs have no flight number")
+        .with_detail("Each daily departure on a route needs one of the numbers from 1 to 9999.")
+        .with_hint("Add a column of flight numbers, or check a part of the file.")
+}
+
+fn warning(sheet: &Sheet<'_>, count: usize, first: &DatedLeg, line: u32) -> SqlError {
+    let legs = counted_plain(count, "leg", "legs");
+    let (carrier, number) = (first.flight.carrier, first.flight.number);
+    let warning = error!(WARNING, "numbered {legs} without a flight number")
+        .with_detail(format!("For example, line {line} is flight {number} of {carrier}."));
+    let column = sheet.table.get(ColumnId::FlightNumber).filter(|it| !sheet.has(it.id));
+    let fields = column.map(|it| sheet.fields_for(it, &[])).unwrap_or_default();
+    if fields.is_empty() {
+        return warning;
+    }
+    warning.with_hint(format!(
+        "If the flight numbers are in {}, select them in a layout.",
+        names(&fields)
+    ))
+}
