@@ -63,6 +63,9 @@ function reasonsOf(title, headings, subjects) {
     return rows.length ? [make('h3', { class: 'warned' }, title), table(title, ['Reason', ...headings], rows, reasons.length)] : [];
 }
 
+/** The figures of outcomes that the facts of a change already state. */
+const REPEATED_FIGURES = ['legs', 'assigned'];
+
 /**
  * Returns the tables of the procedures' totals, their explanations and the new or assigned rotations.
  * @param {Effects} effects
@@ -70,7 +73,7 @@ function reasonsOf(title, headings, subjects) {
  */
 export function resultOf({ counts, rotations }, { notices }) {
     const totals = notices.flatMap(({ message, figures }) =>
-        figures?.map(it => [worded(it.label), it.count.toLocaleString('en')]) ?? [[worded(message), '']]);
+        figures?.filter(it => !REPEATED_FIGURES.includes(it.field)).map(it => [worded(it.label), it.count.toLocaleString('en')]) ?? [[worded(message), '']]);
     const chains = outcomesOf(notices, 'chain');
     const unassigned = outcomesOf(notices, 'assign').flatMap(it => it.unassigned.items).map(({ reason }) => ({ reason, count: 1 }));
     const turns = chains.flatMap(it => linesOf(it.short_turns.series, turnOf)).map(it => [make('span', { class: 'wraps' }, worded(it))]);
@@ -85,7 +88,7 @@ export function resultOf({ counts, rotations }, { notices }) {
         ...unassigned.length ? [make('p', {}, make('a', { href: `${BASE}/data/airplanes` }, 'Add aircraft to the fleet'), ' for these rotations, now or after saving.')] : [],
         ...reasonsOf('Links not kept', ['#Links', 'Series'], chains.flatMap(it => it.broken_links.series.items).map(linksOf)),
         ...turns.length ? [table('Short turns', ['Short turns that cost an extra aircraft'], turns)] : [],
-        table('Totals', ['Result', '#Count'], totals),
+        ...totals.length ? [table('Totals', ['Result', '#Count'], totals)] : [],
         ...rows.length ? [make('h3', {}, 'Rotations'), table('Rotations', ['Aircraft', '#Legs', 'Period'], rows, total)] : [],
     ];
 }

@@ -66,7 +66,7 @@ fn save_with_times(server: &Server, browser: &Browser, condition: &str, times: &
 
 #[test]
 fn a_new_destination_and_a_new_weekday_are_stored_at_the_previewed_local_times() {
-    const DEPARTED: &str = "SELECT * FROM legs WHERE departure_time < now() ORDER BY id";
+    const DEPARTED: &str = "SELECT id, revision FROM legs WHERE departure_time < now() ORDER BY id";
     let (server, browser) = imported();
     let departed = asked(&server, DEPARTED);
     // Any 36 weeks contain a clock change.
@@ -152,5 +152,5 @@ fn previews_of_pages_start_with_the_departed_legs() {
     client.submit_form(IMPORT, &file).shows(&["5 new"]);
     let preview = |file: &str| client.submit_form(&format!("{IMPORT}&preview=true"), file);
     preview(&file).shows(&["5 unchanged"]).lacks("departed");
-    preview(&file.replace("09:30", "09:40")).shows(&["imported yet3 departed legs affected"]);
+    preview(&file.replace("09:30", "09:40")).shows(&["imported yet 3 departed legs affected"]);
 }
