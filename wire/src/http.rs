@@ -155,11 +155,15 @@ async fn ready(
     if let Err(reason) = shared.health.is_ready() {
         return unready(reason);
     }
-    let lag = shared.health.lag();
+    let mut lag = shared.health.lag();
     if let Some(text) = asked.max_lag {
         let Some(accepted) = duration(&text) else {
             return (StatusCode::BAD_REQUEST, format!("max_lag is not a valid duration: {text}\n"));
         };
+        if lag > accepted {
+            shared.health.refresh_lag().await;
+            lag = shared.health.lag();
+        }
         if lag > accepted {
             return unready(format!("projections are {} ms behind", lag.as_millis()));
         }

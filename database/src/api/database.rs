@@ -7,6 +7,7 @@ use rotabase_raft::{Outcome, Request, WriteError};
 
 pub use crate::api::open::repair::needs_repair;
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::node::time_zones;
 pub use crate::state::node::{
     COMMAND_DEADLINE, Consistency, DATABASE_NAME, DIRECTORY_MODE, Database, DatabaseConfig,
     HISTORY_RETENTION_DEFAULT, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, QUERIES_MAX,
@@ -31,6 +32,15 @@ impl Database {
         requests: Vec<Request<Schedule>>,
         metadata: Metadata,
     ) -> BoxFuture<'_, Result<Outcome, WriteError<Schedule>>> {
-        Box::pin(execute_for_node(self, (requests, LegIdSource::Client), metadata))
+        Box::pin(async move {
+            let changes_time_zones = time_zones::are_changed_by(&requests);
+            let outcome = execute_for_node(self, (requests, LegIdSource::Client), metadata).await?;
+            if changes_time_zones {
+                self.shared().time_zones.positions.merge(&outcome.positions);
+                let announced = Box::pin(time_zones::announce(self, &outcome.positions)).await;
+                announced.map_err(|_| WriteError::OutcomeUnknown)?;
+            }
+            Ok(outcome)
+        })
     }
 }

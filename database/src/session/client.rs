@@ -17,6 +17,7 @@ use rotabase_queries::types::Datum;
 use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::SessionEntry;
+use crate::state::node::time_zones;
 use crate::state::session::api::{
     ExecuteOptions, Execution, Prepared, SessionApi as _, Statements,
 };
@@ -28,7 +29,7 @@ use crate::state::session::running::CancelState;
 use crate::state::session::settings::IDEMPOTENCY_KEY;
 use crate::state::session::visibility::reveals_concurrent_write;
 use crate::state::session::wakeup::Wakeup;
-use crate::state::write_node::{refusal, time_zones};
+use crate::state::write_node::refusal;
 use crate::statement::bind::current_catalog::{
     must_confirm_write, needs_current_catalog, wait_for_catalog,
 };
@@ -102,15 +103,15 @@ impl Session {
         } else {
             self.run_and_end(prepared, parameters, options).await
         };
-        match &mut result {
-            Ok(_) => {
-                self.notify()?;
-                self.after_write().await;
+        if result.is_ok() {
+            self.notify()?;
+            if let Err(error) = self.after_write().await {
+                result = Err(error);
             }
-            Err(error) => {
-                self.access.notices.discard_if_duplicate(earlier_notices, error);
-                self.statement_failed(error);
-            }
+        }
+        if let Err(error) = &mut result {
+            self.access.notices.discard_if_duplicate(earlier_notices, error);
+            self.statement_failed(error);
         }
         idempotency::clear_if_spent(&mut self.access);
         if !self.access.in_transaction() && self.access.transaction.is_idle() && !was_open {
@@ -346,17 +347,15 @@ impl Session {
     }
 
     /// Completes a write that the statement has stored, if any, before it is acknowledged.
-    pub(super) async fn after_write(&mut self) {
-        if self.access.visibility.take_stored_time_zones() {
-            let statement = self.running.begin(self.access.settings.statement_timeout());
-            Box::pin(time_zones::send_change(
-                &self.access.database,
-                &self.access.visibility,
-                &statement,
-            ))
-            .await;
-        }
+    pub(super) async fn after_write(&mut self) -> Result<()> {
+        let announced = match self.access.visibility.take_stored_time_zones() {
+            Some(positions) => {
+                Box::pin(time_zones::announce(&self.access.database, &positions)).await
+            }
+            None => Ok(()),
+        };
         self.report_verdict().await;
+        announced
     }
 
     fn statement_failed(&mut self, error: &mut SqlError) {
@@ -458,12 +457,14 @@ impl Session {
         {
             result = Err(error);
         }
-        match &mut result {
-            Ok(_) => self.after_write().await,
-            Err(error) => {
-                self.access.notices.discard_if_duplicate(earlier_notices, error);
-                self.statement_failed(error);
-            }
+        if result.is_ok()
+            && let Err(error) = self.after_write().await
+        {
+            result = Err(error);
+        }
+        if let Err(error) = &mut result {
+            self.access.notices.discard_if_duplicate(earlier_notices, error);
+            self.statement_failed(error);
         }
         idempotency::clear_if_spent(&mut self.access);
         result

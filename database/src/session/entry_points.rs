@@ -94,8 +94,7 @@ impl Session {
         Box::pin(async move {
             let commit = async {
                 self.commit_implicit().await?;
-                self.after_write().await;
-                Ok(())
+                self.after_write().await
             };
             let result = guarded(pin!(commit)).await;
             result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))

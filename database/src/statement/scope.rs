@@ -10,7 +10,7 @@ use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::sql::{Bound, BoundQuery, CopySource, DeclareCursor, Requirement};
 use rotabase_raft::RowLock;
 
-use super::read::{may_write_later, require_latest};
+use super::read::{may_write_later, require_latest, wait_for_time_zones_if_eventual};
 use crate::state::blocking::{blocking, blocking_for};
 use crate::state::node::scenario_views::Lookup;
 use crate::state::roles::Privilege;
@@ -128,9 +128,12 @@ pub(crate) async fn open_scenario(
     let (Some(name), Some(txn)) = (access.settings.scenario().map(str::to_owned), unbound) else {
         return Ok(());
     };
-    let id = ScenarioId::of(&name);
+    let (id, is_implicit) = (ScenarioId::of(&name), txn.implicit);
     access.database.projections().note_reader();
-    if writes && txn.implicit {
+    if writes {
+        wait_for_time_zones_if_eventual(access, statement).await?;
+    }
+    if writes && is_implicit {
         let lock = RowLock { row: (AggregateId::Scenario(id), 0), shared: false };
         lock_rows(access, vec![lock], true, statement).await?;
         // A COMMIT may have reserved the scenario before the lock was taken. After a failed wait, this one fails instead.

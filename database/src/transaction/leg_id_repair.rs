@@ -72,7 +72,7 @@ async fn repair_all(database: &Database) -> Result<()> {
     let (node, projections) = (database.node(), database.projections());
     loop {
         let positions = node.read_barrier(COMMAND_DEADLINE).await?;
-        wait_for_projections(node, projections, &positions).await?;
+        wait_for_projections(database.shared(), &positions).await?;
         let legs = projections.snapshot().hidden_legs(BATCH_LEGS_MAX).map_err(WriteError::Store)?;
         if legs.is_empty() {
             return Ok(());

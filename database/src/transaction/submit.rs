@@ -14,8 +14,8 @@ use rotabase_queries::tables::Target;
 use rotabase_raft::{Decided, Feature, Outcome, Request, offload};
 
 use super::open_write::{self, Attempt, AttemptResult};
-use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::node::{COMMAND_DEADLINE, time_zones};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::write_node::refusal::refusal;
@@ -153,7 +153,7 @@ fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
             .require(Feature::Routing, &format!("writing to {}", Target::of_child(key).table()))?;
     }
     if !commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
-        return Ok(commands().any(|it| matches!(it, Command::RemoveAirport)));
+        return Ok(time_zones::are_changed_by(requests));
     }
     if access.database.is_write_node() {
         return Err(refusal("Only full nodes can distribute an airport's time zone."));

@@ -62,7 +62,7 @@ pub(crate) async fn check(
     if ids.is_empty() {
         return Ok(());
     }
-    wait_for_projections(write.node(), database.projections(), &positions).await?;
+    wait_for_projections(database.shared(), &positions).await?;
     let snapshot = database.projections().snapshot();
     match run(is_large, move || ids.first_taken(&snapshot)).await?.map_err(WriteError::Store)? {
         Some(id) => Err(taken(id)),

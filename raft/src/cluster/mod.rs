@@ -269,6 +269,11 @@ impl Cluster {
         self.inner.execute(command).await
     }
 
+    /// Returns whether every member can read [`Command::Require`] and its event.
+    pub fn supports_required_positions(&self) -> bool {
+        self.inner.control.protocol_level() >= crate::net::feature::REQUIRED_POSITIONS_VERSION
+    }
+
     /// Returns the members and the status of every shard.
     pub fn status(&self) -> ClusterStatus {
         self.inner.status()

@@ -3,6 +3,10 @@
 //! To add one, raise [`super::handshake::PROTOCOL_VERSION`] and list the feature here with that version. Check
 //! [`crate::Node::supports`] before its first message or event. The cluster raises its level by itself.
 
+/// The first protocol version with [required positions](crate::cluster::control::ClusterState::required). It is no
+/// variant of [`Feature`], because released programs can match that type exhaustively.
+pub(crate) const REQUIRED_POSITIONS_VERSION: u16 = 8;
+
 /// A kind of message or stored data that older releases cannot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {

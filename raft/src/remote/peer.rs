@@ -1,5 +1,5 @@
-//! The requests that exist only in clusters with write nodes: announcements, the progress of a commit, and the caller's
-//! own messages. Every member of such a cluster supports them.
+//! The requests that came with write nodes: announcements, the progress of a commit, and the caller's own messages. They
+//! may be sent only if every member supports write nodes.
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};
@@ -102,7 +102,7 @@ impl<D: Domain> Node<D> {
         self.inner.peer_handler.0.get_or_init(|| handler);
     }
 
-    /// Sends a message to another member's [`PeerHandler`] and returns the response. The cluster must have a write node.
+    /// Sends a message to another member's [`PeerHandler`] and returns the response. All members must support write nodes.
     /// The call has no timeout, but fails when the connection closes. It is [`CallFailure::Unsent`] if the member has no
     /// handler yet.
     pub async fn call_peer(&self, to: NodeId, message: Bytes) -> Result<Bytes, CallFailure> {

@@ -117,6 +117,29 @@ fn timestamps_recover_after_the_clock_is_corrected() {
     }
 }
 
+/// The replica's clock jumps ahead, so that its outage appears to last ten minutes.
+#[test]
+fn as_of_fails_for_a_time_that_a_replica_has_missed() {
+    let clocks = Clocks::new();
+    clocks.set("replica", 0);
+    let primary = Server::start();
+    let relay = Server::start_with(&["--replica-of", &primary.address()]);
+    let replica = clocks.launch("replica", &["--replica-of", &relay.address()]).unwrap();
+    drop(relay);
+    let written =
+        primary.rows("INSERT INTO airports (code) VALUES ('FRA');\nSELECT clock_timestamp();");
+    clocks.set("replica", 600);
+    let as_of = |earlier: &str| {
+        replica.psql(&format!(
+            "SET rotabase.consistency = session;
+             SELECT count(*) FROM airports FOR SYSTEM_TIME AS OF (timestamptz '{written}' - interval '{earlier}');"
+        ))
+    };
+    let missed = as_of("0");
+    assert!(missed.err.contains("no upstream is reachable"), "{missed:?}");
+    assert_eq!(as_of("1 hour").expect_success(), "SET\n0\n", "earlier times need no upstream");
+}
+
 #[test]
 fn node_with_wrong_clock_cannot_join_or_lead() {
     let clocks = Clocks::new();

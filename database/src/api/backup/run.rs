@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::error::backup_error;
 use super::source::Source;
+use crate::state::node::freshness::Proof;
 use crate::state::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, UpstreamError};
 
 /// The interval at which a continuous backup saves new entries.
@@ -221,7 +222,7 @@ async fn follow(
                     return Err(database_changed());
                 }
                 Message::Hello(_) => {}
-                Message::Heartbeat(at, sent) => {
+                Message::Heartbeat(Proof { at, positions: sent, .. }) => {
                     if let Some(text) = catalog.take() {
                         writer.push_catalog(at, &String::from_utf8_lossy(&text));
                     }

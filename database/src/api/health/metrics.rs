@@ -129,7 +129,7 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_projection_lag_seconds",
-        "Seconds since the projections last caught up with the log or, on a read replica, with the node that accepts writes.",
+        "Seconds since this node last provably had every acknowledged write.",
         read(|watched| watched.lag().as_secs_f64()),
     );
     metrics.gauge(

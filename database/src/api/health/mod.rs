@@ -1,25 +1,24 @@
 //! Monitors an open database. Provides liveness, readiness and metrics, starts repairs of corruption, and signals
 //! failures that require the server to close the database.
 
-mod lag;
 mod metrics;
 mod process;
 mod report;
 mod stall;
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, OnceLock, Weak};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::projection::ProjectionStatus;
 use tokio::sync::watch;
 
-use self::lag::ProjectionLag;
 use self::report::CommitSamples;
 pub use self::report::{Connectivity, UpstreamState};
-use self::stall::Stalls;
+use self::stall::{STALL_MAX, Stalls};
 use crate::api::metrics::Metrics;
 use crate::api::open::repair::{Corruption, needs_repair};
 use crate::state::cluster::is_marked_for_repair;
@@ -40,8 +39,9 @@ const LEADERLESS_MAX: Duration = Duration::from_secs(3);
 /// partition has already taken time.
 const PARTITIONED_MAX: Duration = Duration::from_millis(200);
 
-/// The pause between two requests for the leaders' commit positions.
-const BARRIER_RETRY: Duration = Duration::from_secs(1);
+/// How long [`Health::refresh_lag`] waits for a member to reach a new proof, and the interval at which it checks.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(500);
+const REFRESH_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The node's status as reported by the health endpoints.
 pub trait Health: Send + Sync + 'static {
@@ -51,8 +51,14 @@ pub trait Health: Send + Sync + 'static {
     /// Returns `Ok` if the node can serve statements, and the reason otherwise.
     fn is_ready(&self) -> Result<(), String>;
 
-    /// Returns the time by which the projections lag behind the log.
+    /// Returns the time since the node last provably had every acknowledged write.
     fn lag(&self) -> Duration;
+
+    /// Measures the lag again. On a cluster member, [`Health::lag`] otherwise includes the time since it last contacted
+    /// the leaders.
+    fn refresh_lag(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
 }
 
 /// Tracks how long incomplete transactions have blocked the projections.
@@ -120,7 +126,7 @@ impl Leaders {
 #[derive(Debug)]
 pub struct DatabaseHealth {
     database: Database,
-    lag: Mutex<ProjectionLag>,
+    started: Instant,
     held_back: Mutex<BlockedProjections>,
     leaders: Mutex<Leaders>,
     stalls: Mutex<Stalls>,
@@ -140,7 +146,7 @@ impl DatabaseHealth {
         let (failure, _) = watch::channel(None);
         let watched = Arc::new(Self {
             database,
-            lag: Mutex::new(ProjectionLag::new(Instant::now())),
+            started: Instant::now(),
             held_back: Mutex::default(),
             leaders: Mutex::default(),
             stalls: Mutex::default(),
@@ -159,10 +165,6 @@ impl DatabaseHealth {
                 watched.look();
             }
         });
-        if watched.database.shared().membership().is_some() {
-            let weak = Arc::downgrade(&watched);
-            watched.database.spawn_task(|database, stop| fetch_barrier(database, weak, stop));
-        }
         metrics::register(&watched, metrics);
         process::register(metrics, &watched.database.shared().config.path);
         watched.look();
@@ -183,18 +185,23 @@ impl DatabaseHealth {
 
     fn look(&self) {
         let projections = self.database.projections().status();
-        self.measure_lag();
+        // A single node obtains a proof only when its lag is measured.
+        self.lag();
         self.held_back.lock().look(&projections);
         let node = self.database.node();
         self.commits.lock().observe(Instant::now(), node.metrics());
         let leaderless = node.leaderless().next();
         self.leaders.lock().look(leaderless.map(|shard| (shard, node.is_cut_off_from(shard))));
-        let (required, shown) = (
+        let (mut required, shown) = (
             self.database.shared().acknowledged_positions(),
             self.database.projections().positions(),
         );
+        // A read replica stays ready without its upstream, even in the middle of a transaction.
+        if self.database.replica().is_none() {
+            required.merge(&self.database.shared().freshness.committed());
+        }
         if !self.database.is_write_node() {
-            self.stalls.lock().observe(required, &node.applied(), (&shown, &projections));
+            self.stalls.lock().observe(&required, &node.applied(), (&shown, &projections));
         }
         self.repair_projections(projections.corruption);
         self.repair_log();
@@ -249,36 +256,21 @@ impl DatabaseHealth {
         *self.log_corruption.lock() = Some(what);
     }
 
-    /// Returns the time since which the projections lack entries that the leaders have committed.
-    fn measure_lag(&self) -> Duration {
-        let projections = self.database.projections();
-        let mut committed = self.database.node().leader_commits();
-        // A node that has just started may not have received any announcement yet.
-        committed.merge(&self.stalls.lock().barrier);
-        self.lag.lock().measure(Instant::now(), committed, |it| projections.reached(it))
-    }
-}
-
-/// Requests the leaders' commit positions until they respond, as the first statement on a member does.
-async fn fetch_barrier(
-    database: Database,
-    health: Weak<DatabaseHealth>,
-    mut stop: watch::Receiver<bool>,
-) {
-    let fetching = async {
-        let barrier = loop {
-            match database.read_barrier().await {
-                Ok(barrier) => break barrier,
-                Err(_) => tokio::time::sleep(BARRIER_RETRY).await,
-            }
-        };
-        if let Some(health) = health.upgrade() {
-            health.stalls.lock().barrier = barrier;
+    /// Fails on a member that has not been current since its start, or has long been unable to obtain a proof.
+    fn check_proofs(&self) -> Result<(), String> {
+        let shared = self.database.shared();
+        if shared.membership().is_none() {
+            return Ok(());
         }
-    };
-    tokio::select! {
-        () = fetching => {}
-        _ = stop.wait_for(|stop| *stop) => {}
+        if shared.lag().is_none() {
+            return Err("this node has not caught up with the leaders yet".to_owned());
+        }
+        if shared.freshness.latest().is_some_and(|proof| proof.began.elapsed() >= STALL_MAX) {
+            return Err(
+                "this node cannot confirm that its data, roles and views are current".to_owned()
+            );
+        }
+        Ok(())
     }
 }
 
@@ -333,13 +325,28 @@ impl Health for DatabaseHealth {
         if !self.database.projections().status().complete {
             return Err("projections have not caught up yet".to_owned());
         }
-        self.stalls.lock().stalled().map_or(Ok(()), Err)
+        self.stalls.lock().stalled().map_or(Ok(()), Err)?;
+        self.check_proofs()
     }
 
     fn lag(&self) -> Duration {
-        if let Some(replica) = self.database.replica() {
-            return replica.lag(self.database.projections()).time.unwrap_or(Duration::MAX);
-        }
-        self.measure_lag()
+        // A read replica can be ready with data of an unknown age. Other nodes have been behind since their start.
+        let unproven = || {
+            if self.database.replica().is_some() { Duration::MAX } else { self.started.elapsed() }
+        };
+        self.database.shared().lag().unwrap_or_else(unproven)
+    }
+
+    fn refresh_lag(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async {
+            let (shared, asked) = (self.database.shared(), Instant::now());
+            if shared.membership().is_none() {
+                return;
+            }
+            shared.freshness.request_proof();
+            while self.lag() > asked.elapsed() && asked.elapsed() < REFRESH_TIMEOUT {
+                tokio::time::sleep(REFRESH_CHECK_INTERVAL).await;
+            }
+        })
     }
 }

@@ -141,7 +141,7 @@ impl Database {
             address: replica.upstream_address(),
             is_connected: replica.is_connected(),
             rejection: replica.refused(),
-            lag: replica.lag(self.projections()).time,
+            lag: self.shared().lag(),
         });
         Connectivity { unreachable: unreachable.unwrap_or_default(), upstream }
     }

@@ -1,5 +1,5 @@
-//! Detects that statements would wait indefinitely, because the node makes no progress toward the positions that a new
-//! session must see.
+//! Detects that statements would wait indefinitely, because the node makes no progress toward the positions that are
+//! known to be committed.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_queries::projection::{Folded, ProjectionStatus};
 
 /// How long a shard may be behind without progress before the node is not ready.
-const STALL_MAX: Duration = Duration::from_secs(10);
+pub(super) const STALL_MAX: Duration = Duration::from_secs(10);
 
 /// The value that must change for a lagging shard to catch up.
 #[derive(Debug, PartialEq, Eq)]
@@ -22,20 +22,17 @@ enum Progress {
 /// The shards that are behind, each with the time of its last progress.
 #[derive(Debug, Default)]
 pub(super) struct Stalls {
-    /// The leaders' commit positions after this node started. The first statement on a member waits for them.
-    pub(super) barrier: Positions,
     behind: BTreeMap<ShardId, (Progress, Instant)>,
 }
 
 impl Stalls {
-    /// Compares the positions that sessions require with those of the log (`applied`) and of the projections.
+    /// Compares the positions that statements may require with those of the log (`applied`) and of the projections.
     pub(super) fn observe(
         &mut self,
-        mut required: Positions,
+        required: &Positions,
         applied: &Positions,
         (shown, projections): (&Positions, &ProjectionStatus),
     ) {
-        required.merge(&self.barrier);
         let mut before = std::mem::take(&mut self.behind);
         for (shard, position) in required.iter().filter(|(shard, it)| shown.get(*shard) < *it) {
             let progress = if applied.get(shard) < position {

@@ -1,5 +1,6 @@
 //! Opens and closes a database: assembles its components, and starts and stops its background tasks.
 
+mod peer_messages;
 pub(crate) mod repair;
 mod upgrade_notices;
 
@@ -15,7 +16,7 @@ use rotabase_backup::Archive;
 use rotabase_engine::db::{Db, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Identity, LogStore};
-use rotabase_engine::position::{Positions, SharedPositions};
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{System, with_system_relations};
@@ -44,6 +45,7 @@ use crate::state::node::files;
 use crate::state::node::files::{
     DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
 };
+use crate::state::node::freshness::{self, Freshness};
 use crate::state::node::handle::{Database, DatabaseState};
 use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
 use crate::state::node::memory_guard::MemoryGuard;
@@ -54,6 +56,7 @@ use crate::state::node::scenario_views::ScenarioViews;
 use crate::state::node::storage_failure::FailurePolicy;
 use crate::state::node::system::RunningSystem;
 use crate::state::node::template_cache::Templates;
+use crate::state::node::time_zones::TimeZoneChanges;
 use crate::state::node::watch::Watcher;
 use crate::state::panics::{catch_async_panic, panic_error};
 use crate::state::replica::Replica;
@@ -234,8 +237,7 @@ impl Database {
     async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         super::open::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
-        let replica =
-            config.replica.clone().map(|options| Replica::new(options, Arc::clone(&config.clock)));
+        let replica = config.replica.clone().map(Replica::new);
         let (store, membership) = match &config.peer {
             Some(peer) => {
                 let (store, membership) =
@@ -304,7 +306,8 @@ impl Database {
             runtime: Handle::current(),
             failures,
             supervisor: Supervisor::current(),
-            time_zones: time_zones_before(&acknowledged, node.shards()),
+            freshness: Freshness::default(),
+            time_zones: time_zones_before(&acknowledged, &node),
             time_zone_copies: TimeZoneCopies::default(),
             acknowledged,
             node,
@@ -397,7 +400,8 @@ impl Database {
         crate::state::cluster::install_received(self, &membership).await?;
         self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
-        crate::transaction::idempotency::lookup::serve_write_nodes(self);
+        peer_messages::serve(self);
+        self.spawn_task(freshness::member::keep_proving);
         let following =
             crate::state::cluster::follow(self.clone(), membership, self.shared.stop.subscribe());
         *self.shared.following.lock() = Some(self.spawn_supervised(following));
@@ -577,12 +581,11 @@ fn acknowledged_before(node: &Node<Schedule>, is_replica: bool, is_member: bool)
     Acknowledged::new(node.shards(), &before, !is_member)
 }
 
-/// Returns the initial value of `DatabaseState::time_zones`: all acknowledged positions, because any earlier write may
-/// have changed an airport's time zone.
-fn time_zones_before(acknowledged: &Acknowledged, shards: u16) -> SharedPositions {
-    let positions = SharedPositions::start(shards);
-    positions.merge(&acknowledged.positions());
-    positions
+/// Returns the time zone changes that a node knows at its start. A write node's first copy covers them.
+fn time_zones_before(acknowledged: &Acknowledged, node: &Node<Schedule>) -> TimeZoneChanges {
+    let is_full = node.node_type() == rotabase_raft::NodeType::Full;
+    let before = if is_full { acknowledged.positions() } else { Positions::default() };
+    TimeZoneChanges::new(node.shards(), &before)
 }
 
 /// Converts `history_retention` into the projections' retention policy.

@@ -4,7 +4,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rotabase_engine::position::Positions;
 use rotabase_raft::offload;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
@@ -15,6 +14,9 @@ const FILE_NAME: &str = "complete.json";
 
 /// The interval between updates of the file.
 const INTERVAL: Duration = Duration::from_secs(10);
+
+/// The interval at which a starting node looks for its first proof.
+const START_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A time up to which a node's log has every committed entry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,8 +55,11 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
             _ = ticks.tick() => {}
             _ = stop.wait_for(|stop| *stop) => return,
         }
-        let Some((at, positions)) = had(&database).await else { continue };
-        let complete = CompletenessRecord { at, positions: positions.to_string() };
+        let Some(proof) = database.shared().logged_proof() else {
+            ticks.reset_after(START_INTERVAL);
+            continue;
+        };
+        let complete = CompletenessRecord { at: proof.at, positions: proof.positions.to_string() };
         if noted.as_ref() == Some(&complete) {
             continue;
         }
@@ -64,20 +69,4 @@ pub(crate) async fn note(database: Database, mut stop: watch::Receiver<bool>) {
         }
         noted = Some(complete);
     }
-}
-
-/// Returns a time and the positions committed by then, once the local log covers those positions.
-async fn had(database: &Database) -> Option<(i64, Positions)> {
-    if let Some(replica) = database.replica() {
-        return replica.last_heartbeat();
-    }
-    let at = database.node().now_microseconds();
-    let positions = database.read_barrier().await.ok()?;
-    for _ in 0..20 {
-        if database.node().applied().covers(&positions) {
-            return Some((at, positions));
-        }
-        tokio::time::sleep(Duration::from_millis(100)).await;
-    }
-    None
 }

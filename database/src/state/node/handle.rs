@@ -11,7 +11,7 @@ use rotabase_backup::Archive;
 use rotabase_engine::db::{DiskReserve, OpenDirectory};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::LogStore;
-use rotabase_engine::position::{Positions, SharedPositions};
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
@@ -34,6 +34,7 @@ use super::advisory_locks::AdvisoryLocks;
 use super::channels::Channels;
 use super::config::{COMMAND_DEADLINE, DatabaseConfig, SessionDefaults};
 use super::copy_progress::Progress;
+use super::freshness::Freshness;
 use super::leg_ids::unapplied::UnappliedLegIds;
 use super::owner::Owner;
 use super::scenario_views::{Lookup, ScenarioViews};
@@ -41,6 +42,7 @@ use super::session_registry::Registry;
 use super::storage_failure::FailurePolicy;
 use super::system::{Reload, RunningSystem, Terminate};
 use super::template_cache::Templates;
+use super::time_zones::TimeZoneChanges;
 use super::watch::Watcher;
 use crate::state::blocking::blocking;
 use crate::state::replica::Replica;
@@ -121,9 +123,8 @@ pub(crate) struct DatabaseState {
     pub(crate) scenarios: Arc<ScenarioViews>,
     /// The log positions acknowledged to this node's sessions.
     pub(crate) acknowledged: Acknowledged,
-    /// Log positions that cover all acknowledged changes of airport time zones. An insert of legs waits for them before
-    /// it derives UTC offsets.
-    pub(crate) time_zones: SharedPositions,
+    pub(crate) freshness: Freshness,
+    pub(crate) time_zones: TimeZoneChanges,
     /// The time zones that full nodes have sent, if this node is a write node.
     pub(crate) time_zone_copies: TimeZoneCopies,
     /// The templates of unprepared statements that sessions share.
@@ -363,25 +364,6 @@ impl Database {
         }
     }
 
-    /// Returns whether this node currently receives no updates from its upstream or from some shard leader.
-    pub(crate) fn is_cut_off(&self) -> bool {
-        match self.replica() {
-            Some(replica) => !replica.is_connected(),
-            None => self.shared.membership.is_some() && !self.shared.node.reaches_leaders(),
-        }
-    }
-
-    /// Returns whether new changes reach this node in every shard. Unlike [`Self::is_cut_off`], this also detects a
-    /// leader that has lost its quorum, and an upstream that is connected but receives no changes itself.
-    pub(crate) fn receives_changes(&self) -> bool {
-        let node = &self.shared.node;
-        match self.replica() {
-            Some(replica) => replica.is_advancing(),
-            None if self.shared.is_single_node() => true,
-            None => node.reaches_leaders() && node.leaderless().next().is_none(),
-        }
-    }
-
     /// Returns the replication state, or `None` on a writable node.
     pub(crate) fn replica(&self) -> Option<&Arc<Replica>> {
         self.shared.replica()
@@ -427,21 +409,6 @@ impl Database {
                         == Some(this_node)
             }
             None => node.status().first().is_some_and(|shard| shard.leading),
-        }
-    }
-
-    /// Returns a timestamp and the writable node's log positions at that time. A replica returns the last heartbeat
-    /// that it received.
-    pub(crate) fn heartbeat(&self) -> Option<(i64, Positions)> {
-        match self.replica() {
-            Some(replica) => replica.last_heartbeat(),
-            // A partitioned member sends no heartbeat, because it does not know the current positions. Other nodes read
-            // the clock before the positions, so that a commit between the two reads is harmless.
-            None if !self.receives_changes() => None,
-            None => {
-                let now = self.shared.node.now_microseconds();
-                Some((now, self.shared.node.applied()))
-            }
         }
     }
 
@@ -509,16 +476,16 @@ impl DatabaseState {
         self.replica.as_ref()
     }
 
-    /// Returns the status of the projections. Its commit indexes include entries that the leaders have announced and this
+    /// Returns the status of the projections. Its commit indexes include the committed entries that this
     /// node has not received. A write node reports no shards.
     pub(crate) fn projection_status(&self) -> ProjectionStatus {
         let mut status = self.projections.status();
         if self.projections.is_absent() {
             status.shards.clear();
-        } else if self.membership.is_some() {
-            let announced = self.node.leader_commits();
+        } else {
+            let proven = self.freshness.committed();
             for (shard, _, committed) in &mut status.shards {
-                *committed = announced.get(*shard).index().max(*committed);
+                *committed = proven.get(*shard).index().max(*committed);
             }
         }
         status

@@ -10,6 +10,7 @@ pub(crate) mod completeness;
 pub(crate) mod config;
 pub(crate) mod copy_progress;
 pub(crate) mod files;
+pub(crate) mod freshness;
 pub(crate) mod handle;
 pub(crate) mod host_memory;
 pub(crate) mod leg_ids;
@@ -26,6 +27,7 @@ pub(crate) mod storage;
 pub(crate) mod storage_failure;
 pub(crate) mod system;
 pub(crate) mod template_cache;
+pub(crate) mod time_zones;
 pub(crate) mod watch;
 
 pub use config::{

@@ -305,28 +305,21 @@ impl SystemState for RunningSystem {
     fn projections(&self) -> Vec<ProjectionRow> {
         self.with(|shared| {
             let status = shared.projection_status();
-            let lag_of_replica = shared.replica().map(|replica| replica.lag(&shared.projections));
+            let lag = shared.lag().map(interval);
             let row = |(shard, folded, committed): &(
                 rotabase_engine::position::ShardId,
                 rotabase_engine::position::LogIndex,
                 _,
             )| {
-                let mut committed: rotabase_engine::position::LogIndex = *committed;
-                if let Some(lag) = &lag_of_replica {
-                    committed = committed.max(lag.committed.get(*shard).index());
-                }
+                let committed: rotabase_engine::position::LogIndex = *committed;
                 let awaited = status.awaited.iter().find(|(of, _)| of == shard);
-                let lag = signed(committed.0.saturating_sub(folded.0));
                 ProjectionRow {
                     projection: "schedule".to_owned(),
                     shard: i32::from(shard.0),
                     position: rotabase_engine::position::Position::end_of(*folded).to_i64(),
                     committed: rotabase_engine::position::Position::end_of(committed).to_i64(),
-                    lag_events: lag,
-                    lag: match &lag_of_replica {
-                        Some(lag) => lag.time.map(interval),
-                        None => (lag == 0).then(Interval::default),
-                    },
+                    lag_events: signed(committed.0.saturating_sub(folded.0)),
+                    lag,
                     awaited: awaited.map_or(0, |(_, it)| i32::try_from(*it).unwrap_or(i32::MAX)),
                 }
             };

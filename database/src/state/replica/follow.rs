@@ -2,7 +2,7 @@
 //! the connection breaks.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
@@ -10,6 +10,7 @@ use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::offload;
+use tokio::time::Instant;
 
 use super::options::ReplicaOptions;
 use super::seeding;
@@ -17,6 +18,7 @@ use super::status::Replica;
 use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
 use crate::state::node::Database;
 use crate::state::node::completeness::CompletenessRecord;
+use crate::state::node::freshness::{CURRENT_FOR, CUT_OFF_MAX};
 use crate::state::roles::{self, Objects};
 
 /// The initial reconnect delay. It doubles after each failure.
@@ -42,6 +44,8 @@ enum FollowError {
     Store(#[from] StoreError),
     #[error("upstream belongs to another cluster")]
     OtherCluster,
+    #[error("upstream is behind the nodes that accept writes")]
+    Behind,
     #[error("could not apply the upstream's roles and views: {0}")]
     Catalog(String),
     #[error(
@@ -119,7 +123,7 @@ fn serve_stored_data(database: &Database, replica: &Replica) {
     if let Some(at) =
         CompletenessRecord::read(data).map(|it| it.at).or((newest > 0).then_some(newest))
     {
-        replica.upstreams.lock().freshness.restore(at);
+        database.shared().freshness.restore(at);
     }
     tracing::warn!("no upstream is available; serving the stored data");
     replica.serves_stored.send_replace(true);
@@ -134,9 +138,8 @@ async fn follow_node(
     let upstream = Upstream::connect(node, &replica.options).await?;
     let had = database.node().newest();
     let mut entries = upstream.entries(&database.node().resume()).await?;
-    let begun = tokio::time::Instant::now();
-    let progress = || (database.node().newest(), replica.last_heartbeat().map(|(at, _)| at));
-    let mut before = progress();
+    let (begun, freshness) = (Instant::now(), &database.shared().freshness);
+    let (mut before, mut behind_since) = (had.clone(), None);
     loop {
         let mut rows = EntryBatch::default();
         for message in entries.next(READ_TIMEOUT).await? {
@@ -150,11 +153,19 @@ async fn follow_node(
                 }
                 Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
                 Message::Catalog(catalog) => take_catalog(database, replica, &catalog).await?,
-                Message::Heartbeat(at, positions) => {
+                Message::Heartbeat(proof) => {
+                    let is_current = proof.began.elapsed() < CURRENT_FOR;
                     rows.store(database).await?;
-                    if !positions.covers(&had) {
+                    if is_current {
+                        behind_since = None;
+                    } else if replica.options.nodes.len() > 1
+                        && behind_since.get_or_insert_with(Instant::now).elapsed() > CUT_OFF_MAX
+                    {
+                        return Err(FollowError::Behind);
+                    }
+                    if !proof.positions.covers(&had) {
                         // This upstream may lag slightly behind the previous one, so give it time to catch up.
-                        if begun.elapsed() > READ_TIMEOUT {
+                        if is_current && begun.elapsed() > READ_TIMEOUT {
                             return Err(FollowError::OtherHistory(
                                 "the upstream's log is shorter".to_owned(),
                             ));
@@ -162,18 +173,17 @@ async fn follow_node(
                         continue;
                     }
                     replica.upstreams.lock().refused = None;
-                    replica.upstreams.lock().freshness.record_heartbeat(at, positions.clone());
                     if !std::mem::replace(has_received, true) {
-                        await_catching_up(database, replica, &positions);
+                        await_catching_up(database, replica, &proof.positions);
                     }
-                    replica.upstreams.lock().freshness.settle(database.projections());
+                    freshness.record(proof);
                 }
             }
         }
         rows.store(database).await?;
-        let after = progress();
+        let after = database.node().newest();
         if after != before {
-            replica.upstreams.lock().updated_at = Some(Instant::now());
+            freshness.record_progress();
             before = after;
         }
     }

@@ -7,17 +7,17 @@
 //! 2. The entries are appended to the local log at the same indexes. The feed, the projections, `events` and
 //!    subscriptions then work as on any other node, so replicas can be chained.
 //! 3. The stream includes heartbeats, each with a timestamp and the writable node's positions at that time. Once the
-//!    projections reach those positions, the replica is current as of that timestamp ([`freshness`]).
+//!    projections reach those positions, the replica is current as of that timestamp
+//!    ([`crate::state::node::freshness`]).
 //! 4. The stream also carries the complete roles and views whenever they change.
 //!
 //! If peer certificates are configured, the connection uses mutual TLS, as between cluster members
 //! ([`crate::state::cluster`]).
 //!
-//! When the connection fails, the replica tries the next node with exponential backoff. Meanwhile it serves its
-//! existing data, and its lag grows.
+//! When the connection fails or the upstream stays behind, the replica tries the next node with exponential backoff.
+//! Meanwhile it serves its existing data, and its lag grows.
 
 mod follow;
-mod freshness;
 mod options;
 pub(crate) mod seeding;
 mod status;

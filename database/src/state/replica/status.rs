@@ -1,28 +1,21 @@
-//! The state of a read replica that the rest of the node uses: its upstream, its lag and its read barriers.
+//! The state of a read replica that the rest of the node uses: its upstream and its read barriers.
 
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use rotabase_engine::env::Clock;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::projection::Projections;
 use tokio::sync::watch;
 
-use super::freshness::Freshness;
 use super::options::ReplicaOptions;
 use super::upstream::{BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, Upstream};
-
-/// How long a replica counts as advancing after its last update. A writable node sends heartbeats far more often.
-const UPDATE_AGE_MAX: Duration = Duration::from_secs(2);
 
 /// The replication state that the replication task shares with sessions and health checks.
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(super) options: ReplicaOptions,
-    clock: Arc<dyn Clock>,
     pub(super) upstreams: Mutex<Upstreams>,
     pub(super) caught_up: watch::Sender<bool>,
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
@@ -41,25 +34,12 @@ pub(super) struct Upstreams {
     pub(super) writer: Option<String>,
     /// The error from the last upstream whose history diverges from this replica's log. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
-    /// When the last new entry or new heartbeat arrived. A replica that has lost its own upstream repeats old ones.
-    pub(super) updated_at: Option<Instant>,
-    pub(super) freshness: Freshness,
-}
-
-/// The replication lag of a replica.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Lag {
-    /// The age of the newest upstream state that the projections fully contain, or `None` if unknown.
-    pub(crate) time: Option<Duration>,
-    /// The writable node's positions according to the latest heartbeats.
-    pub(crate) committed: Positions,
 }
 
 impl Replica {
-    pub(crate) fn new(options: ReplicaOptions, clock: Arc<dyn Clock>) -> Arc<Self> {
+    pub(crate) fn new(options: ReplicaOptions) -> Arc<Self> {
         Arc::new(Self {
             options,
-            clock,
             upstreams: Mutex::default(),
             caught_up: watch::Sender::new(false),
             serves_stored: watch::Sender::new(false),
@@ -93,21 +73,6 @@ impl Replica {
         *self.caught_up.borrow()
     }
 
-    /// Returns the lag of the projections behind the writable node.
-    pub(crate) fn lag(&self, projections: &Projections) -> Lag {
-        let mut upstreams = self.upstreams.lock();
-        upstreams.freshness.settle(projections);
-        let now = self.clock.now_microseconds();
-        let since = |at: i64| u64::try_from(now.saturating_sub(at)).unwrap_or(0);
-        let time = upstreams.freshness.fresh_at().map(|at| Duration::from_micros(since(at)));
-        Lag { time, committed: upstreams.freshness.committed().clone() }
-    }
-
-    /// Returns the timestamp and positions of the latest heartbeat. The local log contains those positions.
-    pub(crate) fn last_heartbeat(&self) -> Option<(i64, Positions)> {
-        self.upstreams.lock().freshness.last_heartbeat()
-    }
-
     /// Returns the error if an upstream was rejected because its history diverges from this replica's.
     pub(crate) fn refused(&self) -> Option<String> {
         self.upstreams.lock().refused.clone()
@@ -116,13 +81,6 @@ impl Replica {
     /// Whether an upstream is connected.
     pub(crate) fn is_connected(&self) -> bool {
         self.upstreams.lock().connected.is_some()
-    }
-
-    /// Whether an upstream is connected and has recently sent something new.
-    pub(crate) fn is_advancing(&self) -> bool {
-        let upstreams = self.upstreams.lock();
-        upstreams.connected.is_some()
-            && upstreams.updated_at.is_some_and(|at| at.elapsed() < UPDATE_AGE_MAX)
     }
 
     /// Returns the address of the connected upstream, or else all configured addresses.

@@ -23,6 +23,7 @@ use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
 use super::options::ReplicaOptions;
 use crate::state::node::DATABASE_NAME;
+use crate::state::node::freshness::Proof;
 
 /// The interval at which an upstream sends heartbeats.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
@@ -105,6 +106,9 @@ pub(crate) struct Heartbeat {
     pub(crate) at: i64,
     /// The positions, as text.
     pub(crate) positions: String,
+    /// The milliseconds since that time, on the monotonic clocks of the senders. Older releases omit it.
+    #[serde(default)]
+    pub(crate) age_ms: u32,
 }
 
 /// A decoded row of the replication stream.
@@ -113,7 +117,7 @@ pub(crate) enum Message {
     Row(ShardId, LogRow),
     Hello(Hello),
     Catalog(Bytes),
-    Heartbeat(i64, Positions),
+    Heartbeat(Proof),
 }
 
 /// A failure of the connection to an upstream.
@@ -274,7 +278,9 @@ fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
             let malformed = || UpstreamError::Malformed("heartbeat");
             let heartbeat: Heartbeat = serde_json::from_slice(payload).map_err(|_| malformed())?;
             let positions = heartbeat.positions.parse().map_err(|_| malformed())?;
-            Message::Heartbeat(heartbeat.at, positions)
+            let age = Duration::from_millis(heartbeat.age_ms.into());
+            let began = tokio::time::Instant::now().checked_sub(age).ok_or_else(malformed)?;
+            Message::Heartbeat(Proof { at: heartbeat.at, began, positions })
         }
     })
 }

@@ -14,9 +14,9 @@ use rotabase_raft::WriteError;
 use super::running;
 use super::settings::SessionSettings;
 use crate::state::node::positions::is_original;
-use crate::state::node::{Consistency, Database};
+use crate::state::node::{Consistency, Database, time_zones};
 use crate::state::sqlstate;
-use crate::state::write_node::time_zones::wait_for_first_copy;
+use crate::state::write_node::time_zones::wait_for_copy;
 
 /// The number of commands between two throttling waits. Each wait lasts until the projections have applied the writes
 /// that preceded the previous wait, so only a fast writer is delayed.
@@ -24,12 +24,6 @@ const COMMANDS_AHEAD_MAX: usize = 4096;
 
 /// The maximum throttling delay, so that stalled projections do not block writers.
 const THROTTLE_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// How long a statement waits for missing log entries while its node is partitioned from the cluster.
-const PARTITION_TIMEOUT: Duration = Duration::from_secs(5);
-
-/// The interval at which a waiting statement checks whether the node is partitioned.
-const PARTITION_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The log positions that a session's statements must see.
 #[derive(Debug)]
@@ -44,8 +38,8 @@ pub(crate) struct Visibility {
     defined: u64,
     /// Whether the write in flight changes airport time zones.
     changes_time_zones: bool,
-    /// Whether a stored time zone change has yet to be sent to the write nodes.
-    has_stored_time_zones: bool,
+    /// The positions of a stored time zone change that has yet to be announced to the other nodes.
+    stored_time_zones: Option<Positions>,
     ahead: WriteThrottle,
     /// The last `rotabase.read_after` that was found to belong to this database's history.
     checked_read_after: Mutex<Positions>,
@@ -80,7 +74,7 @@ impl Visibility {
             written,
             defined: 0,
             changes_time_zones: false,
-            has_stored_time_zones: false,
+            stored_time_zones: None,
             ahead,
             checked_read_after: Mutex::default(),
         }
@@ -109,14 +103,14 @@ impl Visibility {
         self.written.merge(positions);
         self.database.shared().acknowledged.note(positions);
         if std::mem::take(&mut self.changes_time_zones) {
-            self.database.shared().time_zones.merge(positions);
-            self.has_stored_time_zones = true;
+            self.database.shared().time_zones.positions.merge(positions);
+            self.stored_time_zones.get_or_insert_default().merge(positions);
         }
     }
 
-    /// Returns whether the session has stored a time zone change since the last call.
-    pub(crate) fn take_stored_time_zones(&mut self) -> bool {
-        std::mem::take(&mut self.has_stored_time_zones)
+    /// Returns the positions of the time zone changes that the session has stored since the last call.
+    pub(crate) fn take_stored_time_zones(&mut self) -> Option<Positions> {
+        self.stored_time_zones.take()
     }
 
     /// Records that the next write changes airport time zones.
@@ -219,17 +213,20 @@ impl Visibility {
         }
     }
 
-    /// Waits until the projections include all airport time zone changes that this node has acknowledged. Usually none
-    /// is pending.
+    /// Waits until new snapshots include all airport time zone changes that any node has acknowledged. Usually none is
+    /// pending, and no message is sent.
     pub(crate) async fn wait_for_time_zones(&self, statement: &running::Statement) -> Result<()> {
-        if self.database.is_write_node() {
-            return wait_for_first_copy(&self.database, statement).await;
+        if !time_zones::knows_all_changes(self.database.shared()) {
+            statement.wait(Box::pin(time_zones::renew_lease(&self.database))).await??;
         }
-        let changed = &self.database.shared().time_zones;
+        if self.database.is_write_node() {
+            return wait_for_copy(&self.database, statement).await;
+        }
+        let changed = &self.database.shared().time_zones.positions;
         if self.database.projections().catch_up_with(changed) {
             return Ok(());
         }
-        Box::pin(async { self.wait_for(&changed.get(), statement).await }).await
+        Box::pin(async { self.wait_or(&changed.get(), statement, outdated_time_zones).await }).await
     }
 
     /// Waits until the projections cover `positions`.
@@ -237,6 +234,16 @@ impl Visibility {
         &self,
         positions: &Positions,
         statement: &running::Statement,
+    ) -> Result<()> {
+        self.wait_or(positions, statement, unreachable_data).await
+    }
+
+    /// Like [`Self::wait_for`], and fails with `cut_off` if the node receives no changes.
+    async fn wait_or(
+        &self,
+        positions: &Positions,
+        statement: &running::Statement,
+        cut_off: fn() -> SqlError,
     ) -> Result<()> {
         let projections = self.database.projections();
         if projections.reached(positions) {
@@ -250,7 +257,11 @@ impl Visibility {
         let arrived = async {
             tokio::select! {
                 reached = waiting => Ok(reached),
-                error = self.cut_off() => Err(error),
+                () = self.database.shared().cut_off() => Err(if self.database.is_removed() {
+                    sqlstate::write_error(WriteError::Removed)
+                } else {
+                    cut_off()
+                }),
             }
         };
         match statement.wait(arrived).await?? {
@@ -258,29 +269,19 @@ impl Visibility {
             Err(_) => Err(error!(ADMIN_SHUTDOWN, "the projections have stopped")),
         }
     }
+}
 
-    /// Completes with an error once the node has been removed, or has been partitioned for [`PARTITION_TIMEOUT`].
-    async fn cut_off(&self) -> SqlError {
-        let mut partitioned = Duration::ZERO;
-        while partitioned < PARTITION_TIMEOUT {
-            if self.database.is_removed() {
-                return sqlstate::write_error(WriteError::Removed);
-            }
-            tokio::time::sleep(PARTITION_CHECK_INTERVAL).await;
-            partitioned = if self.database.is_cut_off() {
-                partitioned + PARTITION_CHECK_INTERVAL
-            } else {
-                Duration::ZERO
-            };
-        }
-        SqlError::new(
-            SqlState::CANNOT_CONNECT_NOW,
-            "node cannot reach the data that the requested read consistency requires",
-        )
+fn unreachable_data() -> SqlError {
+    error!(CANNOT_CONNECT_NOW, "node cannot reach the data that the requested read consistency requires")
+        .with_hint("Read from another node, or set rotabase.consistency = eventual to read this node's possibly stale data.")
+}
+
+fn outdated_time_zones() -> SqlError {
+    error!(CANNOT_CONNECT_NOW, "node is behind, and may lack the current airport time zones")
+        .with_detail("Nothing was stored.")
         .with_hint(
-            "Read from another node, or set rotabase.consistency = eventual to read this node's possibly stale data.",
+            "Write through another node. Check this node's free disk space and its connections.",
         )
-    }
 }
 
 /// Returns whether an error reveals a write by another session.

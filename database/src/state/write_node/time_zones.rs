@@ -2,13 +2,12 @@
 //!
 //! Each full node sends all its time zones, with the log positions that they cover, when a write node connects and when
 //! they change. It also repeats them periodically. A statement that changes a time zone sends them before it is
-//! acknowledged, so that the client's next INSERT on a connected write node uses the new zone.
+//! acknowledged. An INSERT on a write node waits until the copies cover the [known changes](crate::state::node::time_zones).
 //!
 //! Copies from two full nodes can each be ahead in different shards. For each shard, a write node therefore keeps the
 //! airports of the copy with the highest position there.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -25,7 +24,6 @@ use tokio::time::Instant;
 
 use crate::state::node::{Database, DatabaseState};
 use crate::state::session::running;
-use crate::state::session::visibility::Visibility;
 
 /// The interval at which a full node looks for changed time zones and for newly connected write nodes.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -36,8 +34,8 @@ const RESEND_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a full node waits for a write node to confirm a copy.
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long an INSERT on a write node waits for the first copy.
-const FIRST_COPY_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an INSERT on a write node waits for a current copy.
+const COPY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The response of a write node that has installed a copy.
 const INSTALLED: &[u8] = b"installed";
@@ -58,40 +56,39 @@ type ZonesByShard = BTreeMap<ShardId, (Position, Airports)>;
 #[derive(Debug, Default)]
 pub(crate) struct TimeZoneCopies {
     received: Mutex<ZonesByShard>,
-    /// Whether the first copy is installed.
-    has_copy: watch::Sender<bool>,
+    /// The positions that the installed time zones cover, or `None` before the first copy.
+    installed: watch::Sender<Option<Positions>>,
 }
 
-/// Makes a cluster member send or receive time zones, depending on its type.
+/// Makes a full node of a cluster send its time zones to the write nodes.
 pub(crate) fn start(database: &Database) {
-    if !database.is_write_node() {
-        return database.spawn_task(|database, mut stop| async move {
-            tokio::select! {
-                () = keep_sending(&database) => {}
-                _ = stop.wait_for(|stop| *stop) => {}
-            }
-        });
+    if database.is_write_node() {
+        return;
     }
-    let state = Arc::downgrade(database.shared());
-    database.node().set_peer_handler(Arc::new(move |message| {
-        let installed = state.upgrade().and_then(|state| install(&state, &message));
-        let response = installed.map_or_else(Bytes::new, |()| Bytes::from_static(INSTALLED));
-        Box::pin(std::future::ready(response))
-    }));
+    database.spawn_task(|database, mut stop| async move {
+        tokio::select! {
+            () = keep_sending(&database) => {}
+            _ = stop.wait_for(|stop| *stop) => {}
+        }
+    });
 }
 
-/// Waits until a write node has time zones. Fails with 57P03 after [`FIRST_COPY_TIMEOUT`].
-pub(crate) async fn wait_for_first_copy(
+/// Waits until a write node's time zones include the changes that it knows. Fails with 57P03 after [`COPY_TIMEOUT`].
+pub(crate) async fn wait_for_copy(
     database: &Database,
     statement: &running::Statement,
 ) -> Result<()> {
-    let has_copy = &database.shared().time_zone_copies.has_copy;
-    if *has_copy.borrow() {
+    let shared = database.shared();
+    let is_current = |installed: &Option<Positions>| {
+        let mut changes = shared.time_zones.positions.iter();
+        installed.as_ref().is_some_and(|it| changes.all(|(shard, change)| it.get(shard) >= change))
+    };
+    if is_current(&shared.time_zone_copies.installed.borrow()) {
         return Ok(());
     }
-    let mut has_copy = has_copy.subscribe();
-    let arrived = async { has_copy.wait_for(|has_copy| *has_copy).await.is_ok() };
-    if Box::pin(statement.wait(tokio::time::timeout(FIRST_COPY_TIMEOUT, arrived))).await?.is_ok() {
+    let mut installed = shared.time_zone_copies.installed.subscribe();
+    let arrived = async { installed.wait_for(is_current).await.is_ok() };
+    if Box::pin(statement.wait(tokio::time::timeout(COPY_TIMEOUT, arrived))).await?.is_ok() {
         return Ok(());
     }
     let message = "write node has not received airport time zones from a full node";
@@ -100,21 +97,12 @@ pub(crate) async fn wait_for_first_copy(
         .with_hint("Start a full node, or specify departure_utc_offset and arrival_utc_offset."))
 }
 
-/// Sends a time zone change that a session has stored to the connected write nodes. The change is already committed, so a
-/// failure is ignored: the background task delivers it later.
-pub(crate) async fn send_change(
-    database: &Database,
-    visibility: &Visibility,
-    statement: &running::Statement,
-) {
+/// Sends a committed time zone change to the connected write nodes. A failure is ignored, because the background task
+/// delivers the change later.
+pub(crate) async fn send_change(database: &Database) {
     let nodes = connected_write_nodes(database);
-    if nodes.is_empty() {
-        return;
-    }
-    // The barrier keeps a node that is still rebuilding its projections from sending an incomplete copy.
-    let Ok(Ok(positions)) = statement.wait(database.read_barrier()).await else { return };
-    if visibility.wait_for(&positions, statement).await.is_ok() {
-        let _ = statement.wait(deliver(database, &nodes)).await;
+    if !nodes.is_empty() && !database.is_write_node() && catch_up(database).await {
+        deliver(database, &nodes).await;
     }
 }
 
@@ -149,8 +137,7 @@ async fn keep_sending(database: &Database) {
 /// otherwise send an incomplete first copy.
 async fn catch_up(database: &Database) -> bool {
     let Ok(positions) = database.read_barrier().await else { return false };
-    let (node, projections) = (database.node(), database.projections());
-    crate::state::node::leg_ids::wait_for_projections(node, projections, &positions).await.is_ok()
+    crate::state::node::leg_ids::wait_for_projections(database.shared(), &positions).await.is_ok()
 }
 
 fn connected_write_nodes(database: &Database) -> Vec<NodeId> {
@@ -187,8 +174,8 @@ fn encode(state: &DatabaseState) -> Result<Bytes> {
     encoded.map(Bytes::from).map_err(|error| SqlError::internal(error.to_string()))
 }
 
-/// Merges a received copy into a write node's time zones. Returns `None` if the message is invalid.
-fn install(state: &DatabaseState, message: &[u8]) -> Option<()> {
+/// Merges a received copy into a write node's time zones. Returns the response, or `None` if the message is invalid.
+pub(crate) fn install(state: &DatabaseState, message: &[u8]) -> Option<Bytes> {
     let PeerMessage::TimeZones { positions, airports } = serde_json::from_slice(message).ok()?;
     let positions: Positions = positions.parse().ok()?;
     let shards = (0..state.node.shards()).map(ShardId);
@@ -204,9 +191,9 @@ fn install(state: &DatabaseState, message: &[u8]) -> Option<()> {
     if merge(&mut received, copy) {
         let all = received.values().flat_map(|(_, airports)| airports);
         state.projections.supply_time_zones(all.map(|(code, name)| (*code, *name)));
-        copies.has_copy.send_replace(true);
     }
-    Some(())
+    copies.installed.send_modify(|installed| installed.get_or_insert_default().merge(&positions));
+    Some(Bytes::from_static(INSTALLED))
 }
 
 /// Takes the shards in which `copy` is at least as new as `received`. Returns whether any time zone changed.

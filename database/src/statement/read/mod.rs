@@ -21,5 +21,5 @@ pub(crate) use snapshot::{
 };
 pub(crate) use write_input::{
     WriteInput, advance_before_limit, begin_at_latest, may_write_later, require_latest,
-    wait_until_latest,
+    wait_for_time_zones_if_eventual, wait_until_latest,
 };

@@ -69,8 +69,8 @@ pub(crate) async fn snapshot_as_of(
     at: Timestamp,
     statement: &running::Statement,
 ) -> Result<Snapshot> {
-    if is_near(access, at) && access.settings.consistency() != Consistency::Eventual {
-        // Some changes decided before `at` may not be committed yet.
+    if access.settings.consistency() != Consistency::Eventual && !is_complete(access, at) {
+        // Some changes decided before `at` may not be committed yet, or may not have reached this node.
         let positions = statement.wait(access.database.instant_barrier(at)).await??;
         access.visibility.wait_for(&positions, statement).await?;
     }
@@ -85,12 +85,13 @@ pub(crate) async fn snapshot_as_of(
     found.await.map_err(|error| statement.explain(error))
 }
 
-/// Returns whether changes decided before `at` may still be in flight.
-fn is_near(access: &Access, at: Timestamp) -> bool {
+/// Returns whether the projections were current so long after `at` that they have every change decided before it.
+fn is_complete(access: &Access, at: Timestamp) -> bool {
+    let Some(current_at) = access.database.shared().current_at() else { return false };
     // Allow for the maximum clock skew of a leader.
     let offset = access.database.shared().config.clock_offset_max.as_micros();
     let age = IN_FLIGHT_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
-    at >= Timestamp::from_microseconds(access.now().saturating_sub(age))
+    at < Timestamp::from_microseconds(current_at.min(access.now()).saturating_sub(age))
 }
 
 pub(super) fn past_error(error: PastError) -> SqlError {

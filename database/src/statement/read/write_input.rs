@@ -46,7 +46,20 @@ pub(crate) async fn wait_until_latest(
     statement: &running::Statement,
 ) -> Result<()> {
     require_latest(access, statement).await?;
+    wait_for_time_zones_if_eventual(access, statement).await?;
     wait_until_current(access, statement).await
+}
+
+/// Waits for the airports' time zones, which a write needs even if it accepts outdated rows. At the other consistency
+/// levels, its read barrier covers them.
+pub(crate) async fn wait_for_time_zones_if_eventual(
+    access: &Access,
+    statement: &running::Statement,
+) -> Result<()> {
+    if access.settings.consistency() == Consistency::Eventual && !access.database.is_write_node() {
+        Box::pin(access.visibility.wait_for_time_zones(statement)).await?;
+    }
+    Ok(())
 }
 
 /// Returns whether a later statement may write in the open transaction. `continues` is whether more statements of an

@@ -1,7 +1,8 @@
 //! Ends a stream on a node that no longer receives changes.
 //!
-//! A heartbeat means that the subscriber has caught up, which such a node cannot know. Its streams deliver the stored
-//! entries, withhold their heartbeats, and then fail with 57P03, so that the subscriber resumes on another node.
+//! A heartbeat means that the subscriber has caught up, which only a node with a [current](LogState) log can know. The
+//! streams of any other node deliver the stored entries without heartbeats. If the node does not catch up either, they
+//! fail with 57P03, so that the subscriber resumes on another node.
 
 use std::time::Duration;
 
@@ -10,10 +11,8 @@ use rotabase_raft::WriteError;
 use tokio::time::Instant;
 
 use crate::state::node::Database;
+use crate::state::node::freshness::{CUT_OFF_MAX, LogState};
 use crate::state::sqlstate;
-
-/// How long a node may receive no changes before its streams end. An election or a change of upstream takes less.
-const CUT_OFF_MAX: Duration = Duration::from_secs(5);
 
 /// The longest gap between two checks that count as one outage. A stream does not check while its client is slow.
 const CHECK_GAP_MAX: Duration = Duration::from_secs(2);
@@ -29,7 +28,7 @@ pub(super) struct CutOffTimer {
 }
 
 impl CutOffTimer {
-    /// Returns whether the node receives changes. Fails with 57P03 if it never will again, or has received none for
+    /// Returns whether the node's log is current. Fails with 57P03 if it never will be again, or has been stalled for
     /// [`CUT_OFF_MAX`].
     pub(super) fn check(&mut self, database: &Database) -> Result<bool> {
         database.check_data_directory()?;
@@ -38,9 +37,10 @@ impl CutOffTimer {
                 "The subscription has ended, because the node no longer receives changes.",
             ));
         }
-        if database.receives_changes() {
+        let state = database.shared().log_state();
+        if state != LogState::Stalled {
             self.outage = None;
-            return Ok(true);
+            return Ok(state == LogState::Current);
         }
         let now = Instant::now();
         let ongoing = self.outage.filter(|(_, latest)| now - *latest <= CHECK_GAP_MAX);
@@ -55,7 +55,10 @@ fn cut_off(database: &Database) -> SqlError {
         Some(replica) => {
             format!("This read replica has had no update from {}", replica.upstream_address())
         }
-        None => "A shard has had no leader that this node can reach".to_owned(),
+        None if database.node().leaderless().next().is_some() => {
+            "A shard has had no leader that this node can reach".to_owned()
+        }
+        None => "This node has been behind the leaders without progress".to_owned(),
     };
     error!(CANNOT_CONNECT_NOW, "subscription ended: node receives no changes")
         .with_detail(format!("{cause} for {} seconds.", CUT_OFF_MAX.as_secs()))

@@ -2,8 +2,8 @@
 //!
 //! A receiver that stores every entry has a full replica of this node's logs. Control messages are interleaved with the
 //! entries and use shard -1: a greeting that identifies the sender, the roles and views whenever they change, and
-//! heartbeats. A heartbeat carries the log positions of the primary at a point in time, and is sent after all entries
-//! up to those positions. A read replica forwards the heartbeats that it receives, so cascading replicas measure their
+//! heartbeats. A heartbeat carries a [`Proof`] of a writable node, and is sent after all entries up to its
+//! positions. A read replica forwards the heartbeats that it receives, so cascading replicas measure their
 //! lag against the same primary. The stream ends on a node that is [cut off](super::cut_off), so that the receiver
 //! tries its next upstream.
 
@@ -13,18 +13,20 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Batch;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{RowSubscription, offload};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::cut_off::CutOffTimer;
 use super::start::parse_token;
 use crate::state::node::Database;
-use crate::state::replica::{HEARTBEAT_INTERVAL, Hello, Kind, StreamProgress};
+use crate::state::node::freshness::Proof;
+use crate::state::replica::{HEARTBEAT_INTERVAL, Heartbeat, Hello, Kind, StreamProgress};
 use crate::state::roles::Objects;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
@@ -67,6 +69,8 @@ pub(crate) fn copy_entries(
         begun: Some(begun),
         catalog: None,
         mark: None,
+        proofs: access.database.shared().freshness.changes(),
+        started: Instant::now(),
         mark_at: Instant::now(),
         cut_off: CutOffTimer::default(),
         statement,
@@ -84,8 +88,11 @@ struct ReplicationStream {
     begun: Option<CopyRows>,
     /// The roles and views that were last sent.
     catalog: Option<Arc<Objects>>,
-    /// The time and positions of the pending heartbeat, which is sent once the stream has reached those positions.
-    mark: Option<(i64, Positions)>,
+    /// The pending heartbeat, which is sent once the stream has reached its positions.
+    mark: Option<Proof>,
+    /// The latest proof of a member or a read replica.
+    proofs: watch::Receiver<Option<Proof>>,
+    started: Instant,
     /// When to sample the next heartbeat.
     mark_at: Instant,
     cut_off: CutOffTimer,
@@ -105,6 +112,8 @@ impl ReplicationStream {
             if self.statement.cancel().check().is_err() {
                 return Err(self.statement.stopped());
             }
+            // Sample first, so that the roles and views are at least as new as the heartbeat.
+            self.sample();
             if let Some(catalog) = self.changed_catalog()? {
                 return Ok(CopyStep::Rows(catalog));
             }
@@ -115,12 +124,7 @@ impl ReplicationStream {
             let (shard, rows) = statement.wait(subscription.read()).await?.map_err(failed)?;
             if rows.is_empty() {
                 self.cut_off.check(&self.database)?;
-                let until = self.mark_at;
-                let Self { subscription, statement, .. } = self;
-                let changed = tokio::time::timeout_at(until, subscription.changed());
-                if let Ok(changed) = statement.wait(changed).await? {
-                    changed.map_err(failed)?;
-                }
+                self.wait().await?;
                 continue;
             }
             let mut batch = Batch::default();
@@ -131,6 +135,20 @@ impl ReplicationStream {
             self.encoder.rows(&batch, &mut out)?;
             return Ok(CopyStep::Rows(out));
         }
+    }
+
+    /// Waits until there are new entries or a new proof, or a heartbeat is due.
+    async fn wait(&mut self) -> Result<()> {
+        let Self { subscription, statement, proofs, mark_at, .. } = self;
+        let woken = async {
+            tokio::select! {
+                changed = subscription.changed() => return changed.map_err(failed),
+                _ = proofs.changed() => proofs.mark_changed(),
+                () = tokio::time::sleep_until(*mark_at) => {}
+            }
+            Ok(())
+        };
+        statement.wait(woken).await?
     }
 
     /// Appends the greeting, which is the first row of the stream.
@@ -157,20 +175,42 @@ impl ReplicationStream {
         self.message(Kind::Catalog, &catalog, CopyRows::default()).map(Some)
     }
 
-    /// Samples a heartbeat if one is due, and returns the pending heartbeat once the stream has reached its positions.
-    fn heartbeat(&mut self) -> Result<Option<CopyRows>> {
-        if self.mark.is_none() && Instant::now() >= self.mark_at {
-            self.mark = self.database.heartbeat();
-            self.mark_at = Instant::now() + HEARTBEAT_INTERVAL;
+    /// Chooses the next heartbeat, unless one is pending.
+    fn sample(&mut self) {
+        let (shared, now) = (self.database.shared(), Instant::now());
+        let is_due = now >= self.mark_at;
+        if is_due {
+            self.mark_at = now + HEARTBEAT_INTERVAL;
+            shared.freshness.request_proof();
         }
+        let latest = self.proofs.borrow_and_update();
+        if self.mark.is_some() || !(is_due || latest.has_changed()) {
+            return;
+        }
+        self.mark = if shared.replica().is_some() {
+            // A replica without an upstream repeats its last proof, so that the receiver can still copy its data.
+            latest.clone()
+        } else if shared.is_single_node() {
+            shared.own_proof()
+        } else {
+            // The receiver relies on its first heartbeat to cover the writes that preceded its connection.
+            latest.clone().filter(|proof| latest.has_changed() && proof.began >= self.started)
+        };
+    }
+
+    /// Returns the pending heartbeat once the stream has reached its positions.
+    fn heartbeat(&mut self) -> Result<Option<CopyRows>> {
         let sent = self.subscription.positions();
         self.progress.set_sent(&sent);
-        let Some((at, positions)) = self.mark.take_if(|(_, positions)| sent.covers(positions))
-        else {
+        let Some(proof) = self.mark.take_if(|proof| sent.covers(&proof.positions)) else {
             return Ok(None);
         };
-        self.progress.set_sent_until(at);
-        let heartbeat = crate::state::replica::Heartbeat { at, positions: positions.to_string() };
+        self.progress.set_sent_until(proof.at);
+        let heartbeat = Heartbeat {
+            at: proof.at,
+            positions: proof.positions.to_string(),
+            age_ms: u32::try_from(proof.began.elapsed().as_millis()).unwrap_or(u32::MAX),
+        };
         self.message(Kind::Heartbeat, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }
 

@@ -48,7 +48,7 @@ pub(super) async fn next_horizon(database: &Database) -> Result<Positions> {
 /// Waits until the projections contain every acknowledged write, and returns positions that cover them. Returns `None`
 /// if the leaders or the upstream are unreachable.
 pub(super) async fn reach_barrier(database: &Database) -> Result<Option<Positions>> {
-    if database.is_cut_off() {
+    if database.shared().is_disconnected() {
         return Ok(None);
     }
     let Ok(Ok(public)) = tokio::time::timeout(BARRIER_TIMEOUT, database.read_barrier()).await
@@ -81,7 +81,7 @@ async fn wait_for_projections(database: &Database, positions: &Positions) -> Res
         match tokio::time::timeout(PARTITION_CHECK_INTERVAL, &mut waiting).await {
             Ok(Ok(result)) => return result.map_err(super::events::failed),
             Ok(Err(_)) => bail!(ADMIN_SHUTDOWN, "the projections have stopped"),
-            Err(_) if database.is_cut_off() => return Ok(()),
+            Err(_) if database.shared().is_disconnected() => return Ok(()),
             Err(_) => cut_off.check(database).map(drop)?,
         }
     }

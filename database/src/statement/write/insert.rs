@@ -48,20 +48,22 @@ pub(crate) async fn insert(
 ) -> Result<Execution> {
     let target = target_of(&insert.table)?;
     let planned = bound.rows()?;
+    let upserts =
+        insert.on_conflict.as_ref().filter(|it| matches!(it.action, ConflictAction::Update { .. }));
+    if needs_time_zones(target, insert) || (target == Target::Legs && upserts.is_some()) {
+        access.visibility.wait_for_time_zones(statement).await?;
+    }
     let requirement = Requirement::of(access, target, insert, planned);
-    let mut context =
-        match requirement.wait(access, needs_time_zones(target, insert), statement).await? {
-            Some(snapshot) => exec_context_on(access, snapshot, statement, parameters),
-            None => exec_context(access, statement, parameters)?,
-        };
+    let mut context = match requirement.wait(access, statement).await? {
+        Some(snapshot) => exec_context_on(access, snapshot, statement, parameters),
+        None => exec_context(access, statement, parameters)?,
+    };
     load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
     let rows = insert_rows(target, insert, values, &context.snapshot)?;
     if requirement == Requirement::LegIds {
         Box::pin(wait_unless_ids_are_free(access, &rows, statement)).await?;
     }
-    let upserts =
-        insert.on_conflict.as_ref().filter(|it| matches!(it.action, ConflictAction::Update { .. }));
     if let Some(conflict) = upserts {
         let upserting = upsert(access, target, insert, conflict, rows, statement, &context);
         return Box::pin(upserting).await;
@@ -136,7 +138,6 @@ impl Requirement {
     async fn wait(
         self,
         access: &mut Access,
-        needs_time_zones: bool,
         statement: &running::Statement,
     ) -> Result<Option<Snapshot>> {
         if self == Self::Airports
@@ -153,9 +154,6 @@ impl Requirement {
                 wait_until_current(access, statement).await?;
             }
             _ => wait_until_readable(access, statement).await?,
-        }
-        if needs_time_zones {
-            access.visibility.wait_for_time_zones(statement).await?;
         }
         Ok(None)
     }

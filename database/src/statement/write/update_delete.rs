@@ -125,6 +125,9 @@ pub(crate) async fn update_or_delete(
         // Each row needs commands for all its legs, so the number of rows does not bound the work.
         offload::rest().await;
     }
+    if matches!((work, target), (UpdateOrDelete::Update(_), Target::Legs)) {
+        access.visibility.wait_for_time_zones(statement).await?;
+    }
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
     let mut input = WriteInput::of_change(access);

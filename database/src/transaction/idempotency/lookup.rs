@@ -1,6 +1,5 @@
 //! Finds the change that used an idempotency key. A write node has no projections, so it asks a full node.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -79,7 +78,7 @@ async fn last_use_up_to(
     key: &IdempotencyKey,
     positions: &Positions,
 ) -> Result<Option<KeyUse>> {
-    wait_for_projections(&state.node, &state.projections, positions).await?;
+    wait_for_projections(state, positions).await?;
     last_use(state, key)
 }
 
@@ -115,19 +114,9 @@ fn connected_full_nodes(database: &Database) -> Vec<NodeId> {
     state.full_nodes().map(|(node, _)| node).filter(|node| membership.reaches(*node)).collect()
 }
 
-/// Makes a full node of a cluster answer the lookups of write nodes.
-pub(crate) fn serve_write_nodes(database: &Database) {
-    if database.is_write_node() {
-        return;
-    }
-    let state = Arc::downgrade(database.shared());
-    database.node().set_peer_handler(Arc::new(move |request| {
-        let state = state.upgrade();
-        Box::pin(async move {
-            let Some(state) = state else { return Bytes::new() };
-            answer(&state, &request).await.map_or_else(Bytes::new, |response| encode(&response))
-        })
-    }));
+/// Responds to the lookup of a write node. Returns `None` for any other message, or if this node cannot answer.
+pub(crate) async fn respond(state: &DatabaseState, request: &[u8]) -> Option<Bytes> {
+    answer(state, request).await.map(|response| encode(&response))
 }
 
 async fn answer(state: &DatabaseState, request: &[u8]) -> Option<LookupResponse> {

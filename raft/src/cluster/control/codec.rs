@@ -67,6 +67,10 @@ pub(super) fn encode_event(event: &Event, out: &mut Vec<u8>) -> EventKind {
             out.extend_from_slice(part);
             13
         }
+        Event::PositionsRequired(positions) => {
+            positions.put(out);
+            14
+        }
     };
     EventKind { event_type, schema_version: 1 }
 }
@@ -94,6 +98,7 @@ pub(super) fn decode_event(kind: EventKind, payload: &[u8]) -> Result<Event, Dec
             is_last: Codec::get(&mut from)?,
             part: Bytes::copy_from_slice(from.take(from.remaining())?),
         },
+        (14, 1) => Event::PositionsRequired(Codec::get(&mut from)?),
         (event_type, _) => return Err(from.error(format!("unknown type {event_type}"))),
     };
     from.finish()?;
@@ -114,6 +119,10 @@ pub(super) fn encode_command(command: &Command, out: &mut Vec<u8>) {
             out.push(11);
             level.put(out);
             last.put(out);
+        }
+        Command::Require(positions) => {
+            out.push(13);
+            positions.put(out);
         }
         Command::Move(node_id, address) => {
             out.push(2);
@@ -184,6 +193,7 @@ pub(super) fn decode_command(bytes: &[u8]) -> Result<Command, DecodeError> {
             is_last: Codec::get(&mut from)?,
             part: Bytes::copy_from_slice(from.take(from.remaining())?),
         },
+        13 => Command::Require(Codec::get(&mut from)?),
         tag => return Err(from.error(format!("unknown command type {tag}"))),
     };
     from.finish()?;
@@ -261,11 +271,15 @@ pub(super) fn encode_state(state: &ClusterState, out: &mut Vec<u8>) {
     state.shards.put(out);
     state.placement.put(out);
     // Without write nodes and a level, the encoding stays readable for releases that do not support them.
-    if !state.write_nodes.is_empty() || state.level > 0 {
+    let has_required = state.required.iter().next().is_some();
+    if !state.write_nodes.is_empty() || state.level > 0 || has_required {
         state.write_nodes.iter().copied().collect::<Vec<_>>().put(out);
     }
-    if state.level > 0 {
+    if state.level > 0 || has_required {
         state.level.put(out);
+    }
+    if has_required {
+        state.required.put(out);
     }
 }
 
@@ -289,6 +303,9 @@ pub(super) fn decode_state(bytes: &[u8]) -> Result<ClusterState, DecodeError> {
     }
     if from.remaining() > 0 {
         state.level = Codec::get(&mut from)?;
+    }
+    if from.remaining() > 0 {
+        state.required = Codec::get(&mut from)?;
     }
     from.finish()?;
     Ok(state)

@@ -12,7 +12,7 @@ use std::fmt;
 use bytes::Bytes;
 use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{Positions, ShardId};
 
 use super::voter_placement::{Placement, PlacementConstraints, Voters, voters_of};
 use crate::node_type::NodeType;
@@ -70,6 +70,8 @@ pub struct ClusterState {
     pub catalog_revision: u64,
     /// The protocol version that every present and future member supports, or 0 until it is recorded. It never falls.
     pub level: u16,
+    /// Positions of the data shards that a member must have applied before it computes a write from its own data.
+    pub required: Positions,
 }
 
 impl Default for ClusterState {
@@ -85,6 +87,7 @@ impl Default for ClusterState {
             catalog: None,
             catalog_revision: 0,
             level: 0,
+            required: Positions::default(),
         }
     }
 }
@@ -180,6 +183,8 @@ pub enum Command {
     },
     /// Raise the protocol level, unless a node was admitted after the one with the given id.
     RaiseLevel(u16, NodeId),
+    /// Advance the required positions.
+    Require(Positions),
 }
 
 /// A change to the cluster state.
@@ -216,6 +221,8 @@ pub enum Event {
     ShardPlaced(ShardId, Voters),
     /// All members were found to support a higher protocol version.
     LevelRaised(u16),
+    /// The required positions advanced to at least these.
+    PositionsRequired(Positions),
 }
 
 /// The reason why a cluster command was refused.
@@ -301,6 +308,7 @@ impl Domain for Control {
             Command::RaiseLevel(level, last) => {
                 (*level > state.level && *last == state.last).then_some(Event::LevelRaised(*level))
             }
+            Command::Require(positions) => Some(Event::PositionsRequired(positions.clone())),
             Command::Drain(node_id) => drain(state, *node_id)?,
             Command::Restore(node_id) => {
                 is_member(state, *node_id)?;
@@ -354,6 +362,7 @@ impl Domain for Control {
             }
             Event::VotersWanted(voters) => state.voters = *voters,
             Event::LevelRaised(level) => state.level = *level,
+            Event::PositionsRequired(positions) => state.required.merge(positions),
             Event::ShardsCounted(shards) => state.shards = *shards,
             Event::MemberDrained(node_id) => {
                 state.draining.insert(*node_id);

@@ -172,11 +172,9 @@ pub(super) fn time_zone_changes_reach_write_nodes(cluster: &Cluster) {
         let deleted = "SELECT transaction_id FROM airport_history WHERE code = 'TZA' ORDER BY version DESC LIMIT 1";
         run(query, &change.replace("LAST", &run(query, deleted)));
         for node in WRITERS {
-            // A stalled node may miss the delivery that precedes the acknowledgement.
             let leg = insert_leg(20, "TZA", hours.next().unwrap());
-            let derived = format!("BEGIN; {leg} RETURNING departure_utc_offset; ROLLBACK");
-            wait_for_rows(cluster.node(node), &derived, offset);
-            run(cluster.node(node), &leg);
+            let derived = format!("{leg} RETURNING departure_utc_offset");
+            assert_eq!(run(cluster.node(node), &derived), offset);
         }
     }
     let id = rotation_id(20);

@@ -5,15 +5,12 @@
 
 pub(crate) mod unapplied;
 
-use std::time::Duration;
-
 use rotabase_engine::position::{Positions, ShardId};
 use rotabase_engine::schedule::{Refusal, Schedule};
-use rotabase_queries::projection::{LegIdChanges, Projections};
-use rotabase_raft::{Node, Request, WriteError};
+use rotabase_queries::projection::LegIdChanges;
+use rotabase_raft::{Request, WriteError};
 
-/// How long a node that cannot reach the leaders waits for its projections.
-const CUT_OFF_TIMEOUT: Duration = Duration::from_secs(5);
+use super::DatabaseState;
 
 pub(crate) type Result<T> = std::result::Result<T, WriteError<Schedule>>;
 
@@ -60,10 +57,10 @@ pub(crate) fn is_taken(error: &WriteError<Schedule>) -> bool {
 
 /// Waits until the projections cover `positions`.
 pub(crate) async fn wait_for_projections(
-    node: &Node<Schedule>,
-    projections: &Projections,
+    state: &DatabaseState,
     positions: &Positions,
 ) -> Result<()> {
+    let projections = &state.projections;
     if projections.reached(positions) {
         return Ok(());
     }
@@ -73,6 +70,6 @@ pub(crate) async fn wait_for_projections(
     let unavailable = || WriteError::Unavailable { shard: ShardId(0) };
     tokio::select! { biased;
         reached = waiting => reached.map_err(|_| unavailable())?.map_err(WriteError::Store),
-        () = node.cut_off_for(CUT_OFF_TIMEOUT) => Err(unavailable()),
+        () = state.cut_off() => Err(unavailable()),
     }
 }

@@ -1,0 +1,52 @@
+//! Obtains a cluster member's proofs from the leaders of the data shards and of the system shard.
+
+use std::time::Duration;
+
+use rotabase_engine::position::Positions;
+use rotabase_queries::error::Result;
+use tokio::sync::watch;
+use tokio::time::{Instant, sleep_until, timeout_at};
+
+use super::{CUT_OFF_MAX, Proof};
+use crate::state::node::{Database, time_zones};
+
+/// The interval between two proofs, unless one is requested. Each costs a round of Raft heartbeats.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// The shortest interval between two proofs.
+const INTERVAL_MIN: Duration = Duration::from_millis(100);
+
+/// Obtains proofs until `stop` is signalled.
+pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<bool>) {
+    let freshness = &database.shared().freshness;
+    let proving = async {
+        loop {
+            let (at, began) = (database.node().now_microseconds(), Instant::now());
+            let barrier = timeout_at(began + CUT_OFF_MAX, barrier(&database)).await;
+            // A failure needs no handling: the node falls behind, which its health checks report.
+            if let Ok(Ok(positions)) = barrier {
+                freshness.record(Proof { at, began, positions });
+                let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
+            }
+            sleep_until(began + INTERVAL_MIN).await;
+        }
+    };
+    tokio::select! {
+        () = proving => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
+/// Waits until this node has the current members, roles and views. Returns the positions that its tables must reach.
+async fn barrier(database: &Database) -> Result<Positions> {
+    let data = async {
+        if database.is_write_node() {
+            return Ok(Positions::default());
+        }
+        // The missing entries are counted even if the system shard prevents the proof.
+        let committed = &database.shared().freshness.committed;
+        database.read_barrier().await.inspect(|positions| committed.lock().merge(positions))
+    };
+    let (system, data) = tokio::join!(time_zones::renew_lease(database), data);
+    system.and(data)
+}

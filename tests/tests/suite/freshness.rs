@@ -1,0 +1,110 @@
+//! A node that cannot prove that it is current reports this in every place that depends on it.
+
+use std::time::Duration;
+
+use futures::TryStreamExt as _;
+use rotabase_tests::client::{TestClient, sqlstate};
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command;
+use rotabase_tests::server::{DEADLINE, Server};
+use tokio::time::timeout;
+
+const LAG: &str = "rotabase_projection_lag_seconds";
+
+/// Starts two nodes. Node 1 is the only voter, so a fault of node 2 causes no election.
+pub(super) fn leader_and_learner(learner_arguments: &[&str]) -> Cluster {
+    let mut cluster = Cluster::start_with(0, &[]);
+    command::init(&cluster.data(1), 2);
+    cluster.add();
+    cluster.add_with(learner_arguments);
+    wait_for_status(cluster.node(2), "/readyz", "200");
+    cluster
+}
+
+/// Restarts the learner with a full disk. It is current until the next write.
+pub(super) fn fill_learners_disk(cluster: &mut Cluster) {
+    cluster.node(2).retry("SELECT count(*) FROM airports");
+    cluster.stop(2);
+    cluster.restart_with(2, &["--set", "disk_reserve=4611686018427387904"]);
+    cluster.node(2).retry("SELECT count(*) FROM airports");
+    wait_for_status(cluster.node(2), "/readyz?max_lag=2", "200");
+}
+
+fn wait_for_status(server: &Server, path: &str, wanted: &str) -> String {
+    eventually(&format!("{path} returns {wanted}"), || {
+        std::thread::sleep(Duration::from_millis(100));
+        let (status, body) = server.http(path);
+        if status.contains(wanted) { Ok(body) } else { Err(body) }
+    })
+}
+
+/// Asserts that a subscription fails with 57P03 without any heartbeat.
+async fn assert_gets_no_heartbeat(server: &Server, relation: &str) {
+    let client = server.connect().await;
+    let reading = async {
+        let sql = format!("COPY (SUBSCRIBE TO {relation}) TO STDOUT");
+        let mut rows = Box::pin(client.copy_out(&sql).await?);
+        while let Some(row) = rows.try_next().await? {
+            assert!(!String::from_utf8_lossy(&row).contains("heartbeat"), "{relation}: {row:?}");
+        }
+        Ok(())
+    };
+    assert_eq!(sqlstate(&reading.await.unwrap_err()), "57P03");
+}
+
+#[tokio::test]
+async fn member_with_a_full_disk_reports_that_it_is_behind() {
+    let mut cluster = leader_and_learner(&[]);
+    fill_learners_disk(&mut cluster);
+    let (leader, full) = (cluster.node(1), cluster.node(2));
+    leader.run("INSERT INTO airports (code) VALUES ('FRA')");
+
+    wait_for_status(full, "/readyz?max_lag=2", "503");
+    assert!(full.metric(LAG) > 2.0 && full.metric("rotabase_projection_lag_entries") >= 1.0);
+    let (session, strong) = (TestClient::to(full).await, TestClient::strong(full).await);
+    let lag = "SELECT max(lag) > '2 seconds', max(lag_events) FROM rotabase.projections";
+    assert_eq!(session.one(lag).await, "t|1");
+    let failures = async {
+        tokio::join!(
+            assert_gets_no_heartbeat(full, "events"),
+            assert_gets_no_heartbeat(full, "leg_changes"),
+            session.refused("SELECT * FROM airports FOR SYSTEM_TIME AS OF now()", "57P03"),
+            strong.refused("SELECT * FROM airports", "57P03"),
+        )
+    };
+    timeout(DEADLINE, failures).await.expect("no statement waits indefinitely");
+    assert!(wait_for_status(full, "/readyz", "503").contains("its log receives no entries"));
+    wait_for_status(leader, "/readyz?max_lag=2", "200");
+
+    cluster.stop(2);
+    cluster.restart(2);
+    wait_for_status(cluster.node(2), "/readyz?max_lag=2", "200");
+}
+
+#[test]
+fn replicas_leave_or_report_an_upstream_that_is_behind() {
+    let mut cluster = leader_and_learner(&[]);
+    fill_learners_disk(&mut cluster);
+    let (leader, full) = (cluster.node(1), cluster.node(2));
+    let stranded = Server::start_with(&["--replica-of", &full.address()]);
+    let upstreams = [&stranded, full, leader].map(Server::address).join(",");
+    let chained = Server::start_with(&["--replica-of", &upstreams]);
+    leader.run("INSERT INTO airports (code) VALUES ('FRA')");
+
+    wait_for_status(&stranded, "/readyz?max_lag=2", "503");
+    wait_for_status(&chained, "/readyz?max_lag=2", "503");
+    wait_for_status(&chained, "/readyz?max_lag=2", "200");
+    assert_eq!(
+        chained.rows("SET rotabase.consistency = eventual;\nSELECT code FROM airports"),
+        "FRA"
+    );
+    assert!(stranded.metric(LAG) > 5.0);
+}
+
+#[test]
+fn lag_grows_without_a_leader_although_nothing_is_written() {
+    let mut cluster = leader_and_learner(&[]);
+    cluster.kill(1);
+    std::thread::sleep(Duration::from_secs(1));
+    assert!(cluster.node(2).metric(LAG) >= 1.0);
+}
