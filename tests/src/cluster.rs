@@ -1,4 +1,4 @@
-//! Runs a cluster of Rotabase processes on the loopback interface.
+//! Runs a cluster of Rotabase processes on the loopback interface, or on a virtual network.
 
 use std::collections::BTreeMap;
 use std::net::{TcpListener, UdpSocket};
@@ -11,8 +11,9 @@ use tempfile::TempDir;
 
 use crate::binary::{binary, is_development_build};
 use crate::command;
+use crate::net::Net;
 use crate::server::{DEADLINE, Server};
-use crate::tool::ProgramOutput;
+use crate::tool::{self, ProgramOutput};
 
 /// A test cluster. Each node keeps its data directory and peer address across restarts.
 #[derive(Debug)]
@@ -22,6 +23,17 @@ pub struct Cluster {
     nodes: BTreeMap<usize, Server>,
     more: Vec<String>,
     environment: BTreeMap<String, String>,
+    /// The virtual network, in which each node has the host of its number. It is dropped after the nodes.
+    net: Option<Net>,
+}
+
+/// The ports of every server on a virtual network.
+const HOST_SQL_PORT: u16 = 7432;
+const HOST_PEER_PORT: u16 = 7433;
+
+/// Returns the host of a server on a virtual network.
+pub fn host(number: usize) -> u8 {
+    u8::try_from(number).expect("a virtual network has at most 253 hosts")
 }
 
 /// Doubles Raft's heartbeat interval and election timeouts. With the defaults, unoptimised nodes that share two cores
@@ -67,6 +79,7 @@ impl Cluster {
             nodes: BTreeMap::new(),
             more: more.iter().map(|it| (*it).to_owned()).collect(),
             environment: BTreeMap::new(),
+            net: None,
         };
         for _ in 0..nodes {
             cluster.add();
@@ -87,6 +100,27 @@ impl Cluster {
         cluster
     }
 
+    /// Creates a cluster without nodes on a virtual network. Its servers require no passwords.
+    pub fn on_network(net: Net, more: &[&str]) -> Self {
+        let mut cluster = Self { net: Some(net), ..Self::start_with(0, more) };
+        cluster.set_variable("ROTABASE_AUTH_REMOTE", "trust");
+        cluster
+    }
+
+    /// Returns the network of [`Self::on_network`].
+    pub fn net(&self) -> &Net {
+        self.net.as_ref().expect("the cluster is on a virtual network")
+    }
+
+    /// Starts or restarts a read replica of `upstreams` on the virtual network's existing host `number`.
+    pub fn start_replica(&mut self, number: usize, upstreams: &[usize], extra: &[&str]) {
+        let address =
+            |it: &usize| format!("{}:{HOST_SQL_PORT}", self.net().peer_address(host(*it)));
+        let upstreams = upstreams.iter().map(address).collect::<Vec<_>>().join(",");
+        let server = self.launch_as(number, &[&["--replica-of", &upstreams], extra].concat());
+        self.nodes.insert(number, server);
+    }
+
     /// Starts a single-node database. Restarting it makes it the first member of a cluster.
     pub fn alone() -> Self {
         let mut cluster = Self::start_with(0, &[]);
@@ -103,8 +137,14 @@ impl Cluster {
 
     /// Like [`Self::add`], but passes extra arguments to this start of the node.
     pub fn add_with(&mut self, extra: &[&str]) -> usize {
-        self.peers.push(format!("127.0.0.1:{}", free_port()));
-        let number = self.peers.len();
+        let number = self.peers.len() + 1;
+        self.peers.push(match &mut self.net {
+            Some(net) => {
+                net.add(host(number));
+                format!("{}:{HOST_PEER_PORT}", net.peer_address(host(number)))
+            }
+            None => format!("127.0.0.1:{}", free_port()),
+        });
         self.restart_with(number, extra);
         number
     }
@@ -127,8 +167,19 @@ impl Cluster {
         }
         arguments.extend(self.more.iter().map(String::as_str));
         arguments.extend(extra);
-        let server = self.launch(&self.data(number), &arguments);
+        let server = self.launch_as(number, &arguments);
         self.nodes.insert(number, server);
+    }
+
+    /// Starts a server with the data directory and on the host of `number`.
+    fn launch_as(&self, number: usize, arguments: &[&str]) -> Server {
+        let data = self.data(number);
+        let Some(net) = &self.net else { return self.launch(&data, arguments) };
+        let mut program = net.program(host(number), &binary());
+        program.envs(&self.environment);
+        Server::try_launch(program, "0.0.0.0", HOST_SQL_PORT, &data, arguments)
+            .unwrap_or_else(|printed| panic!("server {number} did not start: {printed}"))
+            .reached_at(&net.client_address(host(number)), "")
     }
 
     /// Sets an environment variable for the servers that start later.
@@ -193,8 +244,13 @@ impl Cluster {
     /// Runs `rotabase cluster …` against a node.
     pub fn command(&self, number: usize, arguments: &[&str]) -> ProgramOutput {
         let peer = ["--peer", &self.peers[number - 1]];
+        let mut program = match &self.net {
+            Some(net) => net.program(host(number), &binary()),
+            None => Command::new(binary()),
+        };
+        program.arg("cluster").args(arguments).args(peer);
         // The data directory provides the node's certificates, if any.
-        command::offline(&[&["cluster"], arguments, &peer].concat(), &self.data(number))
+        tool::run(program.arg("--data").arg(self.data(number)), "")
     }
 
     /// Returns the leader, voters and learners of each shard, as `rotabase cluster status` prints them.

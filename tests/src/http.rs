@@ -46,10 +46,21 @@ pub fn try_ask(
     headers: &[(&str, &str)],
     body: &[u8],
 ) -> std::io::Result<Answer> {
-    let mut socket = TcpStream::connect(("127.0.0.1", port))?;
+    try_ask_at(("127.0.0.1", port), method, path, headers, body)
+}
+
+/// Like [`try_ask`], for a host of a [virtual network](crate::net).
+pub fn try_ask_at(
+    (host, port): (&str, u16),
+    method: &str,
+    path: &str,
+    headers: &[(&str, &str)],
+    body: &[u8],
+) -> std::io::Result<Answer> {
+    let mut socket = TcpStream::connect((host, port))?;
     socket.set_read_timeout(Some(DEADLINE))?;
     let mut head = format!("{method} {path} HTTP/1.1\r\n");
-    let own_host = ("Host", format!("127.0.0.1:{port}"));
+    let own_host = ("Host", format!("{host}:{port}"));
     if !headers.iter().any(|(name, _)| name.eq_ignore_ascii_case("host")) {
         let _ = write!(head, "{}: {}\r\n", own_host.0, own_host.1);
     }

@@ -135,6 +135,19 @@ impl Net {
         }
     }
 
+    /// Drops the peers' packets to a host, while its own packets still arrive. Isolating the host ends this state.
+    pub fn drop_incoming(&self, host: u8) {
+        let port = format!("-n {} link set peers{host}x type bridge_slave", self.middle());
+        must(&format!("{port} learning off flood off"));
+        must(&format!("{port} fdb_flush"));
+    }
+
+    /// Disconnects one host from the peer network, or reconnects it.
+    pub fn isolate(&self, host: u8, is_isolated: bool) {
+        let master = if is_isolated { "nomaster" } else { "master peers0" };
+        must(&format!("-n {} link set peers{host}x {master}", self.middle()));
+    }
+
     /// Reconnects all hosts.
     pub fn heal(&mut self) {
         let all = self.hosts.clone();

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use bytes::{Bytes, BytesMut};
 use futures::SinkExt as _;
-use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::types::{Format, IsNull, ToSql, Type, to_sql_checked};
+use tokio_postgres::{NoTls, SimpleQueryMessage};
 
 use super::Failure;
 use super::schedule::Schedule;
@@ -96,6 +96,13 @@ impl Client {
         Ok(client)
     }
 
+    /// Connects to a server that may be down, or may reject the login.
+    pub(super) async fn open(conninfo: &str) -> Result<Self, ServerError> {
+        let (client, connection) = response(tokio_postgres::connect(conninfo, NoTls)).await?;
+        tokio::spawn(connection);
+        Ok(Self(client))
+    }
+
     /// Runs SQL that must succeed.
     pub(super) async fn query(&self, sql: &str) -> Result<TextRows, Failure> {
         let result = with_leader(async || self.simple_query(sql).await).await;
@@ -103,7 +110,7 @@ impl Client {
     }
 
     /// Returns the rows, and the row count of the last command tag.
-    async fn simple_query(&self, sql: &str) -> Result<(TextRows, u64), ServerError> {
+    pub(super) async fn simple_query(&self, sql: &str) -> Result<(TextRows, u64), ServerError> {
         let (mut rows, mut count) = (Vec::new(), 0);
         for message in response(self.0.simple_query(sql)).await? {
             match message {
@@ -218,7 +225,7 @@ impl Client {
 }
 
 /// Parses and sorts rows.
-fn parse(rows: &TextRows, kinds: &[Kind], ids: &Ids) -> Vec<Vec<Value>> {
+pub(super) fn parse(rows: &TextRows, kinds: &[Kind], ids: &Ids) -> Vec<Vec<Value>> {
     let row = |row: &Vec<Option<String>>| {
         kinds.iter().zip(row).map(|(kind, text)| ids.parse(*kind, text.as_deref())).collect()
     };

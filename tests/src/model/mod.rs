@@ -7,6 +7,7 @@
 //!
 //! - [`sequential`] runs one client and checks every statement.
 //! - [`concurrent`] runs rounds of competing transactions and searches for a serial order that explains each round.
+//! - [`faults`] runs such transactions, and reads at every consistency level, while the nodes of a cluster fail.
 //! - [`scenarios`] edits a scenario and the plan in turn, and merges the scenario.
 //! - [`extremes`] gives extreme values to each stored field, and then reads, rebuilds and restores the database.
 //! - [`imports`] loads SSIM files concurrently. The server derives those leg ids, so it checks invariants instead.
@@ -19,6 +20,7 @@ pub mod concurrent;
 mod database;
 mod deployment;
 pub mod extremes;
+pub mod faults;
 mod generator;
 mod harness;
 pub mod imports;

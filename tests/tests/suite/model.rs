@@ -3,7 +3,9 @@
 use std::cell::Cell;
 
 use rotabase_tests::model::concurrent::{self, Workload};
-use rotabase_tests::model::{Topology, extremes, for_each_seed, imports, scenarios, sequential};
+use rotabase_tests::model::{
+    Topology, extremes, faults, for_each_seed, imports, scenarios, sequential,
+};
 
 const SINGLE_NODES: [Topology; 2] = [Topology::SingleNode(1), Topology::SingleNode(16)];
 
@@ -105,4 +107,12 @@ async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
         Ok(())
     };
     for_each_seed(0..1, test).await;
+}
+
+/// `MODEL_FAULTS` sets the number of faults for each seed.
+#[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+async fn answers_are_right_under_faults() {
+    let count = std::env::var("MODEL_FAULTS")
+        .map_or(10, |text| text.parse().expect("MODEL_FAULTS must be a number"));
+    for_each_seed(0..1, async |seed| faults::run(seed, count).await).await;
 }

@@ -6,7 +6,7 @@
 
 mod interleaving;
 mod serial_order;
-mod workload;
+pub(super) mod workload;
 
 pub use workload::Workload;
 

@@ -1,0 +1,158 @@
+//! Runs the model against three nodes and a read replica, while one of them fails.
+//!
+//! ```text
+//! workload, definition ──▶ round ──▶ operation ──▶ servers
+//!                            └──▶ history ──▶ check (orders) ──▶ wrong answers
+//! ```
+//!
+//! Each round has one fault, and ends with a snapshot from which the next one starts. The checks use only the measured
+//! times of requests and responses, so a slow host causes more errors but no wrong answer.
+
+mod check;
+mod definition;
+mod operation;
+mod orders;
+mod round;
+mod servers;
+mod snapshot;
+mod workload;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Instant, SystemTime};
+
+use super::Failure;
+use super::generator::{LEG_IDS, ROTATION_IDS};
+use super::sql::Ids;
+use super::statement::Label;
+use crate::net::Net;
+use crate::random::SplitMix;
+use check::Checker;
+use operation::KINDS;
+use round::Round;
+use servers::{Fault, Servers};
+use snapshot::Snapshot;
+
+/// The faults of ten consecutive rounds, which draw them in a random order.
+const FAULTS: [Fault; 10] = {
+    use Fault::*;
+    [Kill, Kill, Kill, Pause, Pause, Partition, Partition, Partition, FullDisk, Join]
+};
+
+/// The number of faults from which a run must have checked every kind of answer.
+const FAULTS_FOR_ALL_KINDS: u32 = 30;
+
+struct Run {
+    servers: Servers,
+    ids: Arc<Ids>,
+    checker: Checker,
+    last_label: Label,
+    /// The number of writes that both began and were stored during each kind of fault.
+    progress: BTreeMap<Fault, usize>,
+    /// The number of checked answers of each of the [`KINDS`].
+    answers: BTreeMap<&'static str, usize>,
+    wrong_answers: Vec<Failure>,
+}
+
+/// Runs `faults` rounds of a seed against a new cluster. It blocks its thread, so the runtime needs a worker thread.
+pub async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
+    let net = match Net::new() {
+        Ok(net) => net,
+        Err(error) => {
+            report(&format!("skipped: it needs root and network namespaces ({error})"));
+            return Ok(());
+        }
+    };
+    let random = SplitMix::new(seed);
+    let [legs, rotations] = [LEG_IDS, ROTATION_IDS].map(|count| {
+        let mut ids: Vec<String> = (0..count).map(|_| random.uuid().to_string()).collect();
+        // Model ids must sort as the UUIDs do.
+        ids.sort();
+        (0..).zip(ids).collect()
+    });
+    let mut run = Run {
+        servers: Servers::start(net),
+        ids: Arc::new(Ids { legs, rotations, ..Ids::default() }),
+        checker: Checker::default(),
+        last_label: 0,
+        progress: BTreeMap::new(),
+        answers: KINDS.map(|kind| (kind, 0)).into(),
+        wrong_answers: Vec::new(),
+    };
+    let result = run.rounds(&random, faults).await;
+    report(&format!("writes during faults: {:?}\nanswers: {:?}", run.progress, run.answers));
+    let failures: Vec<Failure> = run.wrong_answers.into_iter().chain(result.err()).collect();
+    if !failures.is_empty() {
+        return Err(format!("{}\n\nMODEL_FAULTS={faults}", failures.join("\n")));
+    }
+    run.servers.verify();
+    Ok(())
+}
+
+impl Run {
+    async fn rounds(&mut self, random: &SplitMix, faults: u32) -> Result<(), Failure> {
+        let (mut remaining, began) = (Vec::new(), SystemTime::now());
+        let mut previous_start = began;
+        for number in 0..faults {
+            if remaining.is_empty() {
+                remaining = FAULTS.to_vec();
+                snapshot::remove_unmodelled(&self.servers.any_member(), number).await?;
+            }
+            let fault = remaining.swap_remove(random.index(remaining.len()));
+            let since = std::mem::replace(&mut previous_start, SystemTime::now());
+            // Each round has its own generator, so the winner of one race does not shift all later random choices.
+            let result = self.round(&SplitMix::new(random.roll()), number, fault, since).await;
+            result.map_err(|failure| format!("round {number}, {fault:?}: {failure}"))?;
+        }
+        for number in self.servers.all() {
+            let end =
+                Snapshot::read(&self.servers.address(number), &self.ids, faults, began).await?;
+            self.checker.check_end(&end).map_err(|it| format!("server {number}: {it}"))?;
+        }
+        // A cluster that rejected every request would pass all other checks.
+        if let Some((fault, _)) = self.progress.iter().find(|it| *it.1 == 0) {
+            return Err(format!("no write was stored during a fault of the kind {fault:?}"));
+        }
+        match self.answers.iter().find(|it| *it.1 == 0 && faults >= FAULTS_FOR_ALL_KINDS) {
+            Some((kind, _)) => Err(format!("no {kind} got an answer")),
+            None => Ok(()),
+        }
+    }
+
+    /// Runs and checks one round. Its snapshot lists the changes after `since`.
+    async fn round(
+        &mut self,
+        random: &SplitMix,
+        number: u32,
+        fault: Fault,
+        since: SystemTime,
+    ) -> Result<(), Failure> {
+        let began = Instant::now();
+        let history = Round::new(self, random, number).run(fault).await?;
+        // Reading from the failed server also shows that it has recovered.
+        let victim = self.servers.address(history.victim);
+        let end = Snapshot::read(&victim, &self.ids, number, since).await?;
+        let stored = history.operations.iter().filter(|it| {
+            end.labels.contains(&it.label)
+                && history.fault.contains(&it.started)
+                && history.fault.contains(&it.ended)
+        });
+        *self.progress.entry(fault).or_default() += stored.count();
+        for operation in history.operations.iter().filter(|it| it.is_answered()) {
+            *self.answers.entry(operation.plan.kind()).or_default() += 1;
+        }
+        let title = format!("round {number}, {fault:?} of server {}", history.victim);
+        let [from, to] = [history.fault.start, history.fault.end].map(|it| it - began);
+        report(&format!("{title} from {from:.2?} to {to:.2?} of {:.2?}", began.elapsed()));
+        for finding in self.checker.check(history, end, &self.ids) {
+            report(&format!("WRONG: {}\n{}", finding.summary, finding.evidence));
+            self.wrong_answers.push(format!("{title}: {}", finding.summary));
+        }
+        self.servers.check_processes()
+    }
+}
+
+#[expect(clippy::print_stdout, reason = "a long test shows its progress and findings at once")]
+fn report(text: &str) {
+    println!("{text}");
+}

@@ -1,0 +1,251 @@
+//! The course of one round.
+//!
+//! 1. Clients create a time zone, a role and a view, and use each at once on another server.
+//! 2. One server, the victim, fails while it has writes in flight.
+//! 3. The other nodes change rows and one of those objects.
+//! 4. The victim's clients read, and write the former values again.
+//! 5. The fault ends while some of them still wait.
+//!
+//! Random operations on all servers accompany these steps.
+
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use futures::future::join_all;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::definition::{Object, Verb};
+use super::operation::{CLOCK_ERROR, Level, MAX_LAG, Operation, Plan};
+use super::servers::{Fault, REPLICA, SHARDS};
+use super::snapshot::{RECOVERY_TIMEOUT, RETRY_PAUSE, leader};
+use super::{Run, workload};
+use crate::model::Failure;
+use crate::model::database::Database;
+use crate::model::generator::Generator;
+use crate::model::schema::Table;
+use crate::random::SplitMix;
+
+/// The time that the victim has for its requests before the next step. They keep running afterwards.
+const VICTIM_TIME: Duration = Duration::from_millis(100);
+
+/// The record of a round.
+pub(super) struct History {
+    pub(super) began: Instant,
+    pub(super) operations: Vec<Operation>,
+    pub(super) fault: Range<Instant>,
+    /// The server that failed or joined.
+    pub(super) victim: usize,
+    /// The servers whose connections may break.
+    pub(super) disturbed: Vec<usize>,
+}
+
+pub(super) struct Round<'a> {
+    run: &'a mut Run,
+    random: &'a SplitMix,
+    number: u32,
+    began: Instant,
+    running: JoinSet<Vec<Operation>>,
+    finished: Vec<Operation>,
+}
+
+impl<'a> Round<'a> {
+    pub(super) fn new(run: &'a mut Run, random: &'a SplitMix, number: u32) -> Self {
+        let (began, running, finished) = (Instant::now(), JoinSet::new(), Vec::new());
+        Self { run, random, number, began, running, finished }
+    }
+
+    pub(super) async fn run(mut self, fault: Fault) -> Result<History, Failure> {
+        let (random, model) = (self.random, &Database::new(self.run.checker.rows.clone()));
+        let generator = &Generator { random, model, step: self.number };
+        self.set_up(generator).await;
+        let failing = self.choose_victim(fault).await?;
+        let (changes, probes) = changes_and_probes(generator);
+        let mut connected = Vec::new();
+        if matches!(fault, Fault::Pause | Fault::Partition) {
+            connected = self.connect(failing, &probes).await;
+        } else if fault == Fault::Join {
+            self.complete(vec![workload::define(random, Object::Role, Verb::Drop)], failing)
+                .await?;
+        }
+        self.start_in_flight(generator, fault, failing).await;
+
+        let victim = self.run.servers.inject(fault, failing);
+        let injected = Instant::now();
+        if fault == Fault::Join {
+            self.start_on(victim, &Object::ALL.map(|it| workload::define(random, it, Verb::Use)));
+        }
+        self.start_random(generator);
+        self.complete(changes, victim).await?;
+        // Only a fault that outlasts the permitted lag tests readiness.
+        if fault == Fault::FullDisk || random.chance(100) {
+            sleep(MAX_LAG + 2 * CLOCK_ERROR).await;
+        }
+        match fault {
+            Fault::Pause | Fault::Partition => {
+                connected.into_iter().for_each(|it| self.start(vec![it]))
+            }
+            Fault::FullDisk | Fault::Join => self.start_on(victim, &probes),
+            Fault::Kill => {}
+        }
+        if victim != REPLICA {
+            let levels = [Level::Ready, *random.pick(&workload::levels(random))];
+            self.start_on(REPLICA, &levels.map(|level| workload::read(random, level)));
+        }
+        let _ = timeout(VICTIM_TIME, self.finish()).await;
+
+        let healed = Instant::now();
+        self.run.servers.heal(fault, failing);
+        if fault == Fault::Kill {
+            self.start_on(victim, &probes);
+        }
+        self.start_random(generator);
+        self.finish().await;
+        let disturbed =
+            if fault == Fault::Join { vec![failing, victim, REPLICA] } else { vec![victim] };
+        let (began, operations) = (self.began, self.finished);
+        Ok(History { began, operations, fault: injected..healed, victim, disturbed })
+    }
+
+    async fn set_up(&mut self, generator: &Generator<'_>) {
+        let inserts =
+            workload::setup(generator).into_iter().map(|it| self.anywhere(it, None)).collect();
+        self.start(inserts);
+        for object in Object::ALL {
+            let create =
+                self.anywhere(workload::define(self.random, object, Verb::Create(true)), None);
+            let plan = workload::define(self.random, object, Verb::Use);
+            let using = self.anywhere(plan, Some(create.server.number)).connected().await;
+            self.start(vec![create, using]);
+        }
+        self.finish().await;
+    }
+
+    /// Prefers the leader of a shard.
+    async fn choose_victim(&self, fault: Fault) -> Result<usize, Failure> {
+        let servers = &self.run.servers;
+        let candidates = if fault == Fault::Join { servers.members.clone() } else { servers.all() };
+        let (any, prefers_leader) = (*self.random.pick(&candidates), self.random.chance(600));
+        let leader = leader(&servers.any_member(), self.random.below(SHARDS.into())).await?;
+        Ok(leader.filter(|it| prefers_leader && candidates.contains(it)).unwrap_or(any))
+    }
+
+    /// Starts the operations that the fault interrupts.
+    async fn start_in_flight(&mut self, generator: &Generator<'_>, fault: Fault, victim: usize) {
+        // An INSERT of a leg without an id needs only its own shard, so it reaches the log of a leader without peers.
+        let mut insert = workload::define(self.random, Object::Zone, Verb::Use);
+        insert.level = Level::Session;
+        let plans = [insert.clone(), insert, workload::script(generator)];
+        let operations = self.connect(victim, &plans).await;
+        self.start_random(generator);
+        let mut delay = self.random.milliseconds(0, 30);
+        if fault == Fault::Partition && self.random.chance(700) {
+            self.run.servers.drop_incoming(victim);
+            delay = VICTIM_TIME;
+        }
+        for operation in operations {
+            self.start(vec![operation]);
+        }
+        sleep(delay).await;
+    }
+
+    /// Repeats writes on the nodes other than `victim` until each has an answer. One node's fault must not stop them.
+    async fn complete(&mut self, mut plans: Vec<Plan>, victim: usize) -> Result<(), Failure> {
+        let (began, ids) = (Instant::now(), Arc::clone(&self.run.ids));
+        loop {
+            let attempts =
+                plans.drain(..).map(|it| self.anywhere(it, Some(victim)).run(Arc::clone(&ids)));
+            for attempt in join_all(attempts).await {
+                if attempt.is_answered() {
+                    // The node that has acknowledged a write must show it to every session.
+                    self.start_on(attempt.server.number, &[workload::read_back(&attempt.plan)]);
+                } else if began.elapsed() < RECOVERY_TIMEOUT {
+                    plans.push(attempt.plan.clone());
+                } else {
+                    let attempt = attempt.describe(self.began, &ids);
+                    return Err(format!("no progress without server {victim}: {attempt}"));
+                }
+                self.finished.push(attempt);
+            }
+            if plans.is_empty() {
+                return Ok(());
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    fn operation(&mut self, plan: Plan, server: usize) -> Operation {
+        self.run.last_label += 1;
+        Operation::new(plan, self.run.servers.address(server), self.number, self.run.last_label)
+    }
+
+    /// Assigns a plan to a random server that accepts it.
+    fn anywhere(&mut self, plan: Plan, except: Option<usize>) -> Operation {
+        let mut servers = self.run.servers.all();
+        servers.retain(|it| Some(*it) != except && accepts(*it, &plan));
+        self.operation(plan, *self.random.pick(&servers))
+    }
+
+    /// Opens a connection for each plan that a server accepts.
+    async fn connect(&mut self, server: usize, plans: &[Plan]) -> Vec<Operation> {
+        let plans = plans.iter().filter(|plan| accepts(server, plan));
+        join_all(plans.map(|plan| self.operation(plan.clone(), server).connected())).await
+    }
+
+    /// Starts each plan that a server accepts.
+    fn start_on(&mut self, server: usize, plans: &[Plan]) {
+        for plan in plans.iter().filter(|plan| accepts(server, plan)) {
+            let operation = self.operation(plan.clone(), server);
+            self.start(vec![operation]);
+        }
+    }
+
+    fn start_random(&mut self, generator: &Generator<'_>) {
+        for _ in 0..2 {
+            let operation = self.anywhere(workload::any(generator), None);
+            self.start(vec![operation]);
+        }
+    }
+
+    /// Starts a task that runs operations one after the other.
+    fn start(&mut self, operations: Vec<Operation>) {
+        let ids = Arc::clone(&self.run.ids);
+        self.running.spawn(async move {
+            let mut finished = Vec::new();
+            for operation in operations {
+                finished.push(operation.run(Arc::clone(&ids)).await);
+            }
+            finished
+        });
+    }
+
+    async fn finish(&mut self) {
+        while let Some(operations) = self.running.join_next().await {
+            self.finished.extend(operations.expect("no operation panics"));
+        }
+    }
+}
+
+fn accepts(server: usize, plan: &Plan) -> bool {
+    server != REPLICA || !plan.is_write()
+}
+
+/// Returns the writes that the victim misses, and the operations whose answers would reveal that.
+fn changes_and_probes(generator: &Generator<'_>) -> (Vec<Plan>, Vec<Plan>) {
+    let random = generator.random;
+    let pairs = [Table::Airports, Table::Legs].map(|it| workload::change_and_revert(generator, it));
+    let (mut changes, mut probes): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+    let object = *random.pick(&Object::ALL);
+    let (change, revert) =
+        *random.pick(&[(Verb::Set(false), Verb::Set(true)), (Verb::Drop, Verb::Create(true))]);
+    changes.push(workload::define(random, object, change));
+    // A concurrent revert could explain an old value, so an object is either reverted or read.
+    let verbs = if random.chance(400) { vec![revert] } else { vec![Verb::Select, Verb::Use] };
+    probes.extend(verbs.into_iter().map(|verb| workload::define(random, object, verb)));
+    if random.chance(300) {
+        probes.remove(0);
+    }
+    probes.extend(workload::levels(random).map(|level| workload::read(random, level)));
+    (changes, probes)
+}
