@@ -144,6 +144,8 @@ impl Run {
         let title = format!("round {number}, {fault:?} of server {}", history.victim);
         let [from, to] = [history.fault.start, history.fault.end].map(|it| it - began);
         report(&format!("{title} from {from:.2?} to {to:.2?} of {:.2?}", began.elapsed()));
+        let lines = history.operations.iter().map(|it| it.describe(history.began, &self.ids));
+        self.servers.save(&format!("round{number}.txt"), &lines.collect::<Vec<_>>().join("\n"));
         for finding in self.checker.check(history, end, &self.ids) {
             report(&format!("WRONG: {}\n{}", finding.summary, finding.evidence));
             self.wrong_answers.push(format!("{title}: {}", finding.summary));

@@ -2,9 +2,9 @@
 //!
 //! 1. Clients create a time zone, a role and a view, and use each at once on another server.
 //! 2. One server, the victim, fails while it has writes in flight.
-//! 3. The other nodes change rows and one of those objects.
-//! 4. The victim's clients read, and write the former values again.
-//! 5. The fault ends while some of them still wait.
+//! 3. The other nodes change rows. The victim's clients then read them, and write the former values again.
+//! 4. The same happens to one of the three objects.
+//! 5. The fault ends while some of the victim's clients still wait.
 //!
 //! Random operations on all servers accompany these steps.
 
@@ -61,33 +61,38 @@ impl<'a> Round<'a> {
         let generator = &Generator { random, model, step: self.number };
         self.set_up(generator).await;
         let failing = self.choose_victim(fault).await?;
-        let (changes, probes) = changes_and_probes(generator);
-        let mut connected = Vec::new();
+        let stages = [row_stage(generator, fault), definition_stage(random)];
+        let mut connected = [Vec::new(), Vec::new()];
         if matches!(fault, Fault::Pause | Fault::Partition) {
-            connected = self.connect(failing, &probes).await;
-        } else if fault == Fault::Join {
-            self.complete(vec![workload::define(random, Object::Role, Verb::Drop)], failing)
-                .await?;
+            for (stage, connected) in stages.iter().zip(&mut connected) {
+                *connected = self.connect(failing, &stage.probes).await;
+            }
+        } else if fault == Fault::Join && random.chance(500) {
+            let drop_role = workload::define(random, Object::Role, Verb::Drop);
+            self.complete(vec![drop_role], failing).await?;
         }
-        self.start_in_flight(generator, fault, failing).await;
+        // A disk fills up while its node is current.
+        if fault != Fault::FullDisk {
+            self.start_in_flight(generator, fault, failing).await;
+        }
 
         let victim = self.run.servers.inject(fault, failing);
         let injected = Instant::now();
         if fault == Fault::Join {
             self.start_on(victim, &Object::ALL.map(|it| workload::define(random, it, Verb::Use)));
+        } else if fault == Fault::FullDisk {
+            self.await_readiness(victim).await;
         }
         self.start_random(generator);
-        self.complete(changes, victim).await?;
-        // Only a fault that outlasts the permitted lag tests readiness.
-        if fault == Fault::FullDisk || random.chance(100) {
-            sleep(MAX_LAG + 2 * CLOCK_ERROR).await;
-        }
-        match fault {
-            Fault::Pause | Fault::Partition => {
-                connected.into_iter().for_each(|it| self.start(vec![it]))
+        for (stage, connected) in stages.iter().zip(connected) {
+            self.complete(stage.changes.clone(), victim).await?;
+            sleep(stage.delay).await;
+            for operation in connected {
+                self.start(vec![operation]);
             }
-            Fault::FullDisk | Fault::Join => self.start_on(victim, &probes),
-            Fault::Kill => {}
+            if matches!(fault, Fault::FullDisk | Fault::Join) {
+                self.start_on(victim, &stage.probes);
+            }
         }
         if victim != REPLICA {
             let levels = [Level::Ready, *random.pick(&workload::levels(random))];
@@ -98,7 +103,7 @@ impl<'a> Round<'a> {
         let healed = Instant::now();
         self.run.servers.heal(fault, failing);
         if fault == Fault::Kill {
-            self.start_on(victim, &probes);
+            self.start_on(victim, &stages.map(|it| it.probes).concat());
         }
         self.start_random(generator);
         self.finish().await;
@@ -125,8 +130,12 @@ impl<'a> Round<'a> {
     /// Prefers the leader of a shard.
     async fn choose_victim(&self, fault: Fault) -> Result<usize, Failure> {
         let servers = &self.run.servers;
-        let candidates = if fault == Fault::Join { servers.members.clone() } else { servers.all() };
-        let (any, prefers_leader) = (*self.random.pick(&candidates), self.random.chance(600));
+        // A replica accepts clients only once it has caught up, so it cannot start with a full disk.
+        let needs_member = matches!(fault, Fault::Join | Fault::FullDisk);
+        let candidates = if needs_member { servers.members.clone() } else { servers.all() };
+        // The restart of a leader adds a log entry, which a full disk rejects. That node would never appear current.
+        let prefers_leader = fault != Fault::FullDisk && self.random.chance(600);
+        let any = *self.random.pick(&candidates);
         let leader = leader(&servers.any_member(), self.random.below(SHARDS.into())).await?;
         Ok(leader.filter(|it| prefers_leader && candidates.contains(it)).unwrap_or(any))
     }
@@ -148,6 +157,18 @@ impl<'a> Round<'a> {
             self.start(vec![operation]);
         }
         sleep(delay).await;
+    }
+
+    /// Gives a restarted server some time to become ready. With a full disk, it may never be.
+    async fn await_readiness(&mut self, server: usize) {
+        for _ in 0..10 {
+            let read = self.operation(workload::read(self.random, Level::Ready), server);
+            self.finished.push(read.run(Arc::clone(&self.run.ids)).await);
+            if self.finished.last().is_some_and(Operation::is_answered) {
+                return;
+            }
+            sleep(RETRY_PAUSE).await;
+        }
     }
 
     /// Repeats writes on the nodes other than `victim` until each has an answer. One node's fault must not stop them.
@@ -231,21 +252,35 @@ fn accepts(server: usize, plan: &Plan) -> bool {
     server != REPLICA || !plan.is_write()
 }
 
-/// Returns the writes that the victim misses, and the operations whose answers would reveal that.
-fn changes_and_probes(generator: &Generator<'_>) -> (Vec<Plan>, Vec<Plan>) {
+/// Writes that the victim misses, and the operations whose answers would reveal that.
+struct Stage {
+    changes: Vec<Plan>,
+    /// The time between the changes and the probes.
+    delay: Duration,
+    probes: Vec<Plan>,
+}
+
+fn row_stage(generator: &Generator<'_>, fault: Fault) -> Stage {
     let random = generator.random;
     let pairs = [Table::Airports, Table::Legs].map(|it| workload::change_and_revert(generator, it));
-    let (mut changes, mut probes): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
-    let object = *random.pick(&Object::ALL);
-    let (change, revert) =
-        *random.pick(&[(Verb::Set(false), Verb::Set(true)), (Verb::Drop, Verb::Create(true))]);
-    changes.push(workload::define(random, object, change));
-    // A concurrent revert could explain an old value, so an object is either reverted or read.
-    let verbs = if random.chance(400) { vec![revert] } else { vec![Verb::Select, Verb::Use] };
-    probes.extend(verbs.into_iter().map(|verb| workload::define(random, object, verb)));
-    if random.chance(300) {
-        probes.remove(0);
+    let (changes, mut probes): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
+    // Only a fault that outlasts the permitted lag tests readiness.
+    let is_long = fault == Fault::FullDisk || (fault != Fault::Kill && random.chance(100));
+    let delay = if is_long { MAX_LAG + 2 * CLOCK_ERROR } else { Duration::ZERO };
+    // A concurrent revert could explain a read of an old value, so some rounds omit the reverts.
+    if random.chance(if is_long { 750 } else { 250 }) {
+        probes.clear();
     }
     probes.extend(workload::levels(random).map(|level| workload::read(random, level)));
-    (changes, probes)
+    Stage { changes, delay, probes }
+}
+
+fn definition_stage(random: &SplitMix) -> Stage {
+    let object = *random.pick(&Object::ALL);
+    let define = |verb| workload::define(random, object, verb);
+    let (change, revert) =
+        *random.pick(&[(Verb::Set(false), Verb::Set(true)), (Verb::Drop, Verb::Create(true))]);
+    let verbs = if random.chance(400) { vec![revert] } else { vec![Verb::Select, Verb::Use] };
+    let probes = verbs.into_iter().map(define).collect();
+    Stage { changes: vec![define(change)], delay: Duration::ZERO, probes }
 }

@@ -165,6 +165,13 @@ impl Servers {
         self.running.insert(number, Address { number, conninfo: server.conninfo(), http, joined });
     }
 
+    /// Writes a file that is kept with the logs.
+    pub(super) fn save(&self, name: &str, text: &str) {
+        if let Err(error) = std::fs::write(self.cluster.directory().join(name), text) {
+            report(&format!("could not write {name}: {error}"));
+        }
+    }
+
     /// Fails if a server has ended by itself.
     pub(super) fn check_processes(&mut self) -> Result<(), Failure> {
         for number in self.all() {
@@ -200,8 +207,8 @@ impl Drop for Servers {
         }
         self.cluster.keep_directory();
         for (number, log) in &self.logs {
-            let _ = std::fs::write(self.cluster.data(*number).with_extension("log"), log);
+            self.save(&format!("node{number}.log"), log);
         }
-        report(&format!("logs and data are in {}", self.cluster.directory().display()));
+        report(&format!("histories, logs and data are in {}", self.cluster.directory().display()));
     }
 }
