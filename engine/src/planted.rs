@@ -86,11 +86,19 @@ pub enum Bug {
     OutcomeAssumed,
     /// A recovery, promotion or restore keeps transactions that lack entries.
     TornKept,
+    /// A statement without events takes the commit of an earlier entry as its proof of leadership.
+    EarlierEntryConfirms,
+    /// A leader refuses a part of a multi-shard statement without a proof of leadership.
+    PartRefusedWithoutProof,
+    /// A proof of leadership needs one vote less than a quorum.
+    MinorityConfirms,
+    /// A proof of leadership counts a replica that has voted for a later leader.
+    LaterVoteCounted,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 38] = [
+    pub const ALL: [Self; 42] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -129,6 +137,10 @@ impl Bug {
         Self::ReplicaIdReused,
         Self::OutcomeAssumed,
         Self::TornKept,
+        Self::EarlierEntryConfirms,
+        Self::PartRefusedWithoutProof,
+        Self::MinorityConfirms,
+        Self::LaterVoteCounted,
     ];
 }
 

@@ -2,7 +2,8 @@
 //!
 //! While its replica leads, the task takes the queued statements, decides their commands in order against the
 //! speculative state ([`speculation`]), and proposes the batch's events as one log entry ([`proposal`]). Statements
-//! that arrive meanwhile form the next batch. Each statement gets its response when its entry commits.
+//! that arrive meanwhile form the next batch. Each statement gets its response when its entry commits. A batch
+//! without events needs a [`proof`] of leadership instead.
 //!
 //! `leadership.rs` handles gaining and losing leadership, and `blocked.rs` holds blocked statements. `parts.rs` and
 //! `two_phase.rs` implement the shard's role in two-phase commit.
@@ -12,11 +13,13 @@ mod blocked;
 mod leadership;
 pub(crate) mod part_progress;
 mod parts;
+mod proof;
 pub(crate) mod proposal;
 pub(crate) mod reply;
 pub(crate) mod speculation;
 mod timestamps;
 mod two_phase;
+pub(crate) mod votes;
 mod waves;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -25,30 +28,32 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures::future::OptionFuture;
-use openraft::ReadPolicy;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::position::LogIndex;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 
 use self::leadership::Metrics;
 use self::parts::StatementPart;
-use self::proposal::{Accepted, Pipeline, ProposalContent, Response, WaitingResponses};
+use self::proposal::{
+    Accepted, Pipeline, ProposalContent, ProposalOutcome, Response, WaitingResponses,
+};
 use self::reply::{Job, Statement, StatementReply};
 use self::speculation::{DecideError, Draft, Speculation};
 use self::timestamps::{Floors, Times, time_of};
 use self::two_phase::Attempts;
+use self::votes::Votes;
 use self::waves::Turn;
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::replica::sole_voter::SoleVoter;
 use crate::replica::type_config::{EncodedEntry, LeaderId, ProposalResponder};
 use crate::request::{Decided, Request};
-use crate::shard::{Group, Shard};
+use crate::shard::Shard;
 use crate::transactions::reservation::WriteId;
 
 /// The number of in-flight entries at which the next batch waits and grows. Pipelined and large statements have their
@@ -356,7 +361,7 @@ impl<D: Domain> LeaderTask<D> {
             result.is_ok() || self.entry.len() <= events_before,
             "a rejected statement leaves no event in the entry"
         );
-        let Statement { requests, metadata, transaction, reply, .. } = statement;
+        let Statement { requests, metadata, transaction, reply, proven, .. } = statement;
         let verdict = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
@@ -370,7 +375,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(undecided) => Err(self.explain(undecided)),
         };
-        self.responses.push(Response::Statement { reply, verdict });
+        self.responses.push(Response::Statement { reply, verdict, proven });
     }
 
     /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has
@@ -429,7 +434,7 @@ impl<D: Domain> LeaderTask<D> {
     async fn propose(&mut self, leader: LeaderId, timestamp: Timestamp) {
         let responses = std::mem::take(&mut self.responses);
         if self.entry.is_empty() {
-            return self.confirm(timestamp, responses);
+            return self.confirm(leader, timestamp, responses);
         }
         let entry = std::mem::take(&mut self.entry);
         let events = entry.len();
@@ -450,7 +455,7 @@ impl<D: Domain> LeaderTask<D> {
         assert_fits_step(&entry, step, events);
         let sequence = self.speculation.proposed();
         self.times.note_entry(timestamp);
-        let content = ProposalContent { sequence: Some(sequence), events, timestamp, responses };
+        let content = ProposalContent { sequence, events, timestamp, responses };
         let bytes = entry.finish_step(timestamp, sequence, step);
         add(&self.shard.metrics.entries, 1);
         add(&self.shard.metrics.entry_bytes, bytes.len());
@@ -472,41 +477,40 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Responds to statements without events once the state that they read is committed. They wait for the newest
-    /// proposal or, if there is none, for a leadership check.
-    fn confirm(&mut self, timestamp: Timestamp, responses: Vec<Response<D>>) {
+    /// Sends responses that have no entry. They wait for a proof of this leadership, and for the commit of the entries
+    /// that they have read. That commit is no proof, because a later leader can commit an entry that was already in
+    /// flight.
+    fn confirm(&self, leader: LeaderId, timestamp: Timestamp, responses: Vec<Response<D>>) {
         assert!(self.entry.is_empty(), "the events that a statement has read are proposed");
         if responses.is_empty() {
             return;
         }
         // These statements store nothing, so later pipelined statements need not wait.
         responses.iter().for_each(Response::hand_over);
-        let left = match &self.newest {
-            Some(newest) => newest.join(responses),
-            None => Some(responses),
-        };
-        let Some(responses) = left else { return };
+        let id = self.shard.id;
         if self.pipeline.is_broken() {
-            return responses.into_iter().for_each(|response| response.refuse(self.shard.id));
+            return Response::give_all(responses, id, &ProposalOutcome::Refused(None));
         }
-        let content = ProposalContent { sequence: None, events: 0, timestamp, responses };
-        let (proposal, waiting) = self.pipeline.begin(content, self.is_single_node);
-        self.newest = Some(waiting);
-        let replica = match &self.shard.group {
-            Group::Raft(replica) => replica.clone(),
-            // No entry is in flight, or the responses would have joined the newest proposal.
-            Group::SoleVoter(status) => {
-                assert_eq!(self.pipeline.unfinished(), 1, "only this read is in flight");
-                return proposal.end_read(Ok(status.committed()));
-            }
+        let (newest, index) = (self.newest.clone(), self.shard.applied_index());
+        let respond = move |responses| match newest {
+            Some(newest) => newest.join(responses, id, timestamp),
+            None => Response::give_all(responses, id, &ProposalOutcome::Read { index, timestamp }),
         };
-        let pending_reads = self.shard.pending_reads.clone();
+        if self.sole.is_some()
+            || responses.iter().all(|response| response.has_proof_of(leader))
+            || (planted::has(Bug::EarlierEntryConfirms) && self.pipeline.unfinished() > 0)
+        {
+            return respond(responses);
+        }
+        let shard = Arc::clone(&self.shard);
         crate::runtime::spawn(async move {
-            let read = pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await;
-            let ending = read.map(|(read, _)| LogIndex(read.index()));
-            proposal.end_read(ending.map_err(|error| {
-                error.forward_to_leader().and_then(|forward| forward.leader_node.clone())
-            }));
+            let proof = shard.prove_leadership(&Votes::default()).await;
+            if proof.is_ok_and(|proof| proof.leader == leader) {
+                respond(responses);
+            } else {
+                let refused = ProposalOutcome::Refused(shard.leader_elsewhere());
+                Response::give_all(responses, id, &refused);
+            }
         });
     }
 

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, CommitStep, EntryBuilder};
 use rotabase_engine::env::Timestamp;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 
@@ -119,8 +120,13 @@ impl<D: Domain> LeaderTask<D> {
         // then need an outcome.
         let replaced = self.parts.insert(write, part);
         assert!(replaced.is_none(), "a statement has one part per shard");
-        // The requester may have gone.
-        let _ = reply.send(response);
+        match response {
+            Err(failure) if !planted::has(Bug::PartRefusedWithoutProof) => {
+                self.responses.push(Response::RefusedPart { failure, reply });
+            }
+            // An accepted part gets its proof of leadership when it is stored or prepared. The requester may have gone.
+            response => drop(reply.send(response)),
+        }
     }
 
     /// Removes and returns the part that a job continues, or starts a new part. Fails if its reservations or earlier
@@ -218,7 +224,7 @@ impl<D: Domain> LeaderTask<D> {
         let mut entries = entries.into_entries().into_iter();
         let response = Response::Part(PartProgress::new(1, reply));
         match entries.next() {
-            None => self.confirm(timestamp, vec![response]),
+            None => self.confirm(leader, timestamp, vec![response]),
             Some(entry) => {
                 assert!(entries.next().is_none(), "several entries are prepared and decided");
                 let sequence = self.speculation.sequence();

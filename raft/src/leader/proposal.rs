@@ -29,15 +29,25 @@ use super::waves::Ticket;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::metrics::{NodeMetrics, add};
-use crate::replica::type_config::{LogId, NodeAddress, ProposalResult, ProposalWatcher};
+use crate::replica::type_config::{LeaderId, LogId, NodeAddress, ProposalResult, ProposalWatcher};
 use crate::request::{Decided, Outcome};
-use crate::transactions::orders::{CommitDecision, DecisionResponse};
+use crate::transactions::orders::{CommitDecision, DecisionResponse, PartDecided, PartFailure};
 
-/// A response that is held back until the entries that it depends on are committed.
+/// A response that is held back until the leadership is proven and the entries that it depends on are committed.
 #[derive(Debug)]
 pub(crate) enum Response<D: Domain> {
     /// The response to a single-shard statement.
-    Statement { reply: ReplySender<StatementReply<D>>, verdict: Result<Accepted, WriteError<D>> },
+    Statement {
+        reply: ReplySender<StatementReply<D>>,
+        verdict: Result<Accepted, WriteError<D>>,
+        /// The leadership that has been proven since the request arrived, if any.
+        proven: Option<LeaderId>,
+    },
+    /// The refusal of one shard's part of a multi-shard statement.
+    RefusedPart {
+        failure: PartFailure<D>,
+        reply: oneshot::Sender<Result<PartDecided, PartFailure<D>>>,
+    },
     /// The result of one entry of a multi-shard statement.
     Part(Arc<PartProgress>),
     /// The response to a request for a transaction's commit decision.
@@ -79,6 +89,16 @@ impl<D: Domain> Response<D> {
         self.give(shard, &ProposalOutcome::Refused(None));
     }
 
+    pub(super) fn has_proof_of(&self, leader: LeaderId) -> bool {
+        matches!(self, Self::Statement { proven, .. } if *proven == Some(leader))
+    }
+
+    pub(super) fn give_all(responses: Vec<Self>, shard: ShardId, ending: &ProposalOutcome) {
+        for response in responses {
+            response.give(shard, ending);
+        }
+    }
+
     fn give(self, shard: ShardId, ending: &ProposalOutcome) {
         match self {
             Self::Part(progress) => progress.entry_ended(ending),
@@ -86,7 +106,17 @@ impl<D: Domain> Response<D> {
                 // The requester may have gone, which does not affect the decision.
                 let _ = reply.send(decision_response(verdict, ending));
             }
-            Self::Statement { reply, verdict } => {
+            Self::RefusedPart { failure, reply } => {
+                let failure = match ending {
+                    ProposalOutcome::Committed { .. } | ProposalOutcome::Read { .. } => failure,
+                    ProposalOutcome::Refused(_) | ProposalOutcome::Unknown => {
+                        PartFailure::Other(WriteError::Unavailable { shard })
+                    }
+                };
+                // The coordinator may have stopped waiting.
+                let _ = reply.send(Err(failure));
+            }
+            Self::Statement { reply, verdict, .. } => {
                 reply.send(StatementReply::Done(Self::conclude(verdict, shard, ending)));
             }
         }
@@ -203,15 +233,18 @@ impl Pipeline {
         is_single_node: bool,
     ) -> (Proposal<D>, Arc<WaitingResponses<D>>) {
         self.unfinished.fetch_add(1, Ordering::AcqRel);
-        let whole = |response: &Response<D>| matches!(response, Response::Statement { .. });
+        let whole = |response: &Response<D>| {
+            matches!(response, Response::Statement { .. } | Response::RefusedPart { .. })
+        };
         let are_whole = content.responses.iter().all(whole);
         let paced = is_single_node && are_whole;
         let statements = content.responses.len();
-        let is_wave = !is_single_node && are_whole && content.sequence.is_some();
+        let is_wave = !is_single_node && are_whole;
         let ticket = is_wave.then(|| self.batching.waves.proposed(statements));
         self.statements.fetch_add(statements, Ordering::AcqRel);
         self.batching.proposed(if paced { statements } else { 0 });
-        let waiting = Arc::new(WaitingResponses(Mutex::new(Some(content.responses))));
+        let waiting =
+            Arc::new(WaitingResponses(Mutex::new(ProposalState::InFlight(content.responses))));
         let proposal = Proposal {
             pipeline: Arc::clone(self),
             waiting: Arc::clone(&waiting),
@@ -231,32 +264,48 @@ impl Pipeline {
 /// The description of a new proposal.
 #[derive(Debug)]
 pub(crate) struct ProposalContent<D: Domain> {
-    /// The entry's sequence number, or `None` for a read, whose failure does not break the pipeline.
-    pub(crate) sequence: Option<u64>,
+    /// The entry's sequence number.
+    pub(crate) sequence: u64,
     pub(crate) events: usize,
     pub(crate) timestamp: Timestamp,
     pub(crate) responses: Vec<Response<D>>,
 }
 
-/// The responses that wait for a proposal. Holds `None` once the proposal has finished.
+/// The responses that wait for a proposal.
 #[derive(Debug)]
-pub(crate) struct WaitingResponses<D: Domain>(Mutex<Option<Vec<Response<D>>>>);
+pub(crate) struct WaitingResponses<D: Domain>(Mutex<ProposalState<D>>);
+
+#[derive(Debug)]
+enum ProposalState<D: Domain> {
+    InFlight(Vec<Response<D>>),
+    Finished(ProposalOutcome),
+}
 
 impl<D: Domain> WaitingResponses<D> {
     /// Signals to the waiting statements that the proposal has reached the log writer.
     pub(crate) fn hand_over(&self) {
         // If the proposal has finished, all responses were already sent.
-        self.0.lock().iter().flatten().for_each(Response::hand_over);
+        if let ProposalState::InFlight(waiting) = &*self.0.lock() {
+            waiting.iter().for_each(Response::hand_over);
+        }
     }
 
-    /// Adds responses to this proposal. Returns them if the proposal has already finished.
-    pub(crate) fn join(&self, responses: Vec<Response<D>>) -> Option<Vec<Response<D>>> {
-        match &mut *self.0.lock() {
-            Some(waiting) => {
-                waiting.extend(responses);
-                None
+    /// Adds responses that have read this proposal's events at `timestamp`. Sends them now if it has finished.
+    pub(super) fn join(&self, responses: Vec<Response<D>>, shard: ShardId, timestamp: Timestamp) {
+        let ending = match &mut *self.0.lock() {
+            ProposalState::InFlight(waiting) => return waiting.extend(responses),
+            ProposalState::Finished(ProposalOutcome::Committed { index, .. }) => {
+                ProposalOutcome::Read { index: *index, timestamp }
             }
-            None => Some(responses),
+            ProposalState::Finished(_) => ProposalOutcome::Refused(None),
+        };
+        Response::give_all(responses, shard, &ending);
+    }
+
+    fn finish(&self, shard: ShardId, ending: &ProposalOutcome) {
+        let state = std::mem::replace(&mut *self.0.lock(), ProposalState::Finished(ending.clone()));
+        if let ProposalState::InFlight(waiting) = state {
+            Response::give_all(waiting, shard, ending);
         }
     }
 }
@@ -272,7 +321,7 @@ pub(crate) struct Proposal<D: Domain> {
     paced: bool,
     /// The proposal's share of a wave, in a replicated shard.
     ticket: Option<Ticket>,
-    sequence: Option<u64>,
+    sequence: u64,
     events: usize,
     timestamp: Timestamp,
     began: i64,
@@ -280,50 +329,32 @@ pub(crate) struct Proposal<D: Domain> {
 }
 
 impl<D: Domain> Proposal<D> {
-    /// Finishes a read with its read index, or rejects it with the current leader, if known.
-    pub(crate) fn end_read(mut self, ending: Result<LogIndex, Option<NodeAddress>>) {
-        assert!(self.sequence.is_none(), "a leadership check does not commit an entry");
-        let timestamp = self.timestamp;
-        self.end(&ending.map_or_else(ProposalOutcome::Refused, |index| ProposalOutcome::Read {
-            index,
-            timestamp,
-        }));
-    }
-
     fn end(&mut self, ending: &ProposalOutcome) {
         if std::mem::replace(&mut self.ended, true) {
             return;
         }
         let metrics = &self.pipeline.metrics;
-        match (ending, self.sequence) {
-            (ProposalOutcome::Committed { events, .. }, _) => {
+        match ending {
+            ProposalOutcome::Committed { events, .. } => {
                 add(&metrics.events, *events);
                 metrics.committed(self.pipeline.clock.now_microseconds() - self.began);
             }
-            (ProposalOutcome::Refused(_), Some(sequence)) => {
+            ProposalOutcome::Refused(_) => {
                 add(&metrics.lost_entries, 1);
                 // Record this before responding, so that an entry that commits later is recognised as void.
-                self.pipeline.refused_from.fetch_min(sequence, Ordering::AcqRel);
+                self.pipeline.refused_from.fetch_min(self.sequence, Ordering::AcqRel);
             }
-            (ProposalOutcome::Unknown, Some(_)) => {
+            ProposalOutcome::Unknown => {
                 add(&metrics.lost_entries, 1);
                 self.pipeline.lost.store(true, Ordering::Release);
             }
-            (
-                ProposalOutcome::Read { .. }
-                | ProposalOutcome::Refused(_)
-                | ProposalOutcome::Unknown,
-                _,
-            ) => {}
+            ProposalOutcome::Read { .. } => unreachable!("a proposal has an entry"),
         }
         // Before responding, so that a client's next statement is not counted together with its last.
         if let Some(ticket) = self.ticket {
             self.pipeline.batching.waves.ended(ticket);
         }
-        let waiting = self.waiting.0.lock().take().unwrap_or_default();
-        for response in waiting {
-            response.give(self.pipeline.shard, ending);
-        }
+        self.waiting.finish(self.pipeline.shard, ending);
         let statements = self.pipeline.statements.fetch_sub(self.statements, Ordering::AcqRel);
         let unfinished = self.pipeline.unfinished.fetch_sub(1, Ordering::AcqRel);
         assert!(statements >= self.statements && unfinished > 0, "a proposal completes only once");
@@ -335,9 +366,8 @@ impl<D: Domain> Proposal<D> {
 
 impl<D: Domain> ProposalWatcher<ProposalResult> for Proposal<D> {
     fn committed(&mut self, log_id: LogId) {
-        assert!(self.sequence.is_some(), "a read is never logged");
         let refused_from = self.pipeline.refused_from.load(Ordering::Acquire);
-        let ending = if self.sequence.is_some_and(|sequence| refused_from < sequence) {
+        let ending = if refused_from < self.sequence {
             ProposalOutcome::Refused(None)
         } else if self.pipeline.lost.load(Ordering::Acquire) {
             ProposalOutcome::Unknown
@@ -381,7 +411,7 @@ mod tests {
     use rotabase_engine::schedule::Schedule;
 
     use crate::leader::reply::{Reply, reply_channel};
-    use crate::replica::type_config::{LeaderId, ReplicaId};
+    use crate::replica::type_config::ReplicaId;
 
     #[derive(Debug)]
     struct Stopped;
@@ -408,8 +438,9 @@ mod tests {
             transaction: Uuid::nil(),
             last_ordinal: Some(0),
         };
-        let responses = vec![Response::Statement { reply: sender, verdict: Ok(accepted) }];
-        let (sequence, timestamp) = (Some(sequence), Timestamp(1));
+        let responses =
+            vec![Response::Statement { reply: sender, verdict: Ok(accepted), proven: None }];
+        let timestamp = Timestamp(1);
         let content = ProposalContent { sequence, events: 1, timestamp, responses };
         (Box::new(pipeline.begin(content, true).0), reply)
     }
@@ -465,7 +496,7 @@ mod tests {
         let pipeline = Pipeline::new(ShardId(0), Arc::clone(&batching), clock, Arc::default());
         let (reply, _outcome) = oneshot::channel();
         let responses = vec![Response::<Schedule>::Part(PartProgress::new(1, reply))];
-        let (sequence, timestamp) = (Some(0), Timestamp(1));
+        let (sequence, timestamp) = (0, Timestamp(1));
         let content = ProposalContent { sequence, events: 1, timestamp, responses };
         let (_part, _) = pipeline.begin(content, true);
         assert!(batching.may_propose(ShardId(1), 1));

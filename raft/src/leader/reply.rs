@@ -20,6 +20,7 @@ use tokio::sync::mpsc;
 use uuid::Uuid;
 
 use crate::error::WriteError;
+use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request};
 use crate::transactions::orders::{PartFailure, PartJob};
 use crate::transactions::reservation::{PendingReservation, WriteId};
@@ -53,6 +54,8 @@ pub(crate) struct Statement<D: Domain> {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether to fail instead of waiting when other statements hold its aggregates.
     pub(crate) nowait: bool,
+    /// The leadership that has been proven since the request arrived, if any.
+    pub(crate) proven: Option<LeaderId>,
     /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
     pub(crate) reply: ReplySender<StatementReply<D>>,

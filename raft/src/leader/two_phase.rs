@@ -241,7 +241,11 @@ impl<D: Domain> LeaderTask<D> {
         if entries.is_empty() && early.is_none() {
             // The statement only read this shard. Its coordinator releases the reservations when it ends.
             let timestamp = self.shard.clock.tick();
-            return self.confirm(timestamp, vec![Response::Part(PartProgress::new(1, reply))]);
+            return self.confirm(
+                leader,
+                timestamp,
+                vec![Response::Part(PartProgress::new(1, reply))],
+            );
         }
         let (progress, mut events) = match early {
             Some(EarlyPrepares { progress, events, .. }) => (progress, events),
@@ -325,7 +329,7 @@ impl<D: Domain> LeaderTask<D> {
             Ok(None) => self.propose_decision(leader, attempt, if_undecided, reply).await,
             Ok(Some(verdict)) => {
                 let timestamp = self.shard.clock.tick();
-                self.confirm(timestamp, vec![Response::Decision { verdict, reply }]);
+                self.confirm(leader, timestamp, vec![Response::Decision { verdict, reply }]);
             }
             Err(error) => {
                 tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a transaction decision");
@@ -432,7 +436,7 @@ impl<D: Domain> LeaderTask<D> {
         let Some(part) = part.filter(|_| !prepares.is_empty()) else {
             // The statement only read this shard, or has already ended.
             let timestamp = self.shard.clock.tick();
-            return self.confirm(timestamp, vec![Response::Part(progress)]);
+            return self.confirm(leader, timestamp, vec![Response::Part(progress)]);
         };
         let PreparedPart { write, draft, events, .. } = part;
         assert!(prepares.len() <= events.len(), "every committed prepare gets an outcome");

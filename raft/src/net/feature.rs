@@ -32,6 +32,8 @@ pub enum Feature {
     Scenarios,
     /// Events that hold only the changed roles and views, and position tokens that cover them.
     CatalogAmendments,
+    /// The messages that report a node's votes in all shards, for proofs of leadership.
+    VoteReports,
 }
 
 impl Feature {
@@ -45,7 +47,7 @@ impl Feature {
             | Self::TruncatePrivilege
             | Self::Routing
             | Self::Scenarios => 7,
-            Self::CatalogAmendments => 8,
+            Self::CatalogAmendments | Self::VoteReports => 8,
         }
     }
 }

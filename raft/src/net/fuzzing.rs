@@ -19,6 +19,7 @@ use super::handshake::{Hello, Rejection};
 use super::message::{Address, AppendResponse, Streamed, Transferred};
 use crate::cluster::control::Control;
 use crate::cluster::{AdminRequest, AdminResponse};
+use crate::remote::barrier::BarrierResponse;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::message::LeaderRequest;
 use crate::remote::peer::PeerRequest;
@@ -51,6 +52,7 @@ const CHECKS: &[fn(&[u8])] = &[
     round_trip::<LockError<Schedule>>,
     round_trip::<PartOutcome>,
     round_trip::<DecisionResponse>,
+    round_trip::<BarrierResponse<Schedule>>,
 ];
 
 fn round_trip<T: Codec>(payload: &[u8]) {

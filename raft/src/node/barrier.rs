@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures::future::try_join_all;
-use openraft::ReadPolicy;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
@@ -13,10 +12,70 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use uuid::Uuid;
 
 use crate::error::WriteError;
-use crate::leader::reply::StatementReply;
+use crate::leader::votes::Votes;
 use crate::node::Node;
-use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader};
-use crate::shard::{Group, Shard};
+use crate::node::execute::{QueueOptions, StatementInput};
+use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle, RemoteLeader, outcome_of};
+use crate::request::{Outcome, Request, Timeouts};
+use crate::transactions::key_locks::FENCE_TIMEOUT;
+
+/// The conditions for which each leader waits before it returns a log index. The index always covers the acknowledged
+/// writes.
+#[derive(Debug)]
+pub(crate) struct Barrier<D: Domain> {
+    /// If set, the leader waits for its proposals to commit, and gives later timestamps to later events.
+    pub(crate) instant: Option<Timestamp>,
+    /// The aggregates whose reservations must end first. They require an `instant`.
+    pub(crate) fences: Vec<D::Id>,
+    /// The shards in which the caller holds the fences itself.
+    pub(crate) own_shards: Vec<ShardId>,
+}
+
+impl<D: Domain> Clone for Barrier<D> {
+    fn clone(&self) -> Self {
+        Self {
+            instant: self.instant,
+            fences: self.fences.clone(),
+            own_shards: self.own_shards.clone(),
+        }
+    }
+}
+
+impl<D: Domain> Barrier<D> {
+    /// Returns a barrier without fences.
+    pub(crate) fn at(instant: Option<Timestamp>) -> Self {
+        Self { instant, fences: Vec::new(), own_shards: Vec::new() }
+    }
+
+    /// Returns a statement without commands. A leader responds to it once the fences are free and all earlier
+    /// proposals have committed.
+    pub(crate) fn statement(&self, shard: ShardId) -> StatementInput<D> {
+        let fences = if self.own_shards.contains(&shard) { &[][..] } else { &self.fences };
+        let request =
+            |id: &D::Id| Request { id: id.clone(), expected_version: None, command: None };
+        (fences.iter().map(request).collect(), Metadata::default(), Uuid::nil())
+    }
+
+    pub(crate) fn timeouts(&self) -> Timeouts {
+        Timeouts::from(if self.fences.is_empty() { LEADER_WAIT_TIMEOUT } else { FENCE_TIMEOUT })
+    }
+
+    /// Returns the index in the response to [`Self::statement`].
+    pub(crate) fn index_of(
+        shard: ShardId,
+        response: Result<Option<Outcome>, WriteError<D>>,
+    ) -> Result<LogIndex, WriteError<D>> {
+        match response {
+            Ok(Some(outcome)) => Ok(outcome.positions.get(shard).index()),
+            Ok(None) => Err(WriteError::TooLarge),
+            // The statement stores nothing, so it can be retried even if the response is lost.
+            Err(WriteError::OutcomeUnknown | WriteError::Deadline) => {
+                Err(WriteError::Unavailable { shard })
+            }
+            Err(error) => Err(error),
+        }
+    }
+}
 
 impl<D: Domain> Node<D> {
     /// Returns positions that cover every write that any node acknowledged before the call. A read at these positions
@@ -87,8 +146,9 @@ impl<D: Domain> Node<D> {
     ) -> Result<Positions, WriteError<D>> {
         let until = tokio::time::Instant::now() + deadline;
         let leader_deadline = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
+        let barrier = Barrier::at(instant);
         loop {
-            let read = self.read_indexes(instant, leader_deadline);
+            let read = self.pass_barrier(&barrier, leader_deadline);
             let read = tokio::time::timeout_at(until, read).await;
             match read.unwrap_or(Err(WriteError::Deadline)) {
                 Err(WriteError::NotLeader { .. } | WriteError::Unavailable { .. })
@@ -102,10 +162,11 @@ impl<D: Domain> Node<D> {
         }
     }
 
-    /// Collects the read indexes of all shards, with one request per leader node.
-    async fn read_indexes(
+    /// Passes a barrier in all shards, with one request per leader node. Requests and responses carry their senders'
+    /// votes, so with three nodes the proofs of leadership need no further message.
+    pub(crate) async fn pass_barrier(
         &self,
-        instant: Option<Timestamp>,
+        barrier: &Barrier<D>,
         leader_deadline: tokio::time::Instant,
     ) -> Result<Positions, WriteError<D>> {
         let (mut here, mut there) =
@@ -120,13 +181,18 @@ impl<D: Domain> Node<D> {
             }
         }
         let elsewhere = there.into_values().map(|(leader, shards)| async move {
-            let indexes = leader.read_indexes::<D>(shards.clone(), instant).await?;
-            Ok((shards, indexes))
+            let passed = leader.pass_barrier(shards.clone(), barrier, self.inner.votes()).await;
+            passed.map(|(indexes, votes)| (shards, indexes, votes))
         });
-        let at_home = async { Ok((here.clone(), self.local_read_indexes(&here, instant).await?)) };
-        let (at_home, elsewhere) = futures::try_join!(at_home, try_join_all(elsewhere))?;
+        let (mut passed, mut votes) = (Vec::new(), Votes::default());
+        for (shards, indexes, peer_votes) in try_join_all(elsewhere).await? {
+            passed.push((shards, indexes));
+            votes.extend(peer_votes);
+        }
+        let indexes = self.pass_locally(&here, barrier, &votes).await?;
+        passed.push((here, indexes));
         let mut positions = Positions::start(self.shards());
-        for (shards, indexes) in elsewhere.into_iter().chain([at_home]) {
+        for (shards, indexes) in passed {
             if shards.len() != indexes.len() {
                 return Err(WriteError::Unavailable { shard: ShardId(0) });
             }
@@ -137,24 +203,16 @@ impl<D: Domain> Node<D> {
         Ok(positions)
     }
 
-    /// Returns the read indexes of locally led shards. They cover all acknowledged writes or, if `instant` is given,
-    /// all events up to that time.
-    pub(crate) async fn local_read_indexes(
+    /// Passes a barrier in locally led shards. `votes` must have been read after the barrier began.
+    pub(crate) async fn pass_locally(
         &self,
         shards: &[ShardId],
-        instant: Option<Timestamp>,
+        barrier: &Barrier<D>,
+        votes: &Votes,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
-        let Some(instant) = instant else {
-            let indexes = shards.iter().map(|shard| async {
-                let here =
-                    self.inner.shard(*shard).ok_or(WriteError::Unavailable { shard: *shard })?;
-                read_index(&here).await
-            });
-            return try_join_all(indexes).await;
-        };
         // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is known
         // to be wrong.
-        if !self.inner.clock.observe(instant) {
+        if barrier.instant.is_some_and(|instant| !self.inner.clock.observe(instant)) {
             tracing::warn!(
                 "the requested timestamp is in this node's future: the clocks of two nodes differ"
             );
@@ -162,38 +220,26 @@ impl<D: Domain> Node<D> {
                 shard: shards.first().copied().unwrap_or_default(),
             });
         }
-        try_join_all(shards.iter().map(|shard| self.settled_index(*shard))).await
+        try_join_all(shards.iter().map(|shard| self.pass_in(*shard, barrier, votes))).await
     }
 
-    /// Waits until the entries that a shard has proposed so far are committed, and returns a log index that covers
-    /// them.
-    async fn settled_index(&self, shard: ShardId) -> Result<LogIndex, WriteError<D>> {
-        // The leader responds to an empty statement only after all earlier proposals have committed.
-        let nothing = (Vec::new(), Metadata::default(), Uuid::nil());
-        let response = self.execute_in(shard, nothing, LEADER_WAIT_TIMEOUT.into(), false);
-        match response.await? {
-            StatementReply::Done(outcome) => Ok(outcome?.positions.get(shard).index()),
-            StatementReply::TooLong(..) => Err(WriteError::TooLarge),
+    async fn pass_in(
+        &self,
+        shard: ShardId,
+        barrier: &Barrier<D>,
+        votes: &Votes,
+    ) -> Result<LogIndex, WriteError<D>> {
+        let here = self.inner.shard(shard).ok_or(WriteError::Unavailable { shard })?;
+        if barrier.instant.is_none() && planted::has(Bug::StaleLeaderRead) {
+            return Ok(here.applied_index());
         }
-    }
-}
-
-/// Returns a shard's read index, which covers all entries committed before the call.
-async fn read_index<D: Domain>(shard: &Shard<D>) -> Result<LogIndex, WriteError<D>> {
-    if planted::has(Bug::StaleLeaderRead) {
-        return Ok(LogIndex(shard.applied.lock().log_id.map_or(0, |log_id| log_id.index)));
-    }
-    let replica = match &shard.group {
-        Group::Raft(replica) => replica,
-        Group::SoleVoter(status) if status.has_ended() => return Err(shard.closed()),
-        Group::SoleVoter(status) => return Ok(status.committed()),
-    };
-    match shard.pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await {
-        Ok((read, _)) => Ok(LogIndex(read.index())),
-        Err(error) if error.fatal().is_some() => Err(shard.closed()),
-        Err(error) => {
-            let leader = error.forward_to_leader().and_then(|forward| forward.leader_node.clone());
-            Err(WriteError::not_led(shard.id, leader))
+        let proof = here.prove_leadership(votes).await?;
+        if barrier.instant.is_none() {
+            return Ok(proof.index);
         }
+        let options = QueueOptions { proven: Some(proof.leader), ..QueueOptions::default() };
+        let reply = self.put(shard, barrier.statement(shard), options);
+        let response = self.await_response(shard, reply, barrier.timeouts()).await;
+        Ok(Barrier::index_of(shard, outcome_of(response))?.max(proof.index))
     }
 }

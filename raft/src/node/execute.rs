@@ -15,6 +15,7 @@ use super::Node;
 use crate::error::WriteError;
 use crate::leader::reply::{Job, Reply, Statement, StatementReply, Withdrawal, reply_channel};
 use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
+use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request, Timeouts};
 use crate::transactions::reservation::WriteId;
 use crate::transactions::write::Write;
@@ -35,6 +36,8 @@ pub(crate) struct QueueOptions {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether later statements wait for this one to reach the log writer.
     pub(crate) has_followers: bool,
+    /// The leadership that has been proven since the request arrived, if any.
+    pub(crate) proven: Option<LeaderId>,
 }
 
 /// The timeouts of a [`Timeouts`], as absolute deadlines.
@@ -161,7 +164,7 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         (requests, metadata, transaction): StatementInput<D>,
-        QueueOptions { pipeline_id, has_followers, nowait }: QueueOptions,
+        QueueOptions { pipeline_id, has_followers, nowait, proven }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         let job = Job::Statement(Statement {
@@ -170,6 +173,7 @@ impl<D: Domain> Node<D> {
             transaction,
             pipeline_id,
             nowait,
+            proven,
             pending: None,
             reply: sender,
         });

@@ -3,7 +3,7 @@
 //! Statements enter through `execute.rs`. [`crate::transactions`] handles multi-shard statements, [`crate::remote`]
 //! forwards them to other nodes, and [`crate::cluster`] manages membership.
 
-mod barrier;
+pub(crate) mod barrier;
 pub mod computed;
 pub(crate) mod execute;
 mod local_shards;

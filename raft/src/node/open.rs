@@ -28,6 +28,7 @@ use crate::leader::LeaderTask;
 use crate::leader::batching::Batching;
 use crate::leader::reply::JobQueue;
 use crate::leader::speculation::Speculation;
+use crate::leader::votes::VoteRequests;
 use crate::metrics::NodeMetrics;
 use crate::node::local_shards::LocalShards;
 use crate::node::read_replica::refuse_follower;
@@ -77,6 +78,7 @@ pub(super) struct Common<D: Domain> {
     pacing: Arc<Pacing>,
     orphaned: Arc<Notify>,
     batching: Arc<Batching>,
+    vote_requests: Arc<VoteRequests>,
 }
 
 impl<D: Domain> Node<D> {
@@ -146,6 +148,7 @@ impl<D: Domain> Common<D> {
             metrics,
             orphaned: Arc::default(),
             batching: Arc::new(Batching::with_waves(log.shards(), config.pacing.wave_statements)),
+            vote_requests: VoteRequests::new(Arc::clone(&transport)),
             config,
             store,
             log,
@@ -231,6 +234,7 @@ impl<D: Domain> Common<D> {
         let (queue, jobs) = JobQueue::new();
         let shard = Arc::new(Shard {
             pending_reads: self.transport.pending_reads(),
+            vote_requests: Arc::clone(&self.vote_requests),
             id: shard,
             replica_id,
             group,

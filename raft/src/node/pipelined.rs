@@ -85,7 +85,8 @@ impl<D: Domain> Node<D> {
             let Some((requests, mut metadata)) = pipelined.next() else { break };
             let transaction = self.transaction_of(&mut metadata);
             let has_followers = last_hop.is_some_and(|last| number <= last);
-            let options = QueueOptions { pipeline_id: Some(id), has_followers, nowait: false };
+            let options =
+                QueueOptions { pipeline_id: Some(id), has_followers, ..QueueOptions::default() };
             waiting.push((shard, self.put(shard, (requests, metadata, transaction), options)));
         }
         for (shard, reply) in waiting {

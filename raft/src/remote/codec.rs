@@ -13,7 +13,7 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId, Version}
 use rotabase_engine::varint::{Reader, write_bytes, write_signed, write_unsigned};
 use uuid::Uuid;
 
-use crate::replica::type_config::{NodeAddress, NodeId};
+use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::request::{Decided, Outcome};
 use crate::transactions::orders::{
     CommitDecision, DecisionResponse, IfUndecided, PartDecided, PartOutcome,
@@ -85,7 +85,7 @@ macro_rules! encoded_as_inner {
     )*};
 }
 
-encoded_as_inner!(ShardId, Version, NodeId, Attempt, EntryCounts, WriteId);
+encoded_as_inner!(ShardId, Version, NodeId, ReplicaId, Attempt, EntryCounts, WriteId);
 
 /// The exclusive limit for decoded timestamps and positions. No node produces larger values, and arithmetic on them
 /// could overflow.

@@ -12,6 +12,8 @@ use uuid::Uuid;
 
 use super::codec::Codec;
 use crate::error::WriteError;
+use crate::leader::votes::Votes;
+use crate::node::barrier::Barrier;
 use crate::replica::type_config::NodeId;
 use crate::request::Request;
 use crate::row_locks::{LockError, RowLock};
@@ -53,6 +55,10 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Waits,
     /// Grant or revoke the lease under which the receiver batches its appends to node `from`. The response is empty.
     Lease { from: NodeId, granted: bool },
+    /// Return the receiver's [`Votes`].
+    Votes,
+    /// Pass a barrier in `shards`, counting the sender's `votes`. Replaces `ReadIndex` from protocol version 8 on.
+    Barrier { shards: Vec<ShardId>, barrier: Barrier<D>, votes: Votes },
 }
 
 /// A request to decide one shard's part of a statement.
@@ -178,13 +184,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 shard.put(out);
                 write.put(out);
                 may_wait.put(out);
-                ids.len().put(out);
-                let mut bytes = Vec::new();
-                for id in ids {
-                    bytes.clear();
-                    D::encode_id(id, &mut bytes);
-                    write_bytes(&bytes, out);
-                }
+                put_ids::<D>(ids, out);
             }
             Self::Decide { shard, part } => {
                 out.push(3);
@@ -227,8 +227,14 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             Self::Waits => out.push(11),
             Self::Lease { from, granted } => {
                 out.push(12);
-                from.put(out);
-                granted.put(out);
+                (*from, *granted).put(out);
+            }
+            Self::Votes => out.push(13),
+            Self::Barrier { shards, barrier, votes } => {
+                out.push(14);
+                shards.put(out);
+                barrier.put(out);
+                votes.put(out);
             }
         }
     }
@@ -267,8 +273,40 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             },
             11 => Self::Waits,
             12 => Self::Lease { from: Codec::get(from)?, granted: Codec::get(from)? },
+            13 => Self::Votes,
+            14 => Self::Barrier {
+                shards: Codec::get(from)?,
+                barrier: Codec::get(from)?,
+                votes: Codec::get(from)?,
+            },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
+    }
+}
+
+impl<D: Domain> Codec for Barrier<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.instant.put(out);
+        put_ids::<D>(&self.fences, out);
+        self.own_shards.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(Self {
+            instant: Codec::get(from)?,
+            fences: get_ids::<D>(from)?,
+            own_shards: Codec::get(from)?,
+        })
+    }
+}
+
+fn put_ids<D: Domain>(ids: &[D::Id], out: &mut Vec<u8>) {
+    ids.len().put(out);
+    let mut bytes = Vec::new();
+    for id in ids {
+        bytes.clear();
+        D::encode_id(id, &mut bytes);
+        write_bytes(&bytes, out);
     }
 }
 

@@ -15,6 +15,7 @@
 //! that closes, unprepared work is dropped, and [`crate::transactions::resolve`] resolves prepared work as after a
 //! coordinator crash.
 
+pub(crate) mod barrier;
 pub(crate) mod codec;
 mod execute;
 pub(crate) mod message;
@@ -28,8 +29,7 @@ use std::time::Duration;
 
 use openraft::base::BoxFuture;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::env::Timestamp;
-use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
@@ -39,6 +39,7 @@ pub use self::retry::RetryBudget;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
+use crate::leader::votes::Votes;
 use crate::node::NodeInner;
 use crate::node::execute::StatementInput;
 use crate::replica::type_config::NodeId;
@@ -170,20 +171,6 @@ impl RemoteLeader {
         }
     }
 
-    /// Returns the read index of each of `shards`, which the remote node must lead. An index covers all acknowledged
-    /// writes or, if `instant` is given, all events up to that time.
-    pub(crate) async fn read_indexes<D: Domain>(
-        &self,
-        shards: Vec<ShardId>,
-        instant: Option<Timestamp>,
-    ) -> Result<Vec<LogIndex>, WriteError<D>> {
-        let response: Result<Vec<LogIndex>, WriteError<D>> = self
-            .ask::<D, _>(&LeaderRequest::ReadIndex { shards, instant })
-            .await
-            .unwrap_or_else(|_| self.unavailable());
-        response
-    }
-
     /// Returns the remote node's row lock wait-for edges, or an empty list if the request fails.
     pub(crate) async fn waits<D: Domain>(&self) -> Vec<(Uuid, Uuid)> {
         self.ask::<D, _>(&LeaderRequest::Waits).await.unwrap_or_default()
@@ -313,7 +300,7 @@ impl<D: Domain> LeaderHandle<D> {
     ) -> Result<(), LockError<D>> {
         match self {
             Self::Local(shard) => {
-                wait_for_rows(shard.id, shard.lock_rows(transaction, rows, waits)).await
+                wait_for_rows(shard, shard.lock_rows(transaction, rows, waits)).await
             }
             Self::Remote(leader) => {
                 let shard = leader.shard;
@@ -383,14 +370,20 @@ async fn wait_for<D: Domain>(shard: ShardId, reserved: Reserved) -> Result<(), W
 
 /// Waits until a row lock request is granted. `locked` is `None` if this node does not lead the shard.
 pub(crate) async fn wait_for_rows<D: Domain>(
-    shard: ShardId,
+    shard: &Shard<D>,
     locked: Option<Locked>,
 ) -> Result<(), LockError<D>> {
-    let unavailable = || LockError::Unreachable(WriteError::Unavailable { shard });
+    let unavailable = || LockError::Unreachable(WriteError::Unavailable { shard: shard.id });
     match locked {
         Some(Locked::Granted) => Ok(()),
         Some(Locked::Waiting(granted)) => granted.await.map_err(|_| unavailable()),
-        Some(Locked::Busy(numbers)) => Err(LockError::Busy(numbers)),
+        Some(Locked::Busy(numbers)) => {
+            // A deposed leader may still list the locks of a transaction that has ended.
+            Box::pin(shard.prove_leadership(&Votes::default()))
+                .await
+                .map_err(LockError::Unreachable)?;
+            Err(LockError::Busy(numbers))
+        }
         Some(Locked::Full) => Err(LockError::Full),
         None => Err(unavailable()),
     }

@@ -9,16 +9,19 @@ use openraft::base::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
+use super::barrier::BarrierResponse;
 use super::codec::{pack, unpack};
 use super::message::{LeaderRequest, OrderMessage, PartRequest};
 use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for, wait_for_rows};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
+use crate::leader::votes::Votes;
+use crate::node::barrier::Barrier;
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
@@ -140,8 +143,8 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Transfer { shard, .. }
             | Self::Lock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
-            Self::Waits | Self::Lease { .. } => Vec::new(),
-            Self::ReadIndex { shards, .. } => shards.clone(),
+            Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
+            Self::ReadIndex { shards, .. } | Self::Barrier { shards, .. } => shards.clone(),
         }
     }
 }
@@ -152,13 +155,13 @@ impl<D: Domain> NodeSession<D> {
         match ask {
             LeaderRequest::Lock { shard, transaction, waits, rows } => {
                 self.locked.lock().insert((transaction, shard));
-                let locked = node
-                    .inner
-                    .shard(shard)
-                    .and_then(|here| here.lock_rows(transaction, rows, waits));
+                let here = node.inner.shard(shard);
+                let locked = here.as_ref().and_then(|it| it.lock_rows(transaction, rows, waits));
                 async move {
-                    let response: Result<(), LockError<D>> = wait_for_rows(shard, locked).await;
-                    pack(&response)
+                    pack(&match here {
+                        Some(here) => wait_for_rows(&here, locked).await,
+                        None => Err(LockError::Unreachable(WriteError::Unavailable { shard })),
+                    })
                 }
                 .boxed()
             }
@@ -216,14 +219,18 @@ impl<D: Domain> NodeSession<D> {
             | LeaderRequest::Unlock { .. }
             | LeaderRequest::Waits) => self.handle_row_locks(node, ask),
             LeaderRequest::ReadIndex { shards, instant } => {
+                let (node, barrier, votes) = (node.clone(), Barrier::at(instant), Votes::default());
+                async move { pack(&node.pass_locally(&shards, &barrier, &votes).await) }.boxed()
+            }
+            LeaderRequest::Barrier { shards, barrier, votes } => {
                 let node = node.clone();
                 async move {
-                    let response: Result<Vec<LogIndex>, WriteError<D>> =
-                        node.local_read_indexes(&shards, instant).await;
-                    pack(&response)
+                    let indexes = node.pass_locally(&shards, &barrier, &votes).await;
+                    pack::<BarrierResponse<D>>(&indexes.map(|it| (it, node.inner.votes())))
                 }
                 .boxed()
             }
+            LeaderRequest::Votes => futures::future::ready(pack(&node.inner.votes())).boxed(),
             LeaderRequest::Lease { from, granted } => {
                 node.inner.pacing.set_lease(from, granted);
                 futures::future::ready(Bytes::new()).boxed()

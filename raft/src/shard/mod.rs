@@ -22,6 +22,7 @@ use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::batching::Batching;
 use crate::leader::reply::{Job, JobQueue, NotQueued};
+use crate::leader::votes::VoteRequests;
 use crate::metrics::{NodeMetrics, add};
 use crate::replica::log::ReplicaLog;
 use crate::replica::sole_voter::SoleVoterStatus;
@@ -83,6 +84,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) group: Group,
     /// Must track every `ReadIndex` request of the replica, or the transport delays its heartbeats.
     pub(crate) pending_reads: PendingReads,
+    pub(crate) vote_requests: Arc<VoteRequests>,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) log: Arc<dyn ShardLog>,
     /// The replica's apply progress.
@@ -232,6 +234,11 @@ impl<D: Domain> Shard<D> {
         let metrics = self.group.raft()?.server_metrics();
         let metrics = metrics.borrow_watched();
         metrics.membership_config.log_id().as_ref().map(|log_id| LogIndex(log_id.index))
+    }
+
+    /// Returns the index of the last entry that this replica has applied.
+    pub(crate) fn applied_index(&self) -> LogIndex {
+        LogIndex(self.applied.lock().log_id.map_or(0, |log_id| log_id.index))
     }
 
     /// Returns the applied index if it covers an attempt's prepares up to `prepared`, and their outcomes.

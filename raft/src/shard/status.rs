@@ -90,7 +90,7 @@ impl<D: Domain> Shard<D> {
             leading: self.leading.load(Ordering::Acquire),
             term: status.leader.term,
             last_index: self.log.last(self.id).map_or(LogIndex(0), |(last, _)| last),
-            applied: LogIndex(self.applied.lock().log_id.map_or(0, |applied| applied.index)),
+            applied: self.applied_index(),
             waiting: self.queue.commands(),
             error: failure.or_else(ended),
             voters: vec![status.node_address.id],

@@ -26,16 +26,15 @@ use std::time::Duration;
 use futures::future::try_join_all;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::{Position, Positions, ShardId};
-use uuid::Uuid;
+use rotabase_engine::position::{Positions, ShardId};
 
 use super::write::Write;
 use crate::error::WriteError;
-use crate::leader::reply::StatementReply;
 use crate::node::Node;
-use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
-use crate::request::Request;
+use crate::node::barrier::Barrier;
+use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
 
 /// Keys share `2^BUCKET_BITS` locks, which bounds the locks of a bulk load. All nodes of a cluster must use the same value.
 const BUCKET_BITS: u32 = 10;
@@ -48,7 +47,7 @@ pub(super) const QUEUE_SHARD: ShardId = ShardId(0);
 
 /// How long fences and probes may take. Two writes wait for each other's fences only after the queue was lost. This timeout
 /// ends such a deadlock, and the caller retries as after any leader change.
-const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The locks that cover a set of keys.
 #[derive(Debug)]
@@ -107,15 +106,13 @@ impl<D: Domain> Write<D> {
         let shards = || (0..node.shards()).map(ShardId);
         let own = shards().filter_map(|shard| self.deciding_leader(shard));
         try_join_all(own.map(|leader| leader.reserve(self.id(), fences.to_vec(), true))).await?;
-        let probes = shards().map(|shard| {
-            let is_fenced = self.deciding_leader(shard).is_some();
-            following_leader(node, move || probe(node, shard, if is_fenced { &[] } else { fences }))
-        });
-        let mut positions = Positions::start(node.shards());
-        for (shard, position) in shards().zip(try_join_all(probes).await?) {
-            positions.advance(shard, position);
-        }
-        Ok(positions)
+        let probe = Barrier {
+            instant: Some(Timestamp::default()),
+            fences: fences.to_vec(),
+            own_shards: shards().filter(|shard| self.deciding_leader(*shard).is_some()).collect(),
+        };
+        let until = || tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
+        Box::pin(following_leader(node, || node.pass_barrier(&probe, until()))).await
     }
 }
 
@@ -134,38 +131,6 @@ where
             Err(error) if error.is_retryable(false) && moves.wait(node).await => {}
             result => return result,
         }
-    }
-}
-
-/// Waits until no write holds one of the fences in a shard. Returns a position that covers all earlier proposals there.
-async fn probe<D: Domain>(
-    node: &Node<D>,
-    shard: ShardId,
-    fences: &[D::Id],
-) -> Result<Position, WriteError<D>> {
-    let request = |id: &D::Id| Request { id: id.clone(), expected_version: None, command: None };
-    let statement = (fences.iter().map(request).collect(), Metadata::default(), Uuid::nil());
-    let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
-    let outcome = match node.inner.find_leader(shard, until).await? {
-        LeaderHandle::Local(_) => {
-            match node.execute_in(shard, statement, FENCE_TIMEOUT.into(), false).await {
-                Ok(StatementReply::Done(outcome)) => outcome.map(Some),
-                Ok(StatementReply::TooLong(..)) => Ok(None),
-                Err(error) => Err(error),
-            }
-        }
-        LeaderHandle::Remote(leader) => {
-            leader.execute(&statement, FENCE_TIMEOUT.into(), false).await
-        }
-    };
-    match outcome {
-        Ok(Some(outcome)) => Ok(Position::end_of(outcome.positions.get(shard).index())),
-        Ok(None) => Err(WriteError::TooLarge),
-        // A probe stores nothing, so the write can be retried even if the response is lost.
-        Err(WriteError::OutcomeUnknown | WriteError::Deadline) => {
-            Err(WriteError::Unavailable { shard })
-        }
-        Err(error) => Err(error),
     }
 }
 

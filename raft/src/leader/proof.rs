@@ -1,0 +1,181 @@
+//! Proofs of leadership, for the responses that have no log entry of their own.
+//!
+//! A leader can be deposed without noticing. A response that depends on its state therefore needs evidence, gathered
+//! after the request arrived, that no later leader had been elected. [`Shard::prove_leadership`] is the only source of
+//! that evidence. `docs/internals/decisions/0061-proof-of-leadership.md` has the safety argument.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
+use openraft::ReadPolicy;
+use rotabase_engine::domain::Domain;
+use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::position::LogIndex;
+
+use super::votes::Votes;
+use crate::error::WriteError;
+use crate::replica::type_config::{LeaderId, LogId, NodeId, ReplicaId, StoredMembership};
+use crate::shard::{Group, Shard};
+use crate::transport::Replica;
+
+/// Evidence that no leader after `leader` had been elected when a request arrived.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Proof {
+    pub(crate) leader: LeaderId,
+    /// Covers all entries that were committed when the request arrived.
+    pub(crate) index: LogIndex,
+}
+
+impl Proof {
+    fn at(log_id: LogId) -> Self {
+        Self { leader: log_id.leader_id, index: LogIndex(log_id.index) }
+    }
+}
+
+/// A leader's commit position and its newest membership, as of one moment.
+struct LeaderState {
+    committed: LogId,
+    /// The sets of voters, of which a joint membership has two.
+    voter_sets: Vec<Vec<(ReplicaId, NodeId)>>,
+}
+
+impl LeaderState {
+    fn new(committed: LogId, membership: &StoredMembership) -> Option<Self> {
+        let with_node = |voter: &ReplicaId| Some((*voter, membership.get_node(voter)?.id));
+        let sets = membership.get_joint_config().iter();
+        let voter_sets = sets.map(|set| set.iter().map(with_node).collect());
+        Some(Self { committed, voter_sets: voter_sets.collect::<Option<_>>()? })
+    }
+
+    fn voters(&self) -> impl Iterator<Item = (ReplicaId, NodeId)> {
+        self.voter_sets.iter().flatten().copied()
+    }
+
+    /// Returns whether `supporters` include a majority of each set of voters.
+    fn is_quorum(&self, supporters: &BTreeSet<ReplicaId>) -> bool {
+        assert!(!self.voter_sets.is_empty(), "a leader has a membership");
+        self.voter_sets.iter().all(|set| {
+            let count = set.iter().filter(|(voter, _)| supporters.contains(voter)).count();
+            count + usize::from(planted::has(Bug::MinorityConfirms)) > set.len() / 2
+        })
+    }
+
+    /// Returns whether a replica's saved vote shows that it has elected no later leader.
+    fn is_supported_by(&self, vote: Option<LeaderId>) -> bool {
+        vote == Some(self.committed.leader_id)
+            || (vote.is_some() && planted::has(Bug::LaterVoteCounted))
+    }
+}
+
+impl<D: Domain> Shard<D> {
+    /// Proves that this replica leads. Call it after the request has arrived. `known` must also have been read after
+    /// that, and saves the round trip if it completes a quorum.
+    pub(crate) async fn prove_leadership(&self, known: &Votes) -> Result<Proof, WriteError<D>> {
+        if self.group.has_ended() {
+            return Err(self.closed());
+        }
+        let replica = match &self.group {
+            Group::Raft(replica) => replica,
+            Group::SoleVoter(status) => {
+                return Ok(Proof { leader: status.leader, index: status.committed() });
+            }
+        };
+        if let Some(state) = self.leader_state(replica).await {
+            // Votes share their connection with log entries, so heartbeats can be faster during a bulk load.
+            let timeout = Duration::from_millis(replica.config().heartbeat_interval);
+            if tokio::time::timeout(timeout, self.has_quorum(&state, known)).await == Ok(true) {
+                return Ok(Proof::at(state.committed));
+            }
+        }
+        self.prove_by_heartbeats(replica).await
+    }
+
+    /// Returns `None` unless this replica has committed an entry as leader since it was opened, and knows of no later
+    /// commit.
+    async fn leader_state(&self, replica: &Replica) -> Option<LeaderState> {
+        if !self.leads() {
+            return None;
+        }
+        let state = match self.idle_state() {
+            Some(state) => state,
+            None => {
+                let read = replica.with_raft_state(|state| {
+                    let committed = state.cluster_committed().copied();
+                    let committed = committed.filter(|_| state.server_state.is_leader())?;
+                    LeaderState::new(committed, state.membership_state.effective())
+                });
+                read.await.ok()??
+            }
+        };
+        (state.committed.leader_id.node_id == self.replica_id).then_some(state)
+    }
+
+    /// Returns the state if the whole log is applied, which avoids waking the replica's task.
+    fn idle_state(&self) -> Option<LeaderState> {
+        let (last, _) = self.log.last(self.id)?;
+        let applied = self.applied.lock();
+        LeaderState::new(applied.log_id.filter(|it| it.index == last.0)?, &applied.membership)
+    }
+
+    /// Counts this replica's vote, the `known` votes and then the peers' responses, until they form a quorum.
+    async fn has_quorum(&self, state: &LeaderState, known: &Votes) -> bool {
+        if !state.is_supported_by(self.saved_vote()) {
+            return false;
+        }
+        let mut supporters = BTreeSet::from([self.replica_id]);
+        let mut completes_quorum = |votes: &Votes| {
+            let voters = state.voters().map(|(voter, _)| voter);
+            supporters.extend(voters.filter(|it| state.is_supported_by(votes.of(self.id, *it))));
+            state.is_quorum(&supporters)
+        };
+        if completes_quorum(known) {
+            return true;
+        }
+        let others = state.voters().filter(|(voter, _)| *voter != self.replica_id);
+        let peers: BTreeSet<NodeId> = others.map(|(_, node_id)| node_id).collect();
+        let mut responses: FuturesUnordered<_> =
+            peers.into_iter().map(|peer| self.vote_requests.next_response::<D>(peer)).collect();
+        while let Some(response) = responses.next().await {
+            if response.is_ok_and(|votes| completes_quorum(&votes)) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Uses openraft's `ReadIndex`, which all protocol versions support. It also makes a deposed leader step down.
+    async fn prove_by_heartbeats(&self, replica: &Replica) -> Result<Proof, WriteError<D>> {
+        match self.pending_reads.track(replica.get_read_log_id(ReadPolicy::ReadIndex)).await {
+            Ok((read, _)) => Ok(Proof::at(*read.log_id())),
+            Err(error) if error.fatal().is_some() => Err(self.closed()),
+            Err(error) => {
+                let leader = error.forward_to_leader().and_then(|it| it.leader_node.clone());
+                Err(WriteError::not_led(self.id, leader))
+            }
+        }
+    }
+
+    /// Returns the leader or candidate of this replica's durable vote. A vote counts in an election only once it is
+    /// visible here.
+    pub(super) fn saved_vote(&self) -> Option<LeaderId> {
+        self.replica_log.vote().map(|vote| vote.leader_id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn joint_membership_needs_a_majority_of_both_sets() {
+        let set = |ids: [u32; 3]| ids.map(|id| (ReplicaId(id.into()), NodeId(id))).to_vec();
+        let committed = LogId { leader_id: LeaderId { term: 1, node_id: ReplicaId(1) }, index: 1 };
+        let state = LeaderState { committed, voter_sets: vec![set([1, 2, 3]), set([1, 4, 5])] };
+        let is_quorum = |ids: [u64; 3]| state.is_quorum(&ids.map(ReplicaId).into());
+        assert!(is_quorum([1, 2, 4]));
+        assert!(!is_quorum([1, 2, 3]) && !is_quorum([1, 4, 5]));
+        assert!(!is_quorum([1, 2, 6]), "a learner does not count");
+    }
+}
