@@ -6,6 +6,7 @@
 mod accounts;
 mod clocks;
 mod cluster;
+mod deposed_leader;
 mod failover;
 mod forwarding;
 mod history;

@@ -123,7 +123,12 @@ impl World {
         // The initial airports, airplanes and rotations must never be undone.
         let is_undoable = !workload::founds(&statement);
         let began = self.tasks.elapsed();
-        let in_pieces = statement.len() > 1 && random.chance(200);
+        self.history.record_requests(transaction, requests(statement.clone()));
+        let in_pieces = if workload::repeats_values(&statement) {
+            random.chance(400)
+        } else {
+            statement.len() > 1 && random.chance(200)
+        };
         let answer = if in_pieces {
             let dropped = random.chance(150);
             self.ask(process, in_pieces_of(process.clone(), statement, transaction, dropped)).await
@@ -142,6 +147,7 @@ impl World {
         let (change, requests) = self.undoable.undo(random, &process.projections().snapshot())?;
         let transaction = random.uuid();
         let aggregates = aggregates(&requests).iter().map(encoded).collect();
+        self.history.record_requests(transaction, requests.clone());
         let metadata = Metadata { undoes: [change].into(), ..metadata(transaction) };
         let (began, node) = (self.tasks.elapsed(), process.node.clone());
         let undoing = async move { answer_of(node.execute(requests, metadata, DEADLINE).await) };
@@ -251,6 +257,10 @@ fn requests(statement: Statement) -> Vec<Request<Schedule>> {
 pub(crate) fn failed(error: &WriteError<Schedule>) -> Answer {
     match error {
         WriteError::OutcomeUnknown => Answer::Unknown,
+        WriteError::Refused { request, refusal } => {
+            Answer::RuleBroken(*request, Box::new(refusal.clone()))
+        }
+        WriteError::VersionMismatch { requests } => Answer::Mismatch(requests.clone()),
         error => Answer::Refused(error.to_string()),
     }
 }
@@ -286,11 +296,14 @@ async fn in_pieces_of(
     let mut write = process.node.begin(metadata(transaction));
     let (mut versions, mut emitted) = (Vec::new(), 0);
     // Shards are reserved in arbitrary order here, so deadlock prevention rejects some of these writes.
-    for request in requests(statement) {
+    for (number, request) in requests(statement).into_iter().enumerate() {
         match write.decide(vec![request], DEADLINE).await {
             Ok(decided) => {
                 versions.extend(decided.versions);
                 emitted += decided.emitted.iter().sum::<u32>();
+            }
+            Err(WriteError::Refused { refusal, .. }) => {
+                return Answer::RuleBroken(number, Box::new(refusal));
             }
             Err(error) => return failed(&error),
         }

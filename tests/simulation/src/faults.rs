@@ -9,6 +9,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
+use crate::deposed_leader;
 use crate::host::{Host, Process, Role, SHARDS};
 use crate::network_conditions::Conditions;
 use crate::operator::{AdminOperation, Operator};
@@ -85,13 +86,15 @@ pub enum Fault {
     CrashDuringMove,
     /// All full nodes are lost for good, and a new one is rebuilt from the write nodes.
     FullNodeLoss,
+    /// A partitioned leader gets statements after its successor has changed their data. Every cluster has this kind.
+    DeposedLeader,
 }
 
 impl Fault {
     /// The kinds that only a cluster with write nodes has, in addition to [`Fault::ALL`].
     pub const OF_WRITE_NODES: [Self; 2] = [Self::CrashDuringMove, Self::FullNodeLoss];
 
-    /// All kinds that any cluster can have.
+    /// The kinds from which each cluster draws.
     pub const ALL: [Self; 26] = [
         Self::Loss,
         Self::Duplication,
@@ -183,6 +186,9 @@ impl FaultInjector {
         while kinds.len() > KINDS {
             kinds.remove(self.random.index(kinds.len()));
         }
+        if !self.world.is_single_node {
+            kinds.push(Fault::DeposedLeader);
+        }
         if self.world.has_write_nodes {
             kinds.extend(Fault::OF_WRITE_NODES.into_iter().chain([Fault::MoveShard]));
         }
@@ -269,6 +275,10 @@ impl FaultInjector {
             // Removing a member is safe only while no other member is corrupt.
             Fault::Remove => {
                 return self.corrupt.is_none() && self.operator.begin(AdminOperation::Remove);
+            }
+            Fault::DeposedLeader => {
+                return Box::pin(deposed_leader::inject(&self.world, &self.conditions, random))
+                    .await;
             }
             Fault::DiskLoss => return self.lose_disk(host),
             Fault::CrashDuringMove => return self.crash_during_move().await,

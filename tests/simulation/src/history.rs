@@ -7,14 +7,22 @@ use std::time::Duration;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, Positions, ShardId, Version};
+use rotabase_engine::schedule::{Refusal, Schedule};
+use rotabase_raft::Request;
 use uuid::Uuid;
+
+use crate::unlogged;
 
 /// The response that a client received for a statement.
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
     /// The statement committed, with these aggregate versions, event count and log positions.
     Stored { versions: Vec<Version>, emitted: u32, positions: Positions },
-    /// Nothing was stored.
+    /// A domain rule refused the request with this index.
+    RuleBroken(usize, Box<Refusal>),
+    /// The requests with these indexes expected other versions.
+    Mismatch(Vec<usize>),
+    /// Nothing was stored, for another reason.
     Refused(String),
     /// The outcome is unknown.
     Unknown,
@@ -72,6 +80,8 @@ pub(crate) struct History {
 #[derive(Debug, Default)]
 struct HistoryState {
     asked: Vec<RecordedStatement>,
+    /// The requests of the statements whose commands are fixed before the call, by transaction id.
+    requests: BTreeMap<Uuid, Vec<Request<Schedule>>>,
     /// The transaction ids of each group of pipelined statements.
     series: Vec<Vec<Uuid>>,
     acknowledged: Positions,
@@ -89,6 +99,20 @@ impl History {
             state.acknowledged.merge(positions);
         }
         state.asked.push(asked);
+    }
+
+    pub(crate) fn record_requests(&self, transaction: Uuid, requests: Vec<Request<Schedule>>) {
+        self.state().requests.insert(transaction, requests);
+    }
+
+    /// Checks the empty results and the refusals against the states in the log.
+    pub(crate) fn check_unlogged(&self, entries: &[CommittedEntry]) {
+        let (asked, requests) = {
+            let state = self.state();
+            (state.asked.clone(), state.requests.clone())
+        };
+        let wrong = unlogged::check(&asked, &requests, entries);
+        self.state().wrong.extend(wrong);
     }
 
     /// Records that these statements were pipelined, in this order.
@@ -120,7 +144,7 @@ impl History {
         for asked in &self.state().asked {
             counts[match asked.answer {
                 Answer::Stored { .. } => 0,
-                Answer::Refused(_) => 1,
+                Answer::Refused(_) | Answer::RuleBroken(..) | Answer::Mismatch(_) => 1,
                 Answer::Unknown => 2,
             }] += 1;
         }
@@ -178,12 +202,15 @@ fn check_statement(asked: &RecordedStatement, found: &[&CommittedEvent]) -> Vec<
         Answer::Refused(why) if !found.is_empty() => {
             wrong.push(format!("refused ({why}), and it happened: {found:?}"));
         }
+        why @ (Answer::RuleBroken(..) | Answer::Mismatch(_)) if !found.is_empty() => {
+            wrong.push(format!("refused ({why:?}), and it happened: {found:?}"));
+        }
         Answer::Unknown
             if !found.is_empty() && asked.events.is_some_and(|events| events != found.len()) =>
         {
             wrong.push(format!("a part of a statement happened: {found:?} of {asked:?}"));
         }
-        Answer::Refused(_) | Answer::Unknown => {}
+        Answer::Refused(_) | Answer::RuleBroken(..) | Answer::Mismatch(_) | Answer::Unknown => {}
         Answer::Stored { versions, emitted, positions } => {
             if found.len() != usize::try_from(*emitted).unwrap_or(usize::MAX) {
                 wrong.push(format!("acknowledged with {emitted} events, and there are {found:?}"));
@@ -234,6 +261,7 @@ fn check_order(asked: &[RecordedStatement]) -> Vec<String> {
     let mut stored: BTreeMap<&[u8], Vec<(Duration, Duration, Version)>> = BTreeMap::new();
     for asked in asked {
         let Answer::Stored { versions, emitted, .. } = &asked.answer else { continue };
+        // `unlogged` checks the commands that emit no event.
         if usize::try_from(*emitted) != Ok(asked.aggregates.len()) {
             continue;
         }

@@ -18,13 +18,14 @@
 //!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
 //!    references and row locks ([`contention`]).
 //! 3. The faults stop. All hosts must restart, converge, resolve their transactions and serve.
-//! 4. The clients' responses are checked against the log ([`history`]), and the hosts against each other
+//! 4. The clients' responses are checked against the log ([`history`], [`unlogged`]), and the hosts against each other
 //!    ([`oracles`]).
 
 mod clients;
 mod contention;
 mod copies;
 mod counting;
+mod deposed_leader;
 mod faults;
 mod following;
 mod history;
@@ -38,6 +39,7 @@ mod random;
 mod survivor;
 mod tasks;
 mod transactions;
+mod unlogged;
 mod workload;
 mod write_nodes;
 

@@ -136,6 +136,7 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Optio
     }
     let events = happened(&entries);
     history.check(&events);
+    history.check_unlogged(&entries);
     for shown in shown {
         for shard in (0..SHARDS).map(ShardId) {
             if let Some(differs) = shown.compare(shard, &events) {

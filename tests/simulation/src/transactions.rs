@@ -57,7 +57,7 @@ impl Transactions {
     pub(crate) fn record(&self, operations: Vec<Operation>, answer: &Answer) {
         let end = match answer {
             Answer::Stored { .. } => End::Committed,
-            Answer::Refused(_) => End::Refused,
+            Answer::Refused(_) | Answer::RuleBroken(..) | Answer::Mismatch(_) => End::Refused,
             Answer::Unknown => End::Unknown,
         };
         self.push(Transaction { operations, end });

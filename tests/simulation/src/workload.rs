@@ -2,13 +2,16 @@
 //!
 //! Almost every accepted command emits exactly one event, so a statement's event count is predictable. The rotations of
 //! a group are always renamed together, so differing names reveal a partially visible statement.
+//!
+//! One airport per shard has only two values and is often removed, so many of its commands are empty or refused.
 
+use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, BlockTime, ChildRow, Command, DayOfOrigin, FlightDesignator,
     FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
-    PeriodId, Registration, RotationId, Suffix, UtcTime,
+    PeriodId, Registration, RotationId, Schedule, Suffix, UtcTime,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::placement::shard_of;
@@ -147,7 +150,8 @@ impl Workload {
 
     /// Generates a random statement. Existing legs are picked from `seen`.
     pub(crate) fn any(&self, random: &SeededRandom, seen: &Snapshot) -> Statement {
-        match random.below(15) {
+        match random.below(19) {
+            15.. => (0..=random.below(2)).map(|_| repeat_value(random)).collect(),
             14 => vec![self.write_child(random)],
             0..4 => self.rename_group(random),
             4 if random.chance(500) => vec![self.change_airport(*random.pick(&self.airports))],
@@ -312,6 +316,38 @@ impl Workload {
     }
 }
 
+/// The airport of each shard whose values repeat.
+static REPEATED_AIRPORTS: LazyLock<Vec<AggregateId>> = LazyLock::new(|| {
+    let airport =
+        |last| AggregateId::Airport(format!("RP{last}").parse().expect("an airport code"));
+    let in_shard =
+        |shard| ('A'..='Z').map(airport).find(|id| shard_of::<Schedule>(id, SHARDS).0 == shard);
+    (0..SHARDS).map(|shard| in_shard(shard).expect("each shard gets some")).collect()
+});
+
+pub(crate) fn repeated_airport(shard: u16) -> AggregateId {
+    REPEATED_AIRPORTS[usize::from(shard)]
+}
+
+/// Returns one of the two ground times of the [`REPEATED_AIRPORTS`].
+pub(crate) fn repeated_value(is_long: bool) -> MinimumGroundTime {
+    MinimumGroundTime::new(0, 0, if is_long { 2 * HOUR } else { HOUR }).expect("not negative")
+}
+
+pub(crate) fn repeats_values(statement: &Statement) -> bool {
+    statement.iter().any(|(id, _)| REPEATED_AIRPORTS.contains(id))
+}
+
+fn repeat_value(random: &SeededRandom) -> (AggregateId, Command) {
+    let value = repeated_value(random.chance(500));
+    let command = match random.below(6) {
+        0 => Command::RemoveAirport,
+        1 | 2 => Command::RegisterAirport(value),
+        _ => Command::ChangeAirportMinimumGroundTime(value),
+    };
+    (*random.pick(&REPEATED_AIRPORTS), command)
+}
+
 /// Whether a statement creates an airport, airplane or rotation of the initial schedule.
 pub(crate) fn founds(statement: &Statement) -> bool {
     statement.iter().any(|(_, command)| {
@@ -333,9 +369,10 @@ pub(crate) fn events(statement: &Statement) -> Option<usize> {
             Command::AssignRotation(_) | Command::AddRotation(_) | Command::UnassignRotation(_)
         )
     };
-    statement.iter().all(|(_, it)| is_certain(it)).then_some(statement.len())
+    (!repeats_values(statement) && statement.iter().all(|(_, it)| is_certain(it)))
+        .then_some(statement.len())
 }
 
 fn shard_of_rotation(id: RotationId) -> u16 {
-    shard_of::<rotabase_engine::schedule::Schedule>(&AggregateId::Rotation(id), SHARDS).0
+    shard_of::<Schedule>(&AggregateId::Rotation(id), SHARDS).0
 }

@@ -89,7 +89,7 @@ fn keys_references_and_row_locks_hold_under_faults() {
 #[test]
 fn nodes_converge_without_data_loss_under_all_faults() {
     let reports = run_all(SEEDS, Options::default());
-    for fault in Fault::ALL {
+    for fault in Fault::ALL.into_iter().chain([Fault::DeposedLeader]) {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
     }
@@ -194,6 +194,10 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::ReplicaIdReused, 0),
     (Bug::OutcomeAssumed, 2),
     (Bug::TornKept, 18),
+    (Bug::EarlierEntryConfirms, 1),
+    (Bug::PartRefusedWithoutProof, 1),
+    (Bug::MinorityConfirms, 1),
+    (Bug::LaterVoteCounted, 1),
 ];
 
 #[test]
