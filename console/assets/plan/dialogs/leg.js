@@ -68,6 +68,7 @@ export class LegFields {
     #block;
     /** The STA that last followed from the STD. */
     #followed = '';
+    #hasTypedStd = false;
 
     /**
      * @param {Board} board
@@ -101,7 +102,14 @@ export class LegFields {
                 field('Block time', this.blockTime)),
         ];
         this.#nameMode();
-        this.std.addEventListener('input', () => this.#keepBlockTime());
+        this.std.addEventListener('input', () => {
+            this.#hasTypedStd = true;
+            this.#keepBlockTime();
+        });
+        // The suggested STD of a new leg is a point in time, whose local time depends on the chosen zone.
+        this.zones.element.addEventListener('change', () => {
+            if (!isEdit && !this.#hasTypedStd) this.std.value = this.#initial('departure');
+        });
         this.sta.addEventListener('input', () => {
             this.#block = null;
         });

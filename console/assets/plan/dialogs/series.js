@@ -277,8 +277,11 @@ export class Scope {
      * @param {number} firstDay
      */
     #periodFrom(firstDay) {
-        const days = this.#seriesIn(look.isLocal).map(it => shownDay(it)).filter(day => day >= firstDay);
-        return periodOf(days, days[0] ?? firstDay);
+        const days = this.#seriesIn(look.isLocal).map(it => shownDay(it));
+        const later = days.filter(day => day >= firstDay);
+        const [whole, rest] = [days, later].map(it => periodOf(it, later[0] ?? firstDay));
+        // The rest of a fortnightly series looks weekly if it is short, or starts within one of its weeks.
+        return whole.rate > rest.rate ? startingOn({ ...whole, weekdays: rest.weekdays }, firstDay) : rest;
     }
 
     /**
@@ -319,7 +322,7 @@ export class Scope {
         const listed = this.preset && this.#definesSeries ? daysOf(this.preset).filter(day => day >= firstDay).length : own.length;
         const skipsDeparted = Number.isFinite(firstDay) && period.firstDay >= firstDay;
         this.#hint.textContent = [
-            skipsDeparted ? 'Departed legs stay unchanged, unless you enter an earlier start.' : '',
+            skipsDeparted ? 'Departed legs stay unchanged, unless you extend the period to them.' : '',
             listed < own.length ? `These are ${counted(own.length, 'leg')}, from several rows of Flights. For your row alone, choose “${CHOICES.edit.days}”.` : '',
             this.#definesSeries ? 'Days that you remove are cancelled, and new days are added.' : this.purpose === 'add' ? '' : 'Legs on other days stay unchanged.',
             more ? `Across a clock change, choose ${look.isLocal ? 'UTC' : 'local time'} below to include ${counted(more, 'more leg')}.` : '',
