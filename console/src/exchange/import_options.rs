@@ -90,7 +90,7 @@ impl ImportOptions {
             date_literal("horizon", &self.horizon)?.map(|date| format!("HORIZON {date}")),
             flag(self.skip && format != Format::Ssim, "ON_ERROR ignore"),
             // A file that an earlier release loaded through these routes must keep loading.
-            flag(!self.ask, "ON_AMBIGUITY warn"),
+            Some(format!("ON_AMBIGUITY {}", if self.ask { "stop" } else { "warn" })),
         ];
         match format {
             Format::Ssim => options.push(flag(self.replace, "REPLACE")),

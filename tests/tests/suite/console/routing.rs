@@ -3,6 +3,7 @@
 use rotabase_tests::browser::Browser;
 use rotabase_tests::server::Server;
 
+use super::editing::enter_values;
 use super::files::{assert_rejected, export, import, upload};
 use super::previews::{await_saving, open_with, preview, select};
 use super::{BOARD, asked, bar, empty, line, look, minute, with_board};
@@ -107,8 +108,9 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
     browser.press("Take out of service");
     browser.wait("document.querySelector('dialog[open]')");
     preview(&browser, "1 maintenance period added");
+    preview(&browser, "2 legs retimed (largest shift +2:30)");
+    enter_values(&browser, &[("max_delay", "60")]);
     browser.wait_for_text("A longer delay may leave fewer legs unassigned");
-    assert_eq!(browser.wait("document.querySelector('[name=max_delay]').value"), "180");
     set_time(&browser, "end", "2026-11-02T12:00");
     preview(&browser, "2 departed legs affected · 2 legs change aircraft");
     assert_eq!(asked(&server, PERIODS), "");
