@@ -2,7 +2,8 @@
 
 import { button, make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
-import { duration } from '../../board/time.js';
+import { formZone } from '../../board/theme.js';
+import { dayName, dayOf, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { counted, worded } from '../words.js';
 import { freeTimeOf } from './ferry.js';
@@ -38,6 +39,17 @@ function ferryFlightsOf(flights, add) {
 }
 
 /**
+ * Describes a check or a departure that no ferry flight reaches, with the remedy.
+ * @param {import('../outcomes.js').Unreachable} unreachable
+ */
+function unreachableText({ registration, to, due, is_check }) {
+    const time = Date.parse(due) * 1000;
+    const where = `at ${to}${Number.isNaN(time) ? '' : ` on ${dayName(dayOf(time, formZone().offset(time)))}`}`;
+    return is_check ? `${registration} has no time for the ferry flights of its check ${where}. Move the check to another station or time.`
+        : `${registration} cannot reach its departure ${where}. Repair until a later day, or unassign that leg.`;
+}
+
+/**
  * Lists the lost flights of a repair, then its ferry flights, delays and changes of aircraft.
  * @param {Board} board
  * @param {Effects} effects
@@ -47,10 +59,11 @@ function ferryFlightsOf(flights, add) {
 export function repairPreview(board, effects, { notices }, addFerry) {
     const flown = effects.legs.filter(it => !it.loss);
     return outcomesOf(notices, 'repair').flatMap(outcome => {
-        const { moved, opened, delayed, delay_minutes, ferry_flights, remaining } = outcome;
+        const { moved, opened, delayed, delay_minutes, ferry_flights, unreachable, remaining } = outcome;
         return [
-            ...opened.count ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')] : [],
+            ...opened.count && outcome.can_raise_max_delay ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')] : [],
             ...lossesOf(board, effects),
+            ...linesOf(unreachable, unreachableText).map(text => make('p', { class: 'notice' }, text)),
             ...ferryFlightsOf(ferry_flights.items, addFerry),
             ...legSection(board, `Delays of ${duration(delay_minutes)} in total`, flown.filter(it => it.before?.departure !== it.after?.departure), delayed.count),
             ...legSection(board, 'Changes of aircraft', flown.filter(it => it.before?.aircraft[0]?.registration !== it.after?.aircraft[0]?.registration), moved),
