@@ -2,16 +2,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::join_all;
-use rotabase_engine::position::ShardId;
+use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::{Positions, ShardId};
+use rotabase_raft::net::handshake::Versions;
 use rotabase_raft::net::{AdminHandler, Identity, Members, Network, Plain, ask_as_guest};
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 use rotabase_raft::transport::{Service, Session};
 use rotabase_raft::type_config::NodeId;
-use rotabase_raft::{Environment, Node, NodeConfig, WriteError};
+use rotabase_raft::{Environment, KeyLocks, Node, NodeConfig, WriteError};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -36,6 +39,10 @@ fn identity(cluster: u128, id: u32) -> Identity {
 
 impl Cluster {
     async fn start() -> Self {
+        Self::start_with(Versions::SUPPORTED).await
+    }
+
+    async fn start_with(versions: Versions) -> Self {
         let mut listeners = Vec::new();
         let mut addresses = BTreeMap::new();
         for id in 1..=3 {
@@ -45,7 +52,8 @@ impl Cluster {
         }
         let (mut networks, mut nodes) = (Vec::new(), Vec::new());
         for (id, listener) in (1..).zip(listeners) {
-            let network = Network::start(&identity(1, id), listener, Arc::new(Plain));
+            let network =
+                Network::start_with_versions(versions, &identity(1, id), listener, Arc::new(Plain));
             network.set_members(addresses.clone());
             network.admitted_up_to(NodeId(3));
             let config = NodeConfig {
@@ -137,31 +145,66 @@ async fn open_stream_ends_when_its_replica_leaves_the_network() {
     cluster.stop().await;
 }
 
-/// The clock is paused during the reads, so they would never end if a heartbeat or its response waited for a timer.
 #[tokio::test]
-async fn leaderships_are_confirmed_without_a_batching_delay() {
-    let cluster = Cluster::start().await;
+async fn a_barrier_needs_one_request_per_peer() {
+    // Each of the three barriers has two requests and two responses. The key queue can add as many.
+    let messages = messages_of_barriers(Versions::SUPPORTED).await;
+    assert!(messages <= 16, "{messages} messages");
+}
+
+#[tokio::test]
+async fn an_older_protocol_confirms_leaderships_without_a_batching_delay() {
+    let messages = messages_of_barriers(Versions { newest: 7, ..Versions::SUPPORTED }).await;
+    assert!(messages > 16, "only {messages} messages, so some shard sent no heartbeat");
+}
+
+/// Returns the median number of messages for a read barrier, a settled barrier and a key probe together.
+///
+/// The clock is paused during the reads, so they would never end if a heartbeat or its response waited for a timer.
+async fn messages_of_barriers(versions: Versions) -> u64 {
+    let cluster = Cluster::start_with(versions).await;
+    let mut written = Positions::default();
     for (tag, account) in (1..).zip(one_in_each_shard(&cluster.nodes[0], SHARDS)) {
-        execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();
+        let outcome = execute(&cluster.nodes[0], vec![deposit(account, 1, tag)]).await.unwrap();
+        written.merge(&outcome.positions);
     }
+    while cluster.networks.iter().any(|network| network.level() < versions.newest) {
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    let sent = || -> u64 {
+        cluster.networks.iter().map(|it| it.traffic().messages.load(Ordering::Relaxed)).sum()
+    };
+    let mut messages = Vec::new();
     cluster.settle().await;
     // tokio advances a paused clock when the runtime is idle, unless a blocking task is running.
     let (done, is_done) = std::sync::mpsc::channel::<()>();
     let blocking = tokio::task::spawn_blocking(move || is_done.recv_timeout(TIMEOUT));
     tokio::time::pause();
+    // On a busy host, an election or a reconnection may still need its timers.
+    for _ in 0..200 {
+        tokio::time::advance(Duration::from_millis(10)).await;
+        for _ in 0..20 {
+            tokio::task::yield_now().await;
+        }
+    }
     for round in 0..30 {
         // The step makes periodic heartbeats due, so some reads find one queued before their own.
         tokio::time::advance(Duration::from_millis(10)).await;
         let began = tokio::time::Instant::now();
         let node = &cluster.nodes[round % 3];
-        node.read_barrier(DEADLINE).await.unwrap();
-        node.settled_barrier(DEADLINE).await.unwrap();
+        let (before, keys) = (sent(), KeyLocks::new([7], |lock| 20_000 + lock));
+        assert!(node.begin(Metadata::default()).lock_keys(keys).await.unwrap().covers(&written));
+        assert!(node.read_barrier(DEADLINE).await.unwrap().covers(&written));
+        assert!(node.settled_barrier(DEADLINE).await.unwrap().covers(&written));
+        messages.push(sent() - before);
         assert_eq!(began.elapsed(), Duration::ZERO, "round {round} waited for a timer");
     }
     tokio::time::resume();
     drop(done);
     blocking.await.unwrap().unwrap_err();
     cluster.stop().await;
+    messages.sort_unstable();
+    messages[messages.len() / 2]
 }
 
 #[tokio::test(flavor = "multi_thread")]

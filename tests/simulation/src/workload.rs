@@ -3,7 +3,7 @@
 //! Almost every accepted command emits exactly one event, so a statement's event count is predictable. The rotations of
 //! a group are always renamed together, so differing names reveal a partially visible statement.
 //!
-//! One airport per shard has only two values and is often removed, so many of its commands are empty or refused.
+//! One airport per shard has only two values and is often removed. Its commands are often empty or refused.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};
