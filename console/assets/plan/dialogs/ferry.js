@@ -55,14 +55,16 @@ async function blockTime(board, from, to) {
  * @param {import('../../board/lines.js').Line|null} line
  * @param {Pick<Leg, 'to'|'arrival'|'type'|'carrier'|'rotation'> & Partial<Leg>} before
  * @param {Pick<Leg, 'from'|'departure'> & Partial<Leg>} next
+ * @param {boolean} mayBeReady whether `before` can be the end of a period, so that a tight flight may depart sooner
  */
-async function plan(board, line, before, next) {
+async function plan(board, line, before, next, mayBeReady = false) {
     const [from, to] = [before.to, next.from];
     /** @param {string} code */
     const minimumAt = code => minimumGroundTime(board, line, { to: code, type: code === from ? before.type : line?.type ?? before.type });
     const { block, isEstimate } = await blockTime(board, from, to);
-    const slack = next.departure - before.arrival - block - minimumAt(from) - minimumAt(to);
-    const earliest = before.arrival + minimumAt(from);
+    const [turned, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
+    const earliest = mayBeReady ? Math.max(before.arrival, Math.min(turned, latest)) : turned;
+    const slack = latest - earliest;
     const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
     const stations = new Stations(board);
     const [departureOffset, arrivalOffset] = [offsetAt(stations.of(from, before), departure), offsetAt(stations.of(to, next), departure + block)];
@@ -102,7 +104,7 @@ export async function openFerry(board, changes, flight) {
             ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`);
         const line = allLines(board.schedule).find(it => it.registration === registration) ?? null;
         const before = { to: from, arrival: free.start, type: line?.type ?? '', carrier: near?.carrier ?? '', rotation: null };
-        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end });
+        const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end }, true);
         const block = duration((leg.arrival - leg.departure) / MINUTE);
         const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
             : isEstimate ? estimateNotice(block) : '';

@@ -127,7 +127,8 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
         "UPDATE legs SET departure_airport = 'LHR' WHERE flight_number = 5;
          UPDATE legs SET arrival_airport = 'LHR', departure_time = '2026-11-02 14:05Z' WHERE flight_number = 6;
          UPDATE airplanes SET minimum_ground_time = '30 minutes';
-         UPDATE legs SET departure_time = departure_time + interval '5 days', arrival_time = arrival_time + interval '5 days' WHERE flight_number = 4;",
+         UPDATE legs SET departure_time = departure_time + interval '5 days', arrival_time = arrival_time + interval '5 days' WHERE flight_number = 4;
+         INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ('D-A', 'HAM', '2026-11-02 21:45Z', '2026-11-02 23:00Z');",
     );
     select(&server, &browser, 3);
     open_with(&browser, "a");
@@ -141,7 +142,8 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
     preview(&browser, "1 leg added");
     save(&browser);
     let ferry = "SELECT registration, departure_airport, arrival_airport, departure_time FROM airplane_legs WHERE flight_number > 9000";
-    assert_eq!(asked(&server, ferry), "D-A|FRA|HAM|2026-11-02 20:30:00+00");
+    // Before the check, there is no time for a full turn after the breakdown, which needs none.
+    assert_eq!(asked(&server, ferry), "D-A|FRA|HAM|2026-11-02 20:15:00+00");
     assert_eq!(asked(&server, "SELECT kind FROM schedule_violations"), "ground_time");
 }
 
