@@ -216,7 +216,7 @@ impl Matcher<'_> {
         if meaning.is_number && matches!(column.kind, Kind::Time(_)) {
             return None;
         }
-        if column.kind == Kind::Flight && field.counts_flights() {
+        if column.kind == Kind::Flight && (field.counts_flights() || field.lists_carriers()) {
             return None;
         }
         let patterns =

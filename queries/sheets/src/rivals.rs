@@ -37,6 +37,13 @@ impl Field<'_> {
             && self.texts().all(|it| it.text() == self.heading || whole_number(it.text()) == "1")
     }
 
+    /// Returns whether a heading such as "Flight carrier" has codes such as `U2`, which could also be labels of flights.
+    pub(crate) fn lists_carriers(&self) -> bool {
+        self.meaning.has("carrier")
+            && self.has_shape_of(ColumnId::Carrier)
+            && self.is_mostly(|text| text.len() == 2)
+    }
+
     /// Returns whether the cells number the rows, from 0 or 1.
     fn numbers_rows(&self) -> bool {
         let rows = self.texts().count();
@@ -158,7 +165,7 @@ impl Sheet<'_> {
         }
     }
 
-    /// Asks about an unused column of airlines that contradicts the carriers which stand in for a column of carriers.
+    /// Asks about an unused column of airlines that contradicts the carriers `assumed` for flights without one.
     pub(crate) fn check_assumed_carriers(&self, assumed: impl Fn(usize) -> Option<Carrier>) {
         let all: BTreeSet<Carrier> = self.rows.iter().filter_map(|row| assumed(*row)).collect();
         for field in self.unused_like(ColumnId::Carrier) {

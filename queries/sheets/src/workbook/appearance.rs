@@ -25,7 +25,7 @@ pub(super) enum Shown {
     Digits(Rc<DigitFormat>),
     /// The workbook stores the shown text.
     Text(Rc<str>),
-    /// The value only stands in for the result of a formula.
+    /// The value is only a placeholder for the result of a formula.
     Uncomputed,
 }
 
