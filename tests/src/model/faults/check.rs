@@ -132,7 +132,9 @@ impl Checker {
             };
             Some((reason, Some(operation)))
         };
-        let mismatches = others.into_iter().filter_map(mismatch).collect();
+        let mut mismatches: Vec<_> = others.into_iter().filter_map(mismatch).collect();
+        let wrong_locks = operations.iter().filter(|it| !explains_empty_locks(&orders, it));
+        mismatches.extend(wrong_locks.map(|it| (NO_STATE.to_owned(), Some(*it))));
         let rows: BTreeSet<&Row> = orders.states().flat_map(|it| it.rows.values()).collect();
         self.past_rows.extend(rows.into_iter().cloned());
         mismatches
@@ -171,10 +173,27 @@ fn replay(rows: &Schedule, statements: &[Statement], outcomes: &[Outcome]) -> Op
         let prediction = model.execute(statement, 0);
         match outcome {
             Err(error) if is_unavailable(error) => prediction.is_ok(),
-            _ => agree(&prediction, outcome),
+            _ => agree(&prediction, outcome) || locked_nothing(statements, statement, outcome),
         }
     });
     fits.then_some(model.committed)
+}
+
+/// Whether a locking query of a READ COMMITTED transaction returned no row. COMMIT does not validate such a query.
+fn locked_nothing(script: &[Statement], statement: &Statement, outcome: &Outcome) -> bool {
+    matches!(script[0], Statement::Begin(Isolation::ReadCommitted))
+        && matches!(statement, Statement::Select { lock: Some(_), .. })
+        && matches!(outcome, Ok(Reply::Rows(rows)) if rows.is_empty())
+}
+
+/// Whether each query that [`locked_nothing`] fits a state of its own. The workloads lock before they write.
+fn explains_empty_locks(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
+    let script = operation.plan.statements();
+    let results = script.chunks(1).zip(operation.outcomes.chunks(1));
+    results.filter(|it| locked_nothing(script, &it.0[0], &it.1[0])).all(|(query, outcome)| {
+        let states = orders.visible(operation.window(), Schedule::ne);
+        states.iter().any(|rows| replay(rows, query, outcome).is_some())
+    })
 }
 
 /// Whether the states between the request and the response explain a write that stored nothing.

@@ -2,8 +2,8 @@
 //!
 //! 1. Clients create a time zone, a role and a view, and use each at once on another server.
 //! 2. One server, the victim, fails while it has writes in flight.
-//! 3. The other nodes change rows. The victim's clients then read them, and write the former values again.
-//! 4. The same happens to one of the three objects.
+//! 3. The other nodes change a leg. The victim's clients then read it, or write the former value again.
+//! 4. The same happens to an airport, and to one of the three objects.
 //! 5. The fault ends while some of the victim's clients still wait.
 //!
 //! Random operations on all servers accompany these steps.
@@ -17,7 +17,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::definition::{Object, Verb};
-use super::operation::{CLOCK_ERROR, Level, MAX_LAG, Operation, Plan};
+use super::operation::{Action, CLOCK_ERROR, Level, MAX_LAG, Operation, Plan};
 use super::servers::{Fault, REPLICA, SHARDS};
 use super::snapshot::{RECOVERY_TIMEOUT, RETRY_PAUSE, leader};
 use super::{Run, workload};
@@ -61,7 +61,7 @@ impl<'a> Round<'a> {
         let generator = &Generator { random, model, step: self.number };
         self.set_up(generator).await;
         let failing = self.choose_victim(fault).await?;
-        let stages = [row_stage(generator, fault), definition_stage(random)];
+        let stages = stages(generator, fault);
         let mut connected = [Vec::new(), Vec::new()];
         if matches!(fault, Fault::Pause | Fault::Partition) {
             for (stage, connected) in stages.iter().zip(&mut connected) {
@@ -260,27 +260,29 @@ struct Stage {
     probes: Vec<Plan>,
 }
 
-fn row_stage(generator: &Generator<'_>, fault: Fault) -> Stage {
+/// Returns a stage for a leg, and one for an airport and an object. The changes of the second can wait seconds for
+/// the victim, whereas the first ends while the victim may still believe that it leads.
+fn stages(generator: &Generator<'_>, fault: Fault) -> [Stage; 2] {
     let random = generator.random;
-    let pairs = [Table::Airports, Table::Legs].map(|it| workload::change_and_revert(generator, it));
-    let (changes, mut probes): (Vec<_>, Vec<_>) = pairs.into_iter().unzip();
     // Only a fault that outlasts the permitted lag tests readiness.
     let is_long = fault == Fault::FullDisk || (fault != Fault::Kill && random.chance(100));
-    let delay = if is_long { MAX_LAG + 2 * CLOCK_ERROR } else { Duration::ZERO };
-    // A concurrent revert could explain a read of an old value, so some rounds omit the reverts.
-    if random.chance(if is_long { 750 } else { 250 }) {
-        probes.clear();
+    let [first, mut second] = [Table::Legs, Table::Airports].map(|table| {
+        let (change, revert) = workload::change_and_revert(generator, table);
+        // A concurrent revert could explain a read of an old value, so some rounds have a read instead.
+        let read = Plan { action: Action::Read(table), level: Level::Strong };
+        let probe = if random.chance(if is_long { 750 } else { 250 }) { read } else { revert };
+        Stage { changes: vec![change], delay: Duration::ZERO, probes: vec![probe] }
+    });
+    if is_long {
+        second.delay = MAX_LAG + 2 * CLOCK_ERROR;
     }
-    probes.extend(workload::levels(random).map(|level| workload::read(random, level)));
-    Stage { changes, delay, probes }
-}
-
-fn definition_stage(random: &SplitMix) -> Stage {
     let object = *random.pick(&Object::ALL);
     let define = |verb| workload::define(random, object, verb);
     let (change, revert) =
         *random.pick(&[(Verb::Set(false), Verb::Set(true)), (Verb::Drop, Verb::Create(true))]);
     let verbs = if random.chance(400) { vec![revert] } else { vec![Verb::Select, Verb::Use] };
-    let probes = verbs.into_iter().map(define).collect();
-    Stage { changes: vec![define(change)], delay: Duration::ZERO, probes }
+    second.changes.push(define(change));
+    second.probes.extend(verbs.into_iter().map(define));
+    second.probes.extend(workload::levels(random).map(|level| workload::read(random, level)));
+    [first, second]
 }
