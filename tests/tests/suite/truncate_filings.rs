@@ -5,11 +5,11 @@ use rotabase_tests::ssim::{self, Record};
 
 const COUNTS: &str = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM filed_legs)";
 
-/// Imports two files of one carrier with seven legs each, and returns the notices.
+/// Imports two files of one carrier with 2 and 12 legs in overlapping periods, and returns the notices.
 fn import_both(server: &Server) -> String {
-    let copies = [100, 200].map(|flight| {
-        let record = Record::daily(flight, ("02NOV26", "08NOV26"), (480, 540));
-        format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("RB", "02NOV26", "08NOV26", &[record]))
+    let copies = [(100, "03NOV26"), (200, "13NOV26")].map(|(flight, last)| {
+        let record = Record::daily(flight, ("02NOV26", last), (480, 540));
+        format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("RB", "02NOV26", last, &[record]))
     });
     server.psql(&copies.concat()).err
 }
@@ -36,7 +36,7 @@ fn files_load_whole_after_truncate() {
 fn undo_restores_the_filings_and_a_deleted_leg_stays_deleted() {
     let server = Server::start_sharded();
     import_both(&server);
-    server.run("DELETE FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-04'");
+    server.run("DELETE FROM legs WHERE flight_number = 200 AND day_of_origin = '2026-11-04'");
     let change =
         server.rows("TRUNCATE legs; SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
     assert_eq!(server.run(COUNTS), "0|0\n");
@@ -53,8 +53,8 @@ fn an_import_warns_if_most_of_its_legs_stay_deleted() {
     server.run("DELETE FROM legs");
     let notices = import_both(&server);
     assert!(
-        notices.contains("WARNING:  the import did not restore 7 of the file's 7"),
+        notices.contains("WARNING:  the import did not restore 10 of the file's 12"),
         "{notices}"
     );
-    assert_eq!(server.run(COUNTS), "7|14\n");
+    assert_eq!(server.run(COUNTS), "4|14\n");
 }

@@ -1,5 +1,7 @@
 //! Tests of `rotabase check`.
 
+#[cfg(target_os = "linux")]
+mod exit;
 mod findings;
 mod seasons;
 
@@ -61,11 +63,16 @@ impl Folder {
 
     /// Starts a check with arguments in the shell's syntax.
     fn spawn(&self, arguments: &str) -> Child {
+        self.command(arguments).spawn().unwrap()
+    }
+
+    fn command(&self, arguments: &str) -> Command {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &format!("exec \"$0\" check {arguments}")]).arg(binary());
         shell.current_dir(self.0.path()).env_clear().env("TMPDIR", self.path("tmp"));
         shell.env("ROTABASE_HTTP", "127.0.0.1:0").env("ROTABASE_DATA", "unused");
-        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+        shell.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        shell
     }
 
     /// Waits for a check, which must leave no temporary data.
