@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Check;
 use super::input::InputFile;
 use super::messages::{flag, hint, notices, warnings};
-use super::text::Style;
+use super::text::{FileNames, Style};
 use crate::cli::error::CliError;
 use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 
@@ -76,7 +76,7 @@ fn file_json(file: &InputFile, files: &[InputFile]) -> Value {
 }
 
 fn warning_json(series: &Series) -> Value {
-    let message = Style { is_verbose: false, names_files: false }.finding(series);
+    let message = Style { is_verbose: false, file_names: FileNames::Omitted }.finding(series);
     json!({"file": series.lines.first().map(|it| &*it.file), "message": message})
 }
 

@@ -1,5 +1,8 @@
 //! Formats the report of a check for a planner. The findings come first, with one line for each series.
 
+use std::collections::BTreeSet;
+use std::path::Path;
+
 use rotabase_queries::types::wording::{counted, grouped, listed};
 
 use super::findings::Findings;
@@ -24,7 +27,7 @@ const WARNING_LINES_MAX: usize = 6;
 
 /// Returns the text for standard output.
 pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
-    let style = Style { is_verbose: arguments.verbose, names_files: check.files.len() > 1 };
+    let style = Style { is_verbose: arguments.verbose, file_names: FileNames::of(check) };
     let Some(findings) = &check.findings else {
         return joined([section("Warnings", style.file_warnings(check)), style.reading(check)]);
     };
@@ -72,7 +75,35 @@ fn totals(findings: &Findings) -> String {
 #[derive(Clone, Copy)]
 pub(super) struct Style {
     pub(super) is_verbose: bool,
-    pub(super) names_files: bool,
+    pub(super) file_names: FileNames,
+}
+
+/// The part of a file's path that precedes its line numbers.
+#[derive(Clone, Copy)]
+pub(super) enum FileNames {
+    Omitted,
+    WithoutDirectory,
+    Whole,
+}
+
+impl FileNames {
+    /// Returns the shortest form that distinguishes the files.
+    fn of(check: &Check) -> Self {
+        let names: BTreeSet<_> = check.files.iter().map(|file| file.path.file_name()).collect();
+        match check.files.len() {
+            1 => Self::Omitted,
+            files if files == names.len() => Self::WithoutDirectory,
+            _ => Self::Whole,
+        }
+    }
+
+    fn prefix(self, path: &str) -> String {
+        match (self, Path::new(path).file_name()) {
+            (Self::Omitted, _) => String::new(),
+            (Self::WithoutDirectory, Some(name)) => format!("{} ", name.to_string_lossy()),
+            _ => format!("{path} "),
+        }
+    }
 }
 
 impl Style {
@@ -121,7 +152,7 @@ impl Style {
     /// Formats lines of one file or sheet.
     fn location(self, lines: &[&SourceLine]) -> String {
         let SourceLine { file, sheet, .. } = lines[0];
-        let file = if self.names_files { format!("{file} ") } else { String::new() };
+        let file = self.file_names.prefix(file);
         let noun = sheet.as_ref().map_or("line".into(), |name| format!("sheet \"{name}\" row"));
         let plural = if lines.len() == 1 { "" } else { "s" };
         let numbers = listed(lines.iter().map(|it| it.line), self.limit(LINE_NUMBERS_MAX));
