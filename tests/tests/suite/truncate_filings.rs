@@ -5,9 +5,9 @@ use rotabase_tests::ssim::{self, Record};
 
 const COUNTS: &str = "SELECT (SELECT count(*) FROM legs), (SELECT count(*) FROM filed_legs)";
 
-/// Imports two files of one carrier with 2 and 12 legs in overlapping periods, and returns the notices.
+/// Imports two files of one carrier with 7 and 21 legs in overlapping periods, and returns the notices.
 fn import_both(server: &Server) -> String {
-    let copies = [(100, "03NOV26"), (200, "13NOV26")].map(|(flight, last)| {
+    let copies = [(100, "08NOV26"), (200, "22NOV26")].map(|(flight, last)| {
         let record = Record::daily(flight, ("02NOV26", last), (480, 540));
         format!("COPY ssim FROM STDIN;\n{}\\.\n", ssim::file("RB", "02NOV26", last, &[record]))
     });
@@ -28,7 +28,7 @@ fn files_load_whole_after_truncate() {
         server.run(truncate);
         assert_eq!(server.run(COUNTS), "0|0\n", "{truncate}");
         assert!(!import_both(&server).contains("WARNING"), "{truncate}");
-        assert_eq!(server.run(COUNTS), "14|14\n", "{truncate}");
+        assert_eq!(server.run(COUNTS), "28|28\n", "{truncate}");
     }
 }
 
@@ -41,9 +41,9 @@ fn undo_restores_the_filings_and_a_deleted_leg_stays_deleted() {
         server.rows("TRUNCATE legs; SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1");
     assert_eq!(server.run(COUNTS), "0|0\n");
     server.run(&format!("CALL undo('{}')", change.lines().last().unwrap()));
-    assert_eq!(server.run(COUNTS), "13|14\n");
+    assert_eq!(server.run(COUNTS), "27|28\n");
     assert!(!import_both(&server).contains("WARNING"));
-    assert_eq!(server.run(COUNTS), "13|14\n");
+    assert_eq!(server.run(COUNTS), "27|28\n");
 }
 
 #[test]
@@ -53,8 +53,8 @@ fn an_import_warns_if_most_of_its_legs_stay_deleted() {
     server.run("DELETE FROM legs");
     let notices = import_both(&server);
     assert!(
-        notices.contains("WARNING:  the import did not restore 10 of the file's 12"),
+        notices.contains("WARNING:  the import did not restore 14 of the file's 21"),
         "{notices}"
     );
-    assert_eq!(server.run(COUNTS), "4|14\n");
+    assert_eq!(server.run(COUNTS), "14|28\n");
 }
