@@ -1,4 +1,4 @@
-//! Compares the UTC offsets of SSIM files with the airports' stored or known time zones.
+//! Compares the UTC offsets of legs with the airports' stored or known time zones.
 
 use rotabase_engine::schedule::{AirportCode, Leg, UtcTime};
 use rotabase_values::context::Cancel;
@@ -18,9 +18,9 @@ pub(super) fn check(
     found: &mut Collector<'_>,
     cancel: &Cancel,
 ) -> Result<()> {
-    for leg in legs.iter().filter(|leg| sources.with_offsets.contains(&leg.id)) {
+    for leg in legs {
         cancel.check()?;
-        let wrong = wrong_offsets(leg, zones);
+        let wrong = wrong_offsets(leg, zones, sources.with_offsets.contains(&leg.id));
         if !wrong.is_empty() {
             let message = format!("{} has {}", route(leg), wrong.join(", and "));
             found.add(FindingKind::UtcOffset, message, leg, None);
@@ -29,12 +29,14 @@ pub(super) fn check(
     Ok(())
 }
 
-fn wrong_offsets(leg: &Leg, zones: ZoneOffsets<'_>) -> Vec<String> {
+/// Describes the wrong offsets of a leg. Zero is also the default, so it counts only if the offsets `are_stated`.
+fn wrong_offsets(leg: &Leg, zones: ZoneOffsets<'_>, are_stated: bool) -> Vec<String> {
     let ends = [
         (leg.designator.departure_airport, leg.block.departure(), leg.departure_utc_offset_minutes),
         (leg.arrival_airport, leg.block.arrival(), leg.arrival_utc_offset_minutes),
     ];
-    let wrong = ends.into_iter().filter_map(|(airport, time, filed)| {
+    let ends = ends.into_iter().filter(|(_, _, filed)| are_stated || *filed != 0);
+    let wrong = ends.filter_map(|(airport, time, filed)| {
         let right = zones(airport, time).filter(|right| *right != filed)?;
         Some(format!("{} at {airport} instead of {}", offset_text(filed), offset_text(right)))
     });

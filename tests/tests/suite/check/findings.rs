@@ -113,6 +113,10 @@ fn an_offset_is_compared_with_the_stored_or_else_the_known_zone() {
     let (folder, file) = (Folder::new(), arguments("summer-offset-in-winter.ssim"));
     let warning = format!("X1100 FRA-LHR has +0200 at FRA instead of +0100 ({WEEK}; line 3)");
     assert!(folder.check(&file, 0).out.contains(&warning));
+    let sheet = "Flight,Date,From,To,STD (local),STA (local),Departure UTC offset,Arrival UTC offset\n\
+        RB1,2026-11-02,FRA,LHR,08:00,08:40,+02:00,+00:00\n";
+    folder.write("sheet.csv", sheet);
+    assert_eq!(each(&folder.json("sheet.csv", 0)["findings"], "kind"), ["utc_offset"]);
     for (zone, count) in [("Europe/Berlin", 1), ("Europe/Athens", 0)] {
         folder.write("airports.csv", &format!("code,time_zone\nFRA,{zone}\n"));
         let result = folder.json(&format!("airports.csv {file}"), 0);
