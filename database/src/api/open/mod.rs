@@ -397,7 +397,7 @@ impl Database {
     /// Starts managing the shards together with the other members, and replicating roles and views.
     async fn start_cluster_tasks(&self, membership: Cluster) -> Result<()> {
         schedule_node::reconcile(&membership, &self.shared.node);
-        crate::state::cluster::install_received(self, &membership).await?;
+        crate::state::cluster::open_catalog(self, &membership).await?;
         self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
         peer_messages::serve(self);

@@ -19,7 +19,7 @@ use tokio::time::{Instant, sleep};
 
 use super::catalog_log::{CatalogLog, LoggedCatalog};
 use crate::state::node::{Database, schedule_resolve_pending};
-use crate::state::roles::{Amendment, Objects};
+use crate::state::roles::{Amendment, CATALOG_FILE, Objects};
 use crate::state::sqlstate;
 
 /// The delay before failed background work is retried.
@@ -55,9 +55,12 @@ async fn install(
 ) -> Result<LoggedCatalog> {
     let shared = database.shared();
     let mut log = shared.member_catalog.log.lock().await;
+    let has_admission = cluster.state().last >= cluster.node_address().id;
     let latest = log.get_or_insert_with(|| CatalogLog::new(cluster)).latest(cluster).await?;
-    // After a crash, the file can be ahead of the entries that the node knows to be committed.
-    let is_outdated = !is_current && latest.objects.revision < shared.objects.current().revision;
+    // A joining node passes through old catalogs. After a crash, the file can be ahead of the entries that the node knows
+    // to be committed.
+    let is_outdated = !is_current
+        && (!has_admission || latest.objects.revision < shared.objects.current().revision);
     if latest.records > 0 && !is_outdated && shared.objects.install(Arc::clone(&latest.objects)) {
         database.refresh_catalog();
         if !latest.objects.pending.is_empty() {
@@ -68,7 +71,7 @@ async fn install(
 }
 
 /// Installs the catalog of the node's own log, without contacting other nodes.
-pub(crate) async fn install_received(database: &Database, cluster: &Cluster) -> Result<()> {
+async fn install_received(database: &Database, cluster: &Cluster) -> Result<()> {
     install(database, cluster, false).await.map(drop)
 }
 
@@ -207,6 +210,23 @@ pub(crate) async fn follow(database: Database, cluster: Cluster, mut stop: watch
     }
 }
 
+/// Installs the catalog of a starting node's log. A founder first publishes its own, because a large one would delay the
+/// admission of other nodes.
+pub(crate) async fn open_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
+    if cluster.state().members.len() == 1 {
+        publish_initial_catalog(database, cluster).await?;
+    }
+    install_received(database, cluster).await
+}
+
+async fn publish_initial_catalog(database: &Database, cluster: &Cluster) -> Result<()> {
+    if cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().catalog_revision == 0 {
+        // The first change also logs the catalog that the founder had as a single node.
+        replicate_change(database, cluster, |_| Ok(())).await?;
+    }
+    Ok(())
+}
+
 /// Retries until the starting node has the cluster's catalog, and the cluster has the parts that only this node knows.
 pub(crate) async fn exchange_catalog(database: Database, mut stop: watch::Receiver<bool>) {
     let Some(cluster) = database.shared().membership() else { return };
@@ -223,10 +243,7 @@ pub(crate) async fn exchange_catalog(database: Database, mut stop: watch::Receiv
 }
 
 async fn exchange_once(database: &Database, cluster: &Cluster) -> Result<()> {
-    if cluster.node_address().id == BOOTSTRAP_NODE && cluster.state().catalog_revision == 0 {
-        // The first change also logs the catalog that the founder had as a single node.
-        replicate_change(database, cluster, |_| Ok(())).await?;
-    }
+    publish_initial_catalog(database, cluster).await?;
     catch_up(database, cluster).await?;
     // A catalog that an earlier release wrote lacks the former cluster IDs.
     let (origins, published) = (database.origins(), database.shared().objects.current());
@@ -240,8 +257,9 @@ async fn exchange_once(database: &Database, cluster: &Cluster) -> Result<()> {
 /// falls back on its stored ones, so that an operator can reach it without a quorum.
 pub(crate) async fn wait_for_roles(database: &Database, cluster: &Cluster) {
     let (state, this_node) = (cluster.state(), cluster.node_address().id);
-    let has_stored_roles =
-        this_node == BOOTSTRAP_NODE || (state.last >= this_node && state.catalog_revision > 0);
+    let has_stored_roles = this_node == BOOTSTRAP_NODE
+        || (state.last >= this_node && state.catalog_revision > 0)
+        || database.path().join(CATALOG_FILE).exists();
     let is_joining = !has_stored_roles || install_received(database, cluster).await.is_err();
     if is_joining {
         tracing::info!("waiting for the cluster's roles before accepting connections");

@@ -20,7 +20,7 @@ mod options;
 mod security;
 
 pub(crate) use catalog::{
-    MemberCatalog, catch_up, exchange_catalog, follow, install_received, replicate_change,
+    MemberCatalog, catch_up, exchange_catalog, follow, open_catalog, replicate_change,
     wait_for_roles,
 };
 pub use log_repair::is_marked_for_repair;
