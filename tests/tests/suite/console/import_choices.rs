@@ -19,9 +19,9 @@ const AMBIGUOUS: &str = "Flight,Date,From,To,STD,STA\nRB1,02/12/2026,FRA,MUC,08:
 
 const IS_DISABLED: &str = "document.querySelector('#decision:not([hidden]) #accept').disabled";
 
-/// A file with a cancelled flight, and with times that no column takes.
-const WITH_STATUS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Status,Boarding
-RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,07:30\nRB2,2026-11-02,MUC,FRA,10:00,11:00,Cancelled,09:30\n";
+/// A file with a cancelled flight, and with later dates that no column takes.
+const WITH_STATUS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Status,Invoiced
+RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,2026-11-30\nRB2,2026-11-02,MUC,FRA,10:00,11:00,Cancelled,2026-11-30\n";
 
 fn data_page() -> (Server, Browser, TempDir) {
     let server = Server::start();
