@@ -1,6 +1,7 @@
 """Loading files, reading results through other drivers, and the guide."""
 
 import datetime
+import io
 import re
 import runpy
 import webbrowser
@@ -8,6 +9,7 @@ from pathlib import Path
 
 import adbc_driver_postgresql.dbapi
 import connectorx
+import pandas
 import polars
 import psycopg
 import pytest
@@ -48,6 +50,46 @@ def test_warnings_of_an_import_name_the_file_and_the_caller(db):
     with pytest.warns(rotabase.ScheduleWarning, match=r"(?s)^legs\.csv: .*never") as caught:
         assert db.load("legs.csv", **OPTIONS, on_error="ignore").rows == 1
     assert caught[0].filename == __file__
+
+
+def test_each_warning_of_a_connection_is_issued_once(db):
+    skipped = io.StringIO(UNDATED + "RB2,MUC,FRA,10:00,never\n")
+    with db.connect() as connection:
+        with pytest.warns(rotabase.ScheduleWarning) as caught:
+            db.load(skipped, connection=connection, **OPTIONS, on_error="ignore")
+        assert all(str(warning.message).startswith("file: ") for warning in caught)
+        with pytest.warns(rotabase.ScheduleWarning, match="no transaction in progress") as caught:
+            connection.execute("COMMIT")
+        assert [warning.filename for warning in caught] == [__file__]
+
+
+def test_file_object_is_loaded_and_stays_open(db, checkout):
+    with open(checkout / "tests/data/ssim/example_local.ssim", "rb") as file:
+        assert (db.load(file).rows, file.closed) == (17, False)
+    with pytest.raises(TypeError, match="not LazyFrame"):
+        db.load(polars.LazyFrame())
+
+
+@pytest.mark.parametrize("frame", [polars.DataFrame, lambda data: pandas.DataFrame(data).set_index(next(iter(data)))])
+def test_frames_keep_their_times_durations_and_gaps(db, frame):
+    departure = datetime.datetime(2027, 1, 14, 8, tzinfo=datetime.timezone.utc)
+    airports = {"code": ["FRA", "MUC"], "minimum_ground_time": [datetime.timedelta(minutes=95), None]}
+    legs = {
+        "flight_number": [1, 2],
+        "carrier": ["RB", "RB"],
+        "departure_airport": ["FRA", "MUC"],
+        "arrival_airport": ["MUC", "FRA"],
+        "departure_time": [departure] * 2,
+        "arrival_time": [departure + datetime.timedelta(hours=1)] * 2,
+        "aircraft_type": [320, None],
+    }
+    db.load(frame(airports))
+    db.load(frame(legs))
+    with db.connect() as connection:
+        stored = connection.execute(f"SELECT {', '.join(legs)} FROM legs ORDER BY 1").fetchall()
+        assert stored == list(zip(*(legs | {"aircraft_type": ["320", None]}).values(), strict=True))
+        minimums = connection.execute("SELECT minimum_ground_time FROM airports ORDER BY code").fetchall()
+        assert minimums == [(datetime.timedelta(minutes=95),), (datetime.timedelta(0),)]
 
 
 def test_load_uses_the_transaction_of_a_connection(db, checkout):

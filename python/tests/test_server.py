@@ -65,6 +65,39 @@ def test_data_survives_a_restart_and_the_private_directory_is_removed():
     again.stop()
 
 
+def test_address_of_a_server_is_not_taken_for_a_directory(db):
+    query(db.uri, INSERT)
+    for address in (db.uri, psycopg.conninfo.make_conninfo(db.uri, user="rotabase")):
+        with rotabase.connect(address) as connection:
+            assert connection.execute(SELECT).fetchall() == [("FRA",)]
+        with pytest.raises(ValueError, match="takes a directory"):
+            rotabase.start(address)
+    assert os.listdir() == ["plan"]
+
+
+def test_database_without_a_directory_is_temporary():
+    with rotabase.start() as one, rotabase.start() as other:
+        query(one.uri, INSERT)
+        assert query(other.uri, SELECT) == []
+        assert one._server.directory.exists()
+    assert not one._server.directory.exists()
+
+
+def test_missing_server_is_explained(monkeypatch):
+    monkeypatch.setattr(rotabase._server, "EXECUTABLE", "no-such-program")
+    with pytest.raises(rotabase.ServerError, match="Install the wheel") as raised:
+        rotabase.start("plan")
+    assert isinstance(raised.value, FileNotFoundError)
+    assert not Path("plan").exists()
+
+
+def test_version_is_that_of_the_installed_package(tmp_path, monkeypatch):
+    (metadata := tmp_path / "rotabase-9.8.7.dist-info").mkdir()
+    (metadata / "METADATA").write_text("Name: rotabase\nVersion: 9.8.7\n")
+    monkeypatch.syspath_prepend(tmp_path)
+    assert rotabase.__version__ == "9.8.7"
+
+
 def test_deleted_directory_gets_a_new_server(db):
     query(db.uri, INSERT)
     shutil.rmtree("plan")

@@ -5,13 +5,16 @@ from __future__ import annotations
 import atexit
 import json
 import os
+import re
 import threading
 from contextlib import nullcontext
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, final
 
-from ._load import LoadResult, ScheduleWarning, as_text, load
+from ._connection import ScheduleWarning, open_connection
+from ._load import LoadResult, as_text, load
 from ._server import OUTPUT, DirectoryInUseError, Server, ServerError, uri_of
+from ._source import Source
 
 if TYPE_CHECKING:  # The command `rotabase` imports this module too, and starts faster without psycopg.
     import psycopg
@@ -39,15 +42,14 @@ class Database:
 
     def connect(self, **options: Any) -> psycopg.Connection[Any]:
         """Opens a connection in autocommit mode. The options are those of `psycopg.connect`, such as `user`."""
-        import psycopg
-
         self._server.check()
-        return psycopg.connect(self.uri, **{"autocommit": True, **options})
+        return open_connection(self.uri, options)
 
-    def load(
-        self, path: str | os.PathLike[str], *, connection: psycopg.Connection[Any] | None = None, **options: object
-    ) -> LoadResult:
-        """Loads a file with `COPY schedule` and its options. A `connection` selects a role, transaction or scenario."""
+    def load(self, path: Source, *, connection: psycopg.Connection[Any] | None = None, **options: object) -> LoadResult:
+        """Loads a path, a file object or a data frame with `COPY schedule` and its options.
+
+        A `connection` selects a role, a transaction or a scenario.
+        """
         with nullcontext(connection) if connection else self.connect() as chosen:
             return load(chosen, path, options)
 
@@ -64,23 +66,49 @@ class Database:
             self.stop()
 
 
-def start(directory: str | os.PathLike[str], **settings: object) -> Database:
-    """Returns this process's server of a directory, and starts it or creates the database if necessary."""
-    path = Path(directory).expanduser().resolve()
+def __getattr__(name: str) -> str:
+    """Looks `__version__` up on demand, because reading the package's metadata would slow every import."""
+    if name != "__version__":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    from importlib import metadata
+
+    try:
+        return metadata.version(__name__)
+    except metadata.PackageNotFoundError:
+        return "0+source"
+
+
+def _names_server(target: object) -> bool:
+    """Returns whether the argument is a URI or a connection string of libpq, and so no directory."""
+    return isinstance(target, str) and bool(re.match(r"[\w+]+://|(\w+=\S* +)*(host|hostaddr|port|dbname)=", target))
+
+
+def start(directory: str | os.PathLike[str] | None = None, **settings: object) -> Database:
+    """Returns this process's server of a directory, and starts it or creates the database if necessary.
+
+    Without a directory, each call starts a new database, which is removed when it stops.
+    """
+    if _names_server(directory):
+        raise ValueError("start() takes a directory. Pass the address of a running server to connect().")
+    path = None if directory is None else Path(directory).expanduser().resolve()
     wanted = {name: as_text(value) for name, value in settings.items()}
     with _lock:
-        if (earlier := _started.get(path)) and earlier.is_running():
+        earlier = _started.get(path) if path else None
+        if earlier and earlier.is_running():
             if wanted and wanted != earlier.settings:
                 raise ServerError(f'the server of "{path}" runs with other settings. Stop it first.')
             return Database(earlier, is_new=False)
         if earlier:
             earlier.stop()
-        _started[path] = Server(path, wanted)
-        return Database(_started[path], is_new=True)
+        server = Server(path, wanted)
+        _started[server.directory] = server
+        return Database(server, is_new=True)
 
 
 def connect(directory: str | os.PathLike[str], **options: Any) -> psycopg.Connection[Any]:
-    """Connects to the database in a directory, and starts its server if this process has not."""
+    """Connects to the server at a URI, or to the database in a directory, whose server it starts if necessary."""
+    if _names_server(directory):
+        return open_connection(str(directory), options)
     return start(directory).connect(**options)
 
 

@@ -3,18 +3,14 @@
 from __future__ import annotations
 
 import json
-import os
-import warnings
+from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ._connection import forward_warning, is_warning, text_of, warn
+from ._source import Source, chunks, open_source
 
 if TYPE_CHECKING:
     import psycopg
-
-CHUNK_BYTES = 1 << 20
-
-
-class ScheduleWarning(UserWarning):
-    """A warning of an import. The file was loaded."""
 
 
 class LoadResult(NamedTuple):
@@ -29,28 +25,30 @@ def as_text(value: object) -> str:
     return json.dumps(value) if isinstance(value, bool | dict | list) else str(value)
 
 
-def load(connection: psycopg.Connection[Any], path: str | os.PathLike[str], options: dict[str, object]) -> LoadResult:
+def load(connection: psycopg.Connection[Any], source: Source, options: dict[str, object]) -> LoadResult:
     from psycopg import sql
 
     if not all(name.isidentifier() for name in options):
         raise TypeError(f"invalid name among the options {list(options)}")
     items = [sql.SQL(name + " {}").format(as_text(value)) for name, value in options.items() if value is not None]
     clause = sql.SQL("({})").format(sql.SQL(", ").join(items)) if items else sql.SQL("")
-    messages: list[tuple[bool, str]] = []
+    warnings: list[str] = []
+    notices: list[str] = []
 
     def collect(notice: psycopg.errors.Diagnostic) -> None:
-        parts = [notice.message_primary, notice.message_detail, notice.message_hint]
-        messages.append((notice.severity_nonlocalized == "WARNING", "\n".join(filter(None, parts))))
+        (warnings if is_warning(notice) else notices).append(text_of(notice))
 
-    connection.add_notice_handler(collect)
-    try:
-        with open(path, "rb") as file, connection.cursor() as cursor:
-            with cursor.copy(sql.SQL("COPY schedule FROM STDIN {}").format(clause)) as copy:
-                while chunk := file.read(CHUNK_BYTES):
-                    copy.write(chunk)
-            rows = cursor.rowcount
-    finally:
-        connection.remove_notice_handler(collect)
-    for text in [text for is_warning, text in messages if is_warning]:
-        warnings.warn(f"{os.fspath(path)}: {text}", ScheduleWarning, stacklevel=3)
-    return LoadResult(rows, [text for is_warning, text in messages if not is_warning])
+    source_name, contents = open_source(source)
+    with contents as file, connection.cursor() as cursor, ExitStack() as handlers:
+        with suppress(ValueError):  # A connection from elsewhere lacks this handler.
+            connection.remove_notice_handler(forward_warning)
+            handlers.callback(connection.add_notice_handler, forward_warning)
+        connection.add_notice_handler(collect)
+        handlers.callback(connection.remove_notice_handler, collect)
+        with cursor.copy(sql.SQL("COPY schedule FROM STDIN {}").format(clause)) as copy:
+            for chunk in chunks(file):
+                copy.write(chunk)
+        rows = cursor.rowcount
+    for text in warnings:
+        warn(f"{source_name}: {text}")
+    return LoadResult(rows, notices)

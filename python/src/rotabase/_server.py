@@ -3,6 +3,7 @@
 import fcntl
 import os
 import re
+import shutil
 import subprocess
 import sys
 import tempfile
@@ -21,6 +22,10 @@ POLL_SECONDS = 0.01
 
 class ServerError(RuntimeError):
     """The server did not start, or has stopped."""
+
+
+class ServerNotFoundError(ServerError, FileNotFoundError):
+    """Neither the package nor PATH has the server."""
 
 
 class DirectoryInUseError(ServerError):
@@ -65,7 +70,16 @@ def remove(private: Path) -> None:
 class Server:
     """A server that listens in a private directory, and stops when this process closes its standard input."""
 
-    def __init__(self, directory: Path, settings: dict[str, str]) -> None:
+    def __init__(self, directory: Path | None, settings: dict[str, str]) -> None:
+        """Starts the server of a directory, or of a temporary one that `stop` removes."""
+        if shutil.which(EXECUTABLE) is None:
+            raise ServerNotFoundError(
+                'this package was installed without the server, and PATH has no program "rotabase". '
+                "Install the wheel that packaging/release builds, or build the server and add it to PATH. "
+                "docs/operations/installing.md describes both."
+            )
+        self.is_temporary = directory is None
+        directory = directory or Path(tempfile.mkdtemp(prefix="rotabase-data-")).resolve()
         self.directory, self.settings, self.parent = directory, settings, os.getpid()
         self.link = directory / ".python-server"  # Other processes find the private directory through this link.
         self.process: subprocess.Popen[bytes] | None = None
@@ -140,3 +154,5 @@ class Server:
                 self.process.wait()
             self.release()
             remove(self.private)
+            if self.is_temporary:
+                shutil.rmtree(self.directory, ignore_errors=True)
