@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 use super::{CUT_OFF_MAX, Proof};
 use crate::state::node::{Database, time_zones};
 
-/// The interval between two proofs, unless one is requested. Each costs a round of Raft heartbeats.
+/// The interval between two proofs, unless one is requested. Each costs a request to every node that leads a shard.
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// The shortest interval between two proofs.
