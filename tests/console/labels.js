@@ -108,7 +108,7 @@ function periodsAndLinksAreExact() {
     const outcome = { kind: 'chain', broken_links: { series: { items, count: 2 } }, short_turns: { series: { items: [], count: 0 } } };
     const notices = [{ outcome, figures: [] }];
     const tables = resultOf({ counts: { rotations: { added: 0, assigned: 0 } }, rotations: [] }, { notices });
-    same([...tables.at(-2).querySelectorAll('th, td')].map(it => it.textContent), [
+    same([...tables.at(-1).querySelectorAll('th, td')].map(it => it.textContent), [
         'Reason', 'Links', 'Series', 'The next leg departs before the arrival', '13',
         'X120 to X120 at FRA, Mon 3 Oct – Fri 28 Oct 2005 (12 links)\nX130 to X131 at MUC, Sat 29 Oct 2005',
     ]);
