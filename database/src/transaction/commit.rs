@@ -202,6 +202,7 @@ async fn store_at_known_versions(
         && (locks_keys_locally || !finished.has_unique_keys(access));
     if is_one_step {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
+        statement.check()?;
         let timeouts = running::write_timeouts(statement.timeout());
         let (requests, metadata) = ((requests, finished.leg_ids), finished.metadata(access));
         let stored =

@@ -45,14 +45,16 @@ pub(crate) async fn reading(
     .await
 }
 
-/// Like [`exec_context`], for a query that neither writes nor locks.
+/// Like [`exec_context`], for a query without a locking clause. The body of a data-modifying `WITH` counts as a write.
 fn query_context(
     access: &mut Access,
     statement: &running::Statement,
     parameters: Vec<Datum>,
 ) -> Result<ExecContext> {
     let mut context = exec_context(access, statement, parameters)?;
-    context.reads = access.transaction.open().and_then(OpenTransaction::query_reads);
+    if access.parts.snapshot().is_none() {
+        context.reads = access.transaction.open().and_then(OpenTransaction::query_reads);
+    }
     Ok(context)
 }
 

@@ -4,17 +4,19 @@
 //! client has seen their results, so it can replace them by locking the rows, or turn off `rotabase.validate_reads`.
 //! A query's read of a row that the transaction writes is validated in any case, which prevents lost updates.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, LegId, Schedule};
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::{Conflict, Part, ReadSet, Reads, RowKeys, changed_row};
+use rotabase_queries::exec::{Cancel, Conflict, Footprint, Part, ReadSet, Reads, RowKeys};
 use rotabase_queries::projection::{Snapshot, child_part};
-use rotabase_raft::{Decided, Request};
+use rotabase_raft::{Decided, Request, offload};
 use uuid::Uuid;
 
+use super::references::references_of;
 use super::{OpenTransaction, PendingEvent};
 
 /// The recorded reads of a transaction.
@@ -119,13 +121,19 @@ impl OpenTransaction {
         };
         let mut reads = ReadSet::default();
         recorded.queried.add_rows_to(&mut reads, unchanged);
-        for (id, read) in reads.aggregates() {
-            if base.version(id)? > read.version
-                && let Some(conflict) = changed_row(id, read, base)?
-            {
-                return Ok(Some(conflict));
-            }
-        }
-        Ok(None)
+        let footprint = Footprint {
+            events: &[],
+            bases: &BTreeMap::new(),
+            pinned: &BTreeSet::new(),
+            references: references_of(&[]),
+            reads: &reads,
+            first: &self.view.first(),
+            base,
+            serializable: false,
+            adds_rotations: false,
+        };
+        let check = || footprint.conflict(base, &Cancel::default());
+        // A coarse read is compared with the log.
+        if reads.has_ranges() { offload::run(check) } else { check() }
     }
 }

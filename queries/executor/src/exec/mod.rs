@@ -42,21 +42,21 @@ mod nesting;
 mod operators;
 mod position;
 mod reads;
+mod row_reads;
 mod row_table;
 pub(crate) mod search;
 mod spill;
 mod tracked;
 
 pub use condition::Condition;
-pub use conflicts::{Conflict, ConflictCheck, Footprint, changed_row, is_overtaken, touched};
+pub use conflicts::{Conflict, ConflictCheck, Footprint, is_overtaken, touched};
 pub use context::{BATCH_BYTES_MAX, BATCH_ROWS, Batch, ExecContext, Resources, Threads};
 pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
 pub use reads::{
-    AggregateKind, CONDITIONS_MAX, Part, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet,
-    Reads, RowKeys,
+    AggregateKind, CONDITIONS_MAX, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet, Reads,
 };
 pub use rotabase_projection::memory::{Reservation, UNPOOLED_BYTES};
 pub use rotabase_projection::readers::EXEC_STACK_BYTES;
@@ -64,3 +64,4 @@ pub use rotabase_values::context::{
     Cancel, EvalContext, Notifications, REQUESTED_SETTINGS_MAX, RequestedSetting,
     RequestedSettings, SETTINGS_BYTES_MAX, Settings, notifications, settings_too_long,
 };
+pub use row_reads::{Part, RowKeys};

@@ -16,11 +16,11 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Event, LegId};
-use rotabase_projection::part_of;
+use rotabase_engine::schedule::{AggregateId, LegId};
 use rustc_hash::FxHashSet;
 
 use super::condition::Condition;
+use super::row_reads::{Part, RowKeys, RowRead, RowReads};
 use crate::tables::changed_columns::ColumnSet;
 
 /// The maximum number of aggregates that a transaction tracks individually. The same limit applies to lookups of
@@ -83,96 +83,6 @@ impl AggregateKind {
     }
 }
 
-/// The part of an aggregate that a read depends on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Part {
-    /// The rows that match a [`Condition`], which is recorded separately.
-    Conditional,
-    /// The aggregate's own row: an airport, an airplane or a rotation's name.
-    Itself,
-    /// A rotation that had no legs when its own row was read. If the transaction also scans `legs`, it has observed that
-    /// the rotation is empty.
-    Bare,
-    /// The fact that a rotation has no legs.
-    NoLegs,
-    /// One leg of a rotation or flight, or one assignment of an airplane. For an assignment, the `LegId` holds the id
-    /// of the assigned rotation.
-    Leg(LegId),
-    /// The time zone of an airport.
-    TimeZone,
-    /// All rows of the aggregate, including absent ones.
-    Whole,
-}
-
-/// The reads of one row.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct RowRead {
-    /// The oldest version of the row's aggregate at which it was read.
-    pub(super) version: Version,
-    pub(super) columns: ColumnSet,
-}
-
-impl RowRead {
-    fn of_all_columns(version: Version) -> Self {
-        Self { version, columns: ColumnSet::ALL }
-    }
-
-    fn add(&mut self, other: Self) {
-        self.version = self.version.min(other.version);
-        self.columns = self.columns.union(other.columns);
-    }
-}
-
-/// The keys of rows that a transaction writes or locks. A leg has the same key in every aggregate.
-#[derive(Clone, Debug, Default)]
-pub struct RowKeys {
-    /// The aggregates whose own row is included.
-    pub(super) aggregates: BTreeSet<AggregateId>,
-    pub(super) legs: BTreeSet<LegId>,
-    /// The assignments, maintenance periods and ground time rules, as in [`Part::Leg`].
-    children: BTreeSet<(AggregateId, LegId)>,
-}
-
-impl RowKeys {
-    /// Returns the keys of the rows that `events` change.
-    pub fn of_events(events: &[(AggregateId, Version, Event)]) -> Self {
-        let mut keys = Self::default();
-        for (id, _, event) in events {
-            keys.insert(*id, part_of(event).map_or(Part::Itself, Part::Leg));
-            // An airplane's own row shows its rotation.
-            keys.aggregates.extend(event.leg_id().is_none().then_some(*id));
-        }
-        keys
-    }
-
-    /// Adds the row of a [`Part::Leg`], or else the aggregate's own row.
-    pub fn insert(&mut self, id: AggregateId, part: Part) {
-        match part {
-            Part::Leg(leg) if holds_legs(&id) => self.legs.insert(leg),
-            Part::Leg(child) => self.children.insert((id, child)),
-            _ => self.aggregates.insert(id),
-        };
-    }
-
-    /// Returns whether there is no key.
-    pub fn is_empty(&self) -> bool {
-        self.aggregates.is_empty() && self.legs.is_empty() && self.children.is_empty()
-    }
-
-    fn contains(&self, id: &AggregateId, part: Part) -> bool {
-        match part {
-            Part::Leg(leg) if holds_legs(id) => self.legs.contains(&leg),
-            Part::Leg(child) => self.children.contains(&(*id, child)),
-            Part::Itself => self.aggregates.contains(id),
-            _ => false,
-        }
-    }
-}
-
-pub(super) fn holds_legs(id: &AggregateId) -> bool {
-    matches!(id, AggregateId::Rotation(_) | AggregateId::Flight(_))
-}
-
 /// The parts of one aggregate that a transaction has read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is an independent kind of read")]
@@ -182,11 +92,11 @@ pub struct PartsRead {
     /// Whether the whole aggregate counts as read.
     pub whole: bool,
     /// The reads of the aggregate's own row, if there are any.
-    pub(super) itself: Option<RowRead>,
+    pub(super) itself: Option<RowReads>,
     /// Whether the transaction looked for the rotation's legs and found none.
     pub no_legs: bool,
     /// The legs that were read. For an airplane, the ids are those of assigned rotations (see [`Part::Leg`]).
-    pub(super) legs: BTreeMap<LegId, RowRead>,
+    pub(super) legs: BTreeMap<LegId, RowReads>,
     /// Whether the time zone of the airport was read.
     pub time_zone: bool,
     /// Whether the rotation had no legs when its own row was read.
@@ -384,7 +294,7 @@ impl PartsRead {
     pub fn clamp(&mut self, version: Version) {
         self.version = version.min(self.version);
         for read in self.itself.iter_mut().chain(self.legs.values_mut()) {
-            read.version = version.min(read.version);
+            read.clamp(version);
         }
     }
 
@@ -396,10 +306,11 @@ impl PartsRead {
             self.no_legs.then_some((Part::NoLegs, oldest)),
             self.time_zone.then_some((Part::TimeZone, oldest)),
             self.bare.then_some((Part::Bare, oldest)),
-            self.itself.map(|read| (Part::Itself, read)),
         ];
         let legs = self.legs.iter().map(|(leg, read)| (Part::Leg(*leg), *read));
-        of_aggregate.into_iter().flatten().chain(legs)
+        let rows = legs.chain(self.itself.map(|reads| (Part::Itself, reads)));
+        let of_rows = rows.flat_map(|(part, reads)| reads.each().map(move |read| (part, read)));
+        of_aggregate.into_iter().flatten().chain(of_rows)
     }
 }
 
@@ -483,7 +394,7 @@ impl ReadSet {
         match part {
             Part::Conditional => {}
             _ if read.whole => {}
-            Part::Itself => read.itself.get_or_insert(row).add(row),
+            Part::Itself => read.itself.get_or_insert(RowReads::new(row)).add(row),
             Part::Bare => read.bare = true,
             Part::NoLegs => read.no_legs = true,
             Part::TimeZone => read.time_zone = true,
@@ -491,7 +402,7 @@ impl ReadSet {
             Part::Leg(leg) => {
                 let before = read.legs.entry(leg).or_insert_with(|| {
                     self.rows += 1;
-                    row
+                    RowReads::new(row)
                 });
                 before.add(row);
             }
@@ -560,14 +471,14 @@ mod tests {
         let read = reads.get();
         let versions: Vec<_> = read.aggregates().map(|(_, read)| read.version).collect();
         assert_eq!(versions, [Version(3), Version(1)]);
-        assert_eq!(read.of(&rotation(1)).unwrap().legs[&LegId(id(1))].version, Version(7));
+        assert_eq!(read.of(&rotation(1)).unwrap().legs[&LegId(id(1))].oldest.version, Version(7));
         reads.clamp(&rotation(1), Version(2));
         reads.clamp(&rotation(9), Version(2));
         let read = reads.get();
         assert_eq!(read.aggregates().count(), 2);
         let first = read.of(&rotation(1)).unwrap();
-        assert_eq!((first.version, first.itself.unwrap().version), (Version(2), Version(2)));
-        assert_eq!(first.legs[&LegId(id(1))].version, Version(2));
+        assert_eq!((first.version, first.itself.unwrap().oldest.version), (Version(2), Version(2)));
+        assert_eq!(first.legs[&LegId(id(1))].oldest.version, Version(2));
     }
 
     #[test]

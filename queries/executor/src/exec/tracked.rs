@@ -7,7 +7,7 @@ use rotabase_projection::{Snapshot, child_part};
 use rotabase_values::Datum;
 use rotabase_values::error::Result;
 
-use super::reads::{Part, Reads};
+use super::{Part, Reads};
 use crate::relation::{AccessPath, RelationSchema};
 use crate::tables::changed_columns::ColumnSet;
 use crate::tables::{Target, child_key};

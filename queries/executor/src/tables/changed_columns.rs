@@ -25,6 +25,10 @@ impl ColumnSet {
         Self(self.0 | other.0)
     }
 
+    pub(crate) fn contains(self, other: Self) -> bool {
+        self.union(other) == self
+    }
+
     pub(crate) fn intersects(self, other: Self) -> bool {
         self.0 & other.0 != 0
     }

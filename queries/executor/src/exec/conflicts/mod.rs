@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{AggregateId, Event, LegId};
 use rotabase_projection::{Since, Snapshot, part_of};
 use rotabase_values::error::Result;
 
-use super::reads::{RowRead, holds_legs};
+use super::row_reads::{RowRead, RowReads, holds_legs};
 use super::{AggregateKind, Cancel, PartsRead, ReadSet};
 use crate::tables::changed_columns::{self, ColumnSet};
 use crate::tables::references::References;
@@ -153,9 +153,8 @@ impl Footprint<'_> {
         if let Some(leg) = changes.legs.keys().find(|leg| rows.legs.contains(leg)) {
             return Ok(Some(Conflict::Leg(*leg)));
         }
-        let is_read = |id: &AggregateId| {
-            reads.reads_whole(AggregateKind::of(id)) || rows.aggregates.contains(id)
-        };
+        let is_read =
+            |id: &AggregateId| reads.reads_whole(AggregateKind::of(id)) || rows.has_rows_of(id);
         Ok(changes.aggregates.into_iter().find(is_read).map(Conflict::Aggregate))
     }
 
@@ -178,20 +177,18 @@ impl Footprint<'_> {
 }
 
 /// Finds a row of the aggregate `id` in which a column that was read has changed since.
-pub fn changed_row(
-    id: &AggregateId,
-    read: &PartsRead,
-    newest: &Snapshot,
-) -> Result<Option<Conflict>> {
+fn changed_row(id: &AggregateId, read: &PartsRead, newest: &Snapshot) -> Result<Option<Conflict>> {
     let since = newest.since(id, read.version, read.legs.keys().copied())?;
-    if let Some(RowRead { version, columns }) = read.itself
-        && since.has_itself_changed(version)
-        && (columns == ColumnSet::ALL
-            || columns.intersects(changed_columns::of_aggregate(newest, id, version)?))
-    {
-        return Ok(Some(Conflict::Aggregate(*id)));
+    for RowRead { version, columns } in read.itself.into_iter().flat_map(RowReads::each) {
+        if since.has_itself_changed(version)
+            && (columns == ColumnSet::ALL
+                || columns.intersects(changed_columns::of_aggregate(newest, id, version)?))
+        {
+            return Ok(Some(Conflict::Aggregate(*id)));
+        }
     }
-    for (&leg, &RowRead { version, columns }) in &read.legs {
+    let legs = read.legs.iter().flat_map(|(leg, reads)| reads.each().map(move |it| (*leg, it)));
+    for (leg, RowRead { version, columns }) in legs {
         if !since.has_changed(leg, version) {
             continue;
         }

@@ -14,8 +14,8 @@ use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use crate::exec::environment::Env;
-use crate::exec::reads::RowRead;
-use crate::exec::reads::{Part, READ_ROWS_MAX, Reads};
+use crate::exec::reads::{READ_ROWS_MAX, Reads};
+use crate::exec::row_reads::{Part, RowRead};
 use crate::exec::tracked::{flight, rotation};
 use crate::relation::Relation;
 use crate::tables::changed_columns::ColumnSet;
