@@ -31,6 +31,17 @@ fn lines(text: &str) -> BTreeMap<Vec<&str>, u32> {
     counted
 }
 
+/// The list of airports is bundled and not stored. A release may extend it and correct its zones, but keeps its codes.
+fn assert_airport_codes_are_kept(released: &str, current: &str) {
+    fn codes(line: &str) -> (&str, &str) {
+        line.rsplit_once(',').unwrap().0.split_once(',').unwrap()
+    }
+    let current: BTreeMap<_, _> = current.lines().map(codes).collect();
+    for (iata, icao) in released.lines().map(codes) {
+        assert!(current.get(iata).is_some_and(|it| icao.is_empty() || *it == icao), "{iata}");
+    }
+}
+
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
 async fn compare_rows(server: &Server, expected: &Path) -> usize {
     let client = server.connect().await;
@@ -55,6 +66,10 @@ async fn compare_rows(server: &Server, expected: &Path) -> usize {
         let copy = format!("COPY ({query}) TO STDOUT WITH (FORMAT csv, HEADER)");
         let pieces: Vec<_> = client.copy_out(&copy).await.unwrap().try_collect().await.unwrap();
         let shown = String::from_utf8(pieces.concat()).unwrap();
+        if path.ends_with("known_airports.csv") {
+            assert_airport_codes_are_kept(&rows, &shown);
+            continue;
+        }
         assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
         compared += rows.lines().count();
     }
