@@ -6,6 +6,7 @@ use futures::TryStreamExt as _;
 use rotabase_tests::client::{TestClient, sqlstate};
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::command;
+use rotabase_tests::schedule::{leg, uuid};
 use rotabase_tests::server::{DEADLINE, Server};
 use tokio::time::timeout;
 
@@ -79,6 +80,31 @@ async fn member_with_a_full_disk_reports_that_it_is_behind() {
     cluster.stop(2);
     cluster.restart(2);
     wait_for_status(cluster.node(2), "/readyz?max_lag=2", "200");
+}
+
+#[tokio::test]
+async fn member_that_is_behind_rejects_no_insert_because_of_its_old_rows() {
+    let mut cluster = leader_and_learner(&[]);
+    let (id, airport) = (uuid(1), "INSERT INTO airports (code) VALUES ('FRA')");
+    let in_rotation = leg(Some(&id), 1, 8, "FRA", "MUC");
+    let with_id = in_rotation.replace("rotation_id", "id");
+    cluster.node(1).run(&format!("{airport}; {with_id}"));
+    fill_learners_disk(&mut cluster);
+    let session = TestClient::to(cluster.node(2)).await;
+    session.refused(&with_id, "23505").await;
+
+    // The deletion of an airport makes later inserts of legs wait, so it comes last.
+    for (change, insert) in [
+        ("DELETE FROM legs".to_owned(), with_id),
+        (format!("INSERT INTO rotations (id) VALUES ('{id}')"), format!("BEGIN; {in_rotation}")),
+        ("DELETE FROM airports".to_owned(), format!("BEGIN; {airport}")),
+    ] {
+        cluster.node(1).run(&change);
+        let session = TestClient::to(cluster.node(2)).await;
+        session.run("SET statement_timeout = '500ms'").await;
+        let state = session.attempt(&insert).await;
+        assert!(["57014", "57P03"].contains(&state.as_str()), "{insert} returned {state}");
+    }
 }
 
 #[test]

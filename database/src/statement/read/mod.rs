@@ -20,6 +20,6 @@ pub(crate) use snapshot::{
     read_snapshot, reading, wait_until_current, wait_until_readable,
 };
 pub(crate) use write_input::{
-    WriteInput, advance_before_limit, begin_at_latest, may_write_later, require_latest,
-    wait_for_time_zones_if_eventual, wait_until_latest,
+    WriteInput, advance_after_refusal, advance_before_limit, begin_at_latest, may_write_later,
+    require_latest, wait_for_time_zones_if_eventual, wait_until_latest,
 };

@@ -95,6 +95,17 @@ pub(crate) async fn advance_before_limit(
     Ok(())
 }
 
+/// Catches up with every acknowledged write after this node's state has refused a row. Returns whether that state may
+/// have been outdated, so that the caller must check the row again.
+pub(crate) async fn advance_after_refusal(
+    access: &mut Access,
+    statement: &running::Statement,
+) -> Result<bool> {
+    let may_be_outdated = may_lag(access);
+    advance_to_latest(access, statement).await?;
+    Ok(may_be_outdated)
+}
+
 async fn advance_to_latest(access: &mut Access, statement: &running::Statement) -> Result<()> {
     if may_lag(access) {
         Box::pin(wait_until_latest(access, statement)).await?;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, Refusal};
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
 use rotabase_queries::plan::{Expr, is_quick_expression};
 use rotabase_queries::projection::Snapshot;
@@ -30,9 +30,9 @@ use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::read::{
-    LockedRows, advance_before_limit, airports_snapshot, collect, exec_context, exec_context_on,
-    legs_snapshot, load_past_snapshots, lock_written, locks_written, read_snapshot, require_latest,
-    wait_until_current, wait_until_readable,
+    LockedRows, advance_after_refusal, advance_before_limit, airports_snapshot, collect,
+    exec_context, exec_context_on, legs_snapshot, load_past_snapshots, lock_written, locks_written,
+    read_snapshot, require_latest, wait_until_current, wait_until_readable,
 };
 use crate::transaction::Access;
 use crate::transaction::open::OpenTransaction;
@@ -72,7 +72,13 @@ pub(crate) async fn insert(
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(access, rows, skips)?
     } else {
-        new_rows(access, target, insert, &rows, &context)?
+        let mut changes = new_rows(access, target, insert, &rows, &context);
+        if changes.as_ref().is_err_and(|error| error.state == SqlState::UNIQUE_VIOLATION)
+            && Box::pin(advance_after_refusal(access, statement)).await?
+        {
+            changes = new_rows(access, target, insert, &rows, &context);
+        }
+        changes?
     };
     let mut decided =
         submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
@@ -381,6 +387,8 @@ pub(super) async fn submit_inserts(
     let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
     advance_before_limit(access, commands, statement).await?;
+    // A transaction decides its commands against this node's state, so no leader confirms a refusal.
+    let mut may_be_outdated = access.transaction.open().is_some();
     loop {
         match try_submit(access, changes, statement).await {
             Ok(decided) => return Ok(decided),
@@ -400,6 +408,12 @@ pub(super) async fn submit_inserts(
                 access.visibility.note_concurrent_write();
             }
             Err(error) => {
+                if matches!(error, SubmitError::Write(WriteError::Refused { .. }))
+                    && std::mem::take(&mut may_be_outdated)
+                    && Box::pin(advance_after_refusal(access, statement)).await?
+                {
+                    continue;
+                }
                 return Err(not_written(access, error, changes, target, statement, parameters));
             }
         }
