@@ -306,9 +306,7 @@ mod tests {
         let missing = CommitStep::Outcome { attempt, commit: true, prepared, parts };
         for (sequence, step) in (0..).zip([missing, CommitStep::Events]) {
             let (timestamp, responses) = (Timestamp(1), Vec::new());
-            let sequence_of_entry = Some(sequence);
-            let content =
-                ProposalContent { sequence: sequence_of_entry, events: 0, timestamp, responses };
+            let content = ProposalContent { sequence, events: 0, timestamp, responses };
             let (proposal, _) = pipeline.begin(content, true);
             let bytes = EntryBuilder::new().finish_step(timestamp, sequence, &step);
             sole.append(bytes, proposal).await;

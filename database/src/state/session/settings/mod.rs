@@ -482,8 +482,7 @@ impl SessionSettings {
                 self.store("role", "none".to_owned());
             }
             "search_path" => {
-                let user = self.shared.user.clone();
-                Arc::make_mut(&mut self.shared).search_path = search_path(value, &user);
+                Arc::make_mut(&mut self.shared).search_path = search_path(value, &self.shared.user);
             }
             "statement_timeout" => {
                 self.statement_timeout = duration(value).filter(|it| !it.is_zero());
