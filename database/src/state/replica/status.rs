@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::sync::watch;
+use tokio::time::timeout;
 
 use super::options::ReplicaOptions;
 use super::upstream::{BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, Upstream};
@@ -21,8 +22,8 @@ pub(crate) struct Replica {
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
     pub(super) serves_stored: watch::Sender<bool>,
     pub(super) stop: watch::Sender<bool>,
-    /// The cached connection for requesting barrier positions from an upstream.
-    asking: tokio::sync::Mutex<Option<Upstream>>,
+    /// The cached connection for requesting barrier positions from an upstream, and its address.
+    asking: tokio::sync::Mutex<Option<(String, Upstream)>>,
 }
 
 /// The replica's current knowledge of its upstream nodes.
@@ -123,7 +124,7 @@ impl Replica {
     }
 
     async fn ask_for<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Result<T> {
-        let asked = tokio::time::timeout(deadline, self.ask(barrier)).await;
+        let asked = timeout(deadline, self.ask(barrier, deadline)).await;
         asked.ok().flatten().ok_or_else(|| {
             error!(
                 CANNOT_CONNECT_NOW,
@@ -133,21 +134,29 @@ impl Replica {
         })
     }
 
-    async fn ask<T: FromStr>(&self, barrier: &str) -> Option<T> {
+    /// Asks the upstreams in turn, starting with the connected one. Each gets an equal share of `deadline`.
+    async fn ask<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
+        let share = deadline / u32::try_from(self.options.nodes.len()).ok()?.max(1);
         let mut asking = self.asking.lock().await;
-        if let Some(upstream) = asking.as_ref()
-            && let Ok(value) = upstream.show(barrier).await
-        {
-            return Some(value);
-        }
-        *asking = None;
+        // The connection is put back only after a response, so that a cancelled request discards one that hangs.
+        let mut cached = asking.take();
         let connected = self.upstreams.lock().connected.clone();
-        let others = self.options.nodes.iter().filter(|node| connected.as_ref() != Some(*node));
-        for node in connected.iter().chain(others) {
-            if let Ok(upstream) = Upstream::connect(node, &self.options).await
-                && let Ok(value) = upstream.show(barrier).await
-            {
-                *asking = Some(upstream);
+        let first = connected.or_else(|| cached.as_ref().map(|(node, _)| node.clone()));
+        let others = self.options.nodes.iter().filter(|node| first.as_ref() != Some(*node));
+        for node in first.iter().chain(others) {
+            let open = cached.take_if(|(address, _)| address == node);
+            let request = async {
+                if let Some((_, upstream)) = open
+                    && let Ok(value) = upstream.show::<T>(barrier).await
+                {
+                    return Some((upstream, value));
+                }
+                let upstream = Upstream::connect(node, &self.options).await.ok()?;
+                let value = upstream.show::<T>(barrier).await.ok()?;
+                Some((upstream, value))
+            };
+            if let Ok(Some((upstream, value))) = timeout(share, request).await {
+                *asking = Some((node.clone(), upstream));
                 return Some(value);
             }
         }
