@@ -120,10 +120,10 @@ fn serve_stored_data(database: &Database, replica: &Replica) {
         return;
     }
     let newest = database.node().newest_time().microseconds();
-    if let Some(at) =
-        CompletenessRecord::read(data).map(|it| it.at).or((newest > 0).then_some(newest))
-    {
-        database.shared().freshness.restore(at);
+    if let Some(record) = CompletenessRecord::read(data) {
+        database.shared().freshness.restore(record.at);
+    } else if newest > 0 {
+        database.shared().freshness.estimate(newest);
     }
     tracing::warn!("no upstream is available; serving the stored data");
     replica.serves_stored.send_replace(true);

@@ -41,6 +41,8 @@ pub(crate) struct Freshness {
     committed: Mutex<Positions>,
     /// The time up to which a read replica's previous run left its data complete.
     restored_at: Mutex<Option<i64>>,
+    /// The time from which a read replica without any proof counts its lag. Earlier writes may be missing.
+    estimated_at: Mutex<Option<i64>>,
     /// Makes a member obtain its next proof early.
     wanted: Notify,
 }
@@ -63,6 +65,11 @@ impl Freshness {
     /// Records that the stored data is complete up to `at`, although no proof has arrived since the start.
     pub(crate) fn restore(&self, at: i64) {
         *self.restored_at.lock() = Some(at);
+    }
+
+    /// Sets the time from which the lag counts until there is a proof.
+    pub(crate) fn estimate(&self, at: i64) {
+        *self.estimated_at.lock() = Some(at);
     }
 
     /// Returns the latest proof of a member or a read replica.
@@ -133,8 +140,9 @@ impl DatabaseState {
         if self.replica.is_none() {
             return age;
         }
-        // Only the wall clocks show how long a heartbeat was in transit.
-        let since = self.config.clock.now_microseconds().saturating_sub(self.current_at()?);
+        let at = self.current_at().or_else(|| *self.freshness.estimated_at.lock())?;
+        // With an upstream of an older release, only the wall clocks show how long a heartbeat was in transit.
+        let since = self.config.clock.now_microseconds().saturating_sub(at);
         age.max(Some(Duration::from_micros(u64::try_from(since).unwrap_or(0))))
     }
 
