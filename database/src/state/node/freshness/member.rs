@@ -2,11 +2,14 @@
 
 use std::time::Duration;
 
+use futures::StreamExt as _;
+use futures::stream::FuturesUnordered;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::Result;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
+use super::proofs::BARRIER_TIMEOUT;
 use super::{CUT_OFF_MAX, Proof};
 use crate::state::node::{Database, time_zones};
 
@@ -19,14 +22,29 @@ const INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// Obtains proofs until `stop` is signalled.
 pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<bool>) {
     let freshness = &database.shared().freshness;
+    let prove = |began: Instant| {
+        let (at, database) = (database.node().now_microseconds(), &database);
+        async move {
+            let positions =
+                timeout_at(began + BARRIER_TIMEOUT, barrier(database)).await.ok()?.ok()?;
+            Some(Proof { at, began, positions })
+        }
+    };
     let proving = async {
+        // A late barrier is either lost or queued behind entries, so it continues beside the next one.
+        let mut running = FuturesUnordered::new();
         loop {
-            let (at, began) = (database.node().now_microseconds(), Instant::now());
-            let barrier = timeout_at(began + CUT_OFF_MAX, barrier(&database)).await;
+            let began = Instant::now();
+            running.push(prove(began));
             // A failure needs no handling: the node falls behind, which its health checks report.
-            if let Ok(Ok(positions)) = barrier {
-                freshness.record(Proof { at, began, positions });
-                let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
+            while let Ok(Some(Some(proof))) = timeout_at(began + CUT_OFF_MAX, running.next()).await
+            {
+                let is_newest = proof.began == began;
+                freshness.record(proof);
+                if is_newest {
+                    running.clear();
+                    let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
+                }
             }
             sleep_until(began + INTERVAL_MIN).await;
         }

@@ -12,6 +12,9 @@ const PENDING_MAX: usize = 256;
 /// How long a proof keeps a node current. Healthy nodes get a new one several times within it.
 pub(crate) const CURRENT_FOR: Duration = Duration::from_secs(2);
 
+/// How long a member waits for the barrier of one proof.
+pub(super) const BARRIER_TIMEOUT: Duration = Duration::from_secs(30);
+
 /// Positions that cover every write that any node had acknowledged at one point in time.
 #[derive(Clone, Debug)]
 pub(crate) struct Proof {
@@ -67,7 +70,13 @@ impl Proofs {
         // Only the oldest missing proof counts, so that the entries of one shard do not hide a stall of another.
         let missing = self.pending.iter().find(|proof| !self.log.covers(&proof.positions));
         let has_neared = |(shard, wanted)| self.log.get(shard) < log.get(shard).min(wanted);
-        if missing.is_some_and(|proof| proof.positions.iter().any(has_neared)) {
+        let is_next_awaited = |last: &Proof| now < last.began + BARRIER_TIMEOUT;
+        let has_progressed = match missing {
+            Some(proof) => proof.positions.iter().any(has_neared),
+            // The next proof may be queued behind the entries that are arriving.
+            None => log != self.log && self.logged.as_ref().is_some_and(is_next_awaited),
+        };
+        if has_progressed {
             self.progressed_at = Some(now);
         }
         let logged = self.pending.iter().take_while(|proof| log.covers(&proof.positions)).count();
@@ -106,6 +115,21 @@ mod tests {
             positions.advance(ShardId(shard), Position::end_of(LogIndex(index)));
         }
         positions
+    }
+
+    #[test]
+    fn entries_count_as_progress_until_the_next_proof_is_overdue() {
+        let (start, mut proofs) = (Instant::now(), Proofs::default());
+        proofs.push(Proof { at: 0, began: start, positions: positions([1, 1]) });
+        let mut state = |second: u64, index: u64| {
+            let now = start + Duration::from_secs(second);
+            proofs.settle(now, positions([index, 1]), |_| true);
+            proofs.log_state(now)
+        };
+        assert_eq!(state(0, 1), LogState::Current);
+        assert_eq!(state(8, 2), LogState::CatchingUp);
+        assert_eq!(state(12, 2), LogState::Stalled);
+        assert_eq!(state(40, 3), LogState::Stalled);
     }
 
     #[test]
