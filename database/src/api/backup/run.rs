@@ -21,6 +21,9 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The timeout after which a silent connection is dropped. An idle node still sends heartbeats.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// Between two heartbeats, a backup keeps one version of the roles and views for each period of this length.
+const CATALOG_MICROSECONDS: i64 = 100_000;
+
 /// How long an up-to-date node may take to send the newest entries of the backup. A node that does not send them has
 /// lost them.
 const OVERLAP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -217,14 +220,22 @@ async fn follow(
         for message in messages.next(IDLE_TIMEOUT).await? {
             match message {
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
-                Message::Catalog(text) => catalog = Some(text),
+                Message::Catalog(text, at) => {
+                    if let Some((earlier, Some(since))) = catalog.replace((text, at))
+                        && at.is_some_and(|at| {
+                            at / CATALOG_MICROSECONDS != since / CATALOG_MICROSECONDS
+                        })
+                    {
+                        writer.push_catalog(since, &String::from_utf8_lossy(&earlier));
+                    }
+                }
                 Message::Hello(now) if now.cluster != hello.cluster => {
                     return Err(database_changed());
                 }
                 Message::Hello(_) => {}
                 Message::Heartbeat(Proof { at, positions: sent, .. }) => {
-                    if let Some(text) = catalog.take() {
-                        writer.push_catalog(at, &String::from_utf8_lossy(&text));
+                    if let Some((text, since)) = catalog.take() {
+                        writer.push_catalog(since.unwrap_or(at), &String::from_utf8_lossy(&text));
                     }
                     if saved_at.is_some_and(|saved| saved.elapsed() < FOLLOW_INTERVAL) {
                         continue;

@@ -152,7 +152,7 @@ async fn follow_node(
                     rows.rows.push(row);
                 }
                 Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
-                Message::Catalog(catalog) => take_catalog(database, replica, &catalog).await?,
+                Message::Catalog(catalog, _) => take_catalog(database, replica, &catalog).await?,
                 Message::Heartbeat(proof) => {
                     let is_current = proof.began.elapsed() < CURRENT_FOR;
                     rows.store(database).await?;

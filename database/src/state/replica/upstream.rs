@@ -116,7 +116,8 @@ pub(crate) struct Heartbeat {
 pub(crate) enum Message {
     Row(ShardId, LogRow),
     Hello(Hello),
-    Catalog(Bytes),
+    /// The roles and views, and the time at which the sender saw them. Older releases omit the time.
+    Catalog(Bytes, Option<i64>),
     Heartbeat(Proof),
 }
 
@@ -273,7 +274,7 @@ fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
         Kind::Hello => Message::Hello(
             serde_json::from_slice(payload).map_err(|_| UpstreamError::Malformed("hello"))?,
         ),
-        Kind::Catalog => Message::Catalog(Bytes::copy_from_slice(payload)),
+        Kind::Catalog => Message::Catalog(Bytes::copy_from_slice(payload), row.try_get(1)?),
         Kind::Heartbeat => {
             let malformed = || UpstreamError::Malformed("heartbeat");
             let heartbeat: Heartbeat = serde_json::from_slice(payload).map_err(|_| malformed())?;

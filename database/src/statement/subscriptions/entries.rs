@@ -92,6 +92,7 @@ struct ReplicationStream {
     mark: Option<Proof>,
     /// The latest proof of a member or a read replica.
     proofs: watch::Receiver<Option<Proof>>,
+    /// When the first catalog was read.
     started: Instant,
     /// When to sample the next heartbeat.
     mark_at: Instant,
@@ -112,8 +113,11 @@ impl ReplicationStream {
             if self.statement.cancel().check().is_err() {
                 return Err(self.statement.stopped());
             }
-            // Sample first, so that the roles and views are at least as new as the heartbeat.
-            self.sample();
+            // Sample first, so that the roles and views are at least as new as the heartbeat. The first catalog is the
+            // exception: a backup that ends at the first heartbeat must include its time.
+            if self.catalog.is_some() {
+                self.sample();
+            }
             if let Some(catalog) = self.changed_catalog()? {
                 return Ok(CopyStep::Rows(catalog));
             }
@@ -161,7 +165,7 @@ impl ReplicationStream {
             writable: replica.is_none(),
             origins: self.database.origins(),
         };
-        self.message(Kind::Hello, &encoded(&hello)?, out)
+        self.message(Kind::Hello, None, &encoded(&hello)?, out)
     }
 
     /// Returns a message with the roles and views if they have changed since they were last sent.
@@ -170,9 +174,17 @@ impl ReplicationStream {
         if self.catalog.as_ref().is_some_and(|sent| Arc::ptr_eq(sent, &current)) {
             return Ok(None);
         }
+        let mut at = self.database.node().now_microseconds();
+        if self.catalog.is_none() {
+            self.started = Instant::now();
+            if self.database.replica().is_some() {
+                // A replica's first heartbeat is from the past.
+                at = self.proofs.borrow().as_ref().map_or(at, |proof| proof.at);
+            }
+        }
         let catalog = offload::run(|| encoded(&*current))?;
         self.catalog = Some(current);
-        self.message(Kind::Catalog, &catalog, CopyRows::default()).map(Some)
+        self.message(Kind::Catalog, Some(at), &catalog, CopyRows::default()).map(Some)
     }
 
     /// Chooses the next heartbeat, unless one is pending.
@@ -211,13 +223,25 @@ impl ReplicationStream {
             positions: proof.positions.to_string(),
             age_ms: u32::try_from(proof.began.elapsed().as_millis()).unwrap_or(u32::MAX),
         };
-        self.message(Kind::Heartbeat, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
+        self.message(Kind::Heartbeat, None, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }
 
-    fn message(&mut self, kind: Kind, payload: &[u8], mut out: CopyRows) -> Result<CopyRows> {
-        let nothing = [Datum::Null, Datum::Int4(kind.number()), Datum::Null, Datum::Null];
+    /// Appends a control message. Its time `at` takes the place of the log index.
+    fn message(
+        &mut self,
+        kind: Kind,
+        at: Option<i64>,
+        payload: &[u8],
+        mut out: CopyRows,
+    ) -> Result<CopyRows> {
+        let header = [
+            at.map_or(Datum::Null, Datum::Int8),
+            Datum::Int4(kind.number()),
+            Datum::Null,
+            Datum::Null,
+        ];
         let mut values = vec![Datum::Int4(NO_SHARD)];
-        values.extend(nothing);
+        values.extend(header);
         values.push(Datum::Bytea(payload.into()));
         let batch = Batch { width: values.len(), rows: 1, values };
         self.encoder.rows(&batch, &mut out)?;
