@@ -27,6 +27,9 @@ const PAUSE_MIN: Duration = Duration::from_millis(50);
 /// The maximum reconnect delay.
 const PAUSE_MAX: Duration = Duration::from_secs(2);
 
+/// The longest time for which a replica stays on an upstream that sends entries but no current proof.
+const BEHIND_MAX: Duration = Duration::from_mins(1);
+
 /// The read timeout of the stream. A healthy upstream sends heartbeats far more often.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -44,8 +47,10 @@ enum FollowError {
     Store(#[from] StoreError),
     #[error("upstream belongs to another cluster")]
     OtherCluster,
-    #[error("upstream is behind the nodes that accept writes")]
+    #[error("upstream is behind the nodes that accept writes, or its stream is delayed")]
     Behind,
+    #[error("upstream runs an older release, and its roles and views may be outdated")]
+    NoRevision,
     #[error("could not apply the upstream's roles and views: {0}")]
     Catalog(String),
     #[error(
@@ -77,10 +82,11 @@ pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
 }
 
 async fn follow_for_ever(database: &Database, replica: &Replica) {
-    let mut pause = PAUSE_MIN;
+    let (mut pause, mut behind_max) = (PAUSE_MIN, CUT_OFF_MAX);
     for (failed_before, node) in replica.options.nodes.iter().cycle().enumerate() {
         let mut has_received = false;
-        let Err(error) = follow_node(database, replica, node, &mut has_received).await;
+        let Err(error) =
+            follow_node(database, replica, node, &mut has_received, &mut behind_max).await;
         let was_connected = replica.upstreams.lock().connected.take().is_some();
         if matches!(error, FollowError::OtherHistory(_)) {
             tracing::error!(node, %error, "could not replicate from upstream");
@@ -134,6 +140,7 @@ async fn follow_node(
     replica: &Replica,
     node: &str,
     has_received: &mut bool,
+    behind_max: &mut Duration,
 ) -> Result<std::convert::Infallible, FollowError> {
     let upstream = Upstream::connect(node, &replica.options).await?;
     let had = database.node().newest();
@@ -150,6 +157,9 @@ async fn follow_node(
                     }
                     rows.shard = shard;
                     rows.rows.push(row);
+                    if behind_since.is_none() && replica.has_caught_up() {
+                        behind_since = Some(Instant::now());
+                    }
                 }
                 Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
                 Message::Catalog(catalog, _) => take_catalog(database, replica, &catalog).await?,
@@ -157,11 +167,9 @@ async fn follow_node(
                     let is_current = proof.began.elapsed() < CURRENT_FOR;
                     rows.store(database).await?;
                     if is_current {
-                        behind_since = None;
-                    } else if replica.options.nodes.len() > 1
-                        && behind_since.get_or_insert_with(Instant::now).elapsed() > CUT_OFF_MAX
-                    {
-                        return Err(FollowError::Behind);
+                        (behind_since, *behind_max) = (None, CUT_OFF_MAX);
+                    } else {
+                        behind_since.get_or_insert_with(Instant::now);
                     }
                     if !proof.positions.covers(&had) {
                         // This upstream may lag slightly behind the previous one, so give it time to catch up.
@@ -185,6 +193,14 @@ async fn follow_node(
         if after != before {
             freshness.record_progress();
             before = after;
+        }
+        // A new stream also corrects the transit time after the sender's clock has been suspended.
+        let may_improve = replica.options.nodes.len() > 1 || entries.transit() > CURRENT_FOR / 2;
+        if may_improve && behind_since.is_some_and(|since| since.elapsed() > *behind_max) {
+            // If entries arrived, this replica may itself be the slow side.
+            *behind_max =
+                if before == had { CUT_OFF_MAX } else { (*behind_max * 2).min(BEHIND_MAX) };
+            return Err(FollowError::Behind);
         }
     }
 }
@@ -235,6 +251,9 @@ async fn take_catalog(
 ) -> Result<(), FollowError> {
     let refused = |error: SqlError| FollowError::Catalog(error.message);
     let objects: Objects = offload::run(|| roles::parse(catalog)).map_err(refused)?;
+    if should_try_others(database, replica, &objects) {
+        return Err(FollowError::NoRevision);
+    }
     // A lower revision is current only if the count has restarted, as after a downgrade.
     if (1..database.catalog_revision()).contains(&objects.revision)
         && replica.catalog_barrier(READ_TIMEOUT).await.map_err(refused)? > objects.revision
@@ -252,6 +271,18 @@ async fn take_catalog(
         Err(error) if seeding::is_incomplete(&shared.config.path) => Err(refused(error)),
         _ => Ok(()),
     }
+}
+
+/// Returns whether to try the other upstreams before a catalog without a revision replaces a different one that has one.
+fn should_try_others(database: &Database, replica: &Replica, received: &Objects) -> bool {
+    let own = database.shared().objects.current();
+    let may_be_older = received.revision == 0
+        && own.revision > 0
+        && offload::run(|| received.roles != own.roles || received.views != own.views);
+    let mut upstreams = replica.upstreams.lock();
+    let skips = may_be_older && upstreams.skipped + 1 < replica.options.nodes.len();
+    upstreams.skipped = if skips { upstreams.skipped + 1 } else { 0 };
+    skips
 }
 
 /// Spawns a task that marks the replica as caught up once its projections reach `target`, the upstream's positions at

@@ -35,6 +35,8 @@ pub(super) struct Upstreams {
     pub(super) writer: Option<String>,
     /// The error from the last upstream whose history diverges from this replica's log. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
+    /// The number of upstreams in a row that were left because their catalog had no revision.
+    pub(super) skipped: usize,
 }
 
 impl Replica {

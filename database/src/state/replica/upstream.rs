@@ -17,6 +17,7 @@ use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
+use tokio::time::Instant;
 use tokio_postgres::binary_copy::{BinaryCopyOutRow, BinaryCopyOutStream};
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
@@ -43,6 +44,12 @@ pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
 
 /// The timeout for establishing a connection.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The read timeout up to a stream's first catalog, which is one message of possibly many megabytes.
+const CATALOG_TIMEOUT: Duration = Duration::from_mins(1);
+
+/// The rates of two hosts' monotonic clocks may differ by one part in this many.
+const DRIFT_PARTS: u32 = 100;
 
 /// The port used for an address that specifies none.
 const PORT_DEFAULT: u16 = 7432;
@@ -109,6 +116,9 @@ pub(crate) struct Heartbeat {
     /// The milliseconds since that time, on the monotonic clocks of the senders. Older releases omit it.
     #[serde(default)]
     pub(crate) age_ms: u32,
+    /// The milliseconds since the start of the stream, on the sender's monotonic clock. Older releases omit it.
+    #[serde(default)]
+    pub(crate) sent_ms: Option<u64>,
 }
 
 /// A decoded row of the replication stream.
@@ -226,8 +236,13 @@ impl Upstream {
             "COPY (SUBSCRIBE TO rotabase.entries AFTER '{positions}') TO STDOUT (FORMAT binary)"
         );
         let types = [Type::INT4, Type::INT8, Type::INT4, Type::INT8, Type::INT8, Type::BYTEA];
-        let stream = BinaryCopyOutStream::new(self.client.copy_out(&sql).await?, &types);
-        Ok(Entries(Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE))))
+        let copy = tokio::time::timeout(CATALOG_TIMEOUT, self.client.copy_out(&sql)).await;
+        let stream = BinaryCopyOutStream::new(copy.map_err(|_| UpstreamError::Late)??, &types);
+        Ok(Entries {
+            rows: Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE)),
+            clock: SenderClock { sent_ms: 0, sent: Instant::now(), transit: Duration::ZERO },
+            has_catalog: false,
+        })
     }
 
     /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
@@ -247,19 +262,52 @@ impl Upstream {
 }
 
 /// The message stream of a subscription to `rotabase.entries`.
-pub(crate) struct Entries(Pin<Box<ReadyChunks<BinaryCopyOutStream>>>);
+pub(crate) struct Entries {
+    rows: Pin<Box<ReadyChunks<BinaryCopyOutStream>>>,
+    clock: SenderClock,
+    has_catalog: bool,
+}
 
 impl Entries {
     /// Returns the next batch of messages. Fails if none arrives within `timeout`.
     pub(crate) async fn next(&mut self, timeout: Duration) -> Result<Vec<Message>, UpstreamError> {
-        debug_assert!(self.0.size_hint().1.is_none(), "the subscription stream ended unexpectedly");
-        let rows = tokio::time::timeout(timeout, self.0.next()).await;
+        debug_assert!(
+            self.rows.size_hint().1.is_none(),
+            "the subscription stream ended unexpectedly"
+        );
+        let timeout = if self.has_catalog { timeout } else { timeout.max(CATALOG_TIMEOUT) };
+        let rows = tokio::time::timeout(timeout, self.rows.next()).await;
         let rows = rows.map_err(|_| UpstreamError::Late)?.ok_or(UpstreamError::Ended)?;
-        rows.into_iter().map(|row| message(&row?)).collect()
+        let messages = rows.into_iter().map(|row| message(&row?, &mut self.clock));
+        messages.inspect(|it| self.has_catalog |= matches!(it, Ok(Message::Catalog(..)))).collect()
+    }
+
+    /// Returns how long the last heartbeat was in transit.
+    pub(super) fn transit(&self) -> Duration {
+        self.clock.transit
     }
 }
 
-fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
+/// Converts the sender's monotonic time to this node's, so that a heartbeat's age includes its time in buffers.
+struct SenderClock {
+    /// When the last heartbeat was sent, on the sender's clock.
+    sent_ms: u64,
+    /// The same time on this node's clock.
+    sent: Instant,
+    transit: Duration,
+}
+
+impl SenderClock {
+    /// Returns when a heartbeat was sent that arrives `now`.
+    fn advance(&mut self, sent_ms: u64, now: Instant) -> Instant {
+        let passed = Duration::from_millis(sent_ms.saturating_sub(self.sent_ms));
+        self.sent += (passed + passed / DRIFT_PARTS).min(now - self.sent);
+        (self.sent_ms, self.transit) = (sent_ms, now - self.sent);
+        self.sent
+    }
+}
+
+fn message(row: &BinaryCopyOutRow, clock: &mut SenderClock) -> Result<Message, UpstreamError> {
     let malformed = || UpstreamError::Malformed("row");
     let kind = Kind::of(row.try_get(2)?).ok_or_else(malformed)?;
     let payload: &[u8] = row.try_get(5)?;
@@ -280,7 +328,9 @@ fn message(row: &BinaryCopyOutRow) -> Result<Message, UpstreamError> {
             let heartbeat: Heartbeat = serde_json::from_slice(payload).map_err(|_| malformed())?;
             let positions = heartbeat.positions.parse().map_err(|_| malformed())?;
             let age = Duration::from_millis(heartbeat.age_ms.into());
-            let began = tokio::time::Instant::now().checked_sub(age).ok_or_else(malformed)?;
+            let now = Instant::now();
+            let sent = heartbeat.sent_ms.map_or(now, |sent_ms| clock.advance(sent_ms, now));
+            let began = sent.checked_sub(age).ok_or_else(malformed)?;
             Message::Heartbeat(Proof { at: heartbeat.at, began, positions })
         }
     })
@@ -306,6 +356,18 @@ pub(super) fn address(node: &str) -> (&str, u16) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn time_in_buffers_counts_as_transit_but_drift_does_not() {
+        let start = Instant::now();
+        let mut clock = SenderClock { sent_ms: 0, sent: start, transit: Duration::ZERO };
+        for (sent_ms, arrived_ms, transit_ms) in
+            [(100, 100, 0), (200, 8201, 8000), (8300, 8300, 0), (9_000_000, 9_005_000, 0)]
+        {
+            clock.advance(sent_ms, start + Duration::from_millis(arrived_ms));
+            assert_eq!(clock.transit.as_millis(), transit_ms);
+        }
+    }
 
     #[test]
     fn addresses_split_into_host_and_port() {

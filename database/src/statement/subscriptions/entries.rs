@@ -222,6 +222,7 @@ impl ReplicationStream {
             at: proof.at,
             positions: proof.positions.to_string(),
             age_ms: u32::try_from(proof.began.elapsed().as_millis()).unwrap_or(u32::MAX),
+            sent_ms: u64::try_from(self.started.elapsed().as_millis()).ok(),
         };
         self.message(Kind::Heartbeat, None, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }
