@@ -134,3 +134,37 @@ fn lag_grows_without_a_leader_although_nothing_is_written() {
     std::thread::sleep(Duration::from_secs(1));
     assert!(cluster.node(2).metric(LAG) >= 1.0);
 }
+
+#[tokio::test]
+async fn strong_reads_of_a_replica_leave_a_paused_upstream() {
+    let cluster = leader_and_learner(&[]);
+    let upstreams = format!("{},{}", cluster.node(2).address(), cluster.node(1).address());
+    let data = cluster.directory().join("replica");
+    let replica = Server::start_on(&data, &["--replica-of", &upstreams]);
+    let (reader, count) = (TestClient::strong(&replica).await, "SELECT count(*) FROM airports");
+    assert_eq!(reader.one(count).await, "0");
+    cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA')");
+    cluster.node(2).signal("STOP");
+    assert_eq!(reader.one(count).await, "1");
+    cluster.node(2).signal("CONT");
+}
+
+#[tokio::test]
+async fn subscriptions_accept_a_token_that_covers_a_view() {
+    let cluster = Cluster::start_with(0, &[]);
+    let server = Server::start_on(&cluster.data(1), &[]);
+    let writer = TestClient::to(&server).await;
+    for (change, next) in
+        [("CREATE VIEW one AS SELECT 1", "FRA"), ("CREATE VIEW two AS SELECT 2", "MUC")]
+    {
+        writer.run(change).await;
+        let token = writer.one("SHOW rotabase.position").await;
+        assert!(token.contains("65535:"), "{token}");
+        writer.run(&format!("INSERT INTO airports (code) VALUES ('{next}')")).await;
+        let client = server.connect().await;
+        let sql = format!("COPY (SUBSCRIBE TO events AFTER '{token}') TO STDOUT");
+        let mut rows = Box::pin(client.copy_out(&sql).await.unwrap());
+        let row = rows.try_next().await.unwrap().unwrap();
+        assert!(String::from_utf8_lossy(&row).contains(next), "{row:?}");
+    }
+}
