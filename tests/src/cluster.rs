@@ -287,13 +287,22 @@ impl Cluster {
 }
 
 /// Polls `look` until it succeeds. Panics with its last error after the deadline.
-pub fn eventually<T>(what: &str, mut look: impl FnMut() -> Result<T, String>) -> T {
-    let until = Instant::now() + DEADLINE;
+pub fn eventually<T>(what: &str, look: impl FnMut() -> Result<T, String>) -> T {
+    poll(what, (Duration::from_millis(50), DEADLINE), look)
+}
+
+/// Like [`eventually`], with the caller's pause between attempts and timeout.
+pub fn poll<T>(
+    what: &str,
+    (pause, timeout): (Duration, Duration),
+    mut look: impl FnMut() -> Result<T, String>,
+) -> T {
+    let until = Instant::now() + timeout;
     loop {
         match look() {
             Ok(found) => return found,
             Err(seen) => assert!(Instant::now() < until, "not: {what}; {seen}"),
         }
-        std::thread::sleep(Duration::from_millis(50));
+        std::thread::sleep(pause);
     }
 }

@@ -92,11 +92,13 @@ async fn member_that_is_behind_rejects_no_insert_because_of_its_old_rows() {
     fill_learners_disk(&mut cluster);
     let session = TestClient::to(cluster.node(2)).await;
     session.refused(&with_id, "23505").await;
+    // After a refusal, the node's next read contacts the leaders. That would hide the old rows from the inserts below.
+    session.run("SELECT * FROM legs").await;
 
     // The deletion of an airport makes later inserts of legs wait, so it comes last.
     for (change, insert) in [
-        ("DELETE FROM legs".to_owned(), with_id),
         (format!("INSERT INTO rotations (id) VALUES ('{id}')"), format!("BEGIN; {in_rotation}")),
+        ("DELETE FROM legs".to_owned(), with_id),
         ("DELETE FROM airports".to_owned(), format!("BEGIN; {airport}")),
     ] {
         cluster.node(1).run(&change);

@@ -294,7 +294,9 @@ impl Operation {
                 }
             }
         }
-        Window { all_before, server, until }
+        // An UPDATE that leaves a zone as it is does not announce it to the other nodes.
+        let only_changes = matches!(self.plan.action, Action::Define(Object::Zone, Verb::Use));
+        Window { all_before, server, only_changes, until }
     }
 
     /// Formats the operation, with times that count from `began`.

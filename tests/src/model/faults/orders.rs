@@ -12,6 +12,8 @@ pub(super) struct Window {
     pub(super) all_before: Option<Instant>,
     /// It reflects the writes that this server acknowledged before this time.
     pub(super) server: Option<(usize, Instant)>,
+    /// Whether `all_before` omits the writes that left the observed value unchanged.
+    pub(super) only_changes: bool,
     /// It reflects no write that started after this time.
     pub(super) until: Instant,
 }
@@ -94,14 +96,16 @@ impl<'a, S: PartialEq> Orders<'a, S> {
     pub(super) fn required(&self, window: Window, differs: impl Fn(&S, &S) -> bool) -> Writes {
         let is_required = |index: &usize| {
             let write = self.writes[*index];
-            let mut edges = self.edges.iter().filter(|edge| edge.write == *index);
-            window.all_before.is_some_and(|time| is_acknowledged_before(write, time))
-                || window.server.is_some_and(|(server, time)| {
-                    write.server.number == server
-                        && is_acknowledged_before(write, time)
-                        && edges
-                            .all(|it| differs(&self.prefixes[&it.from].1, &self.prefixes[&it.to].1))
-                })
+            let is_change = || {
+                let mut edges = self.edges.iter().filter(|edge| edge.write == *index);
+                edges.all(|it| differs(&self.prefixes[&it.from].1, &self.prefixes[&it.to].1))
+            };
+            if window.all_before.is_some_and(|time| is_acknowledged_before(write, time)) {
+                return !window.only_changes || is_change();
+            }
+            window.server.is_some_and(|(server, time)| {
+                write.server.number == server && is_acknowledged_before(write, time) && is_change()
+            })
         };
         (0..self.writes.len()).filter(is_required).collect()
     }

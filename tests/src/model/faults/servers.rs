@@ -1,10 +1,10 @@
 //! The server processes, and the faults that affect them.
 
 use std::collections::BTreeMap;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::report;
-use crate::cluster::{Cluster, eventually, host};
+use crate::cluster::{Cluster, host, poll};
 use crate::command;
 use crate::model::Failure;
 use crate::model::deployment::NODES;
@@ -18,6 +18,10 @@ pub(super) const SHARDS: u16 = 2;
 
 /// The default timeouts, also for a development build. An election that a slow host causes is only a further fault.
 const TIMING: [&str; 2] = ["--set", "peer_round_trip_ms=10"];
+
+/// The pause and the timeout of a wait for new voters. Each attempt starts a process, and a new node replays the log.
+const MEMBERSHIP_WAIT: (Duration, Duration) =
+    (Duration::from_millis(300), Duration::from_secs(300));
 
 /// A reserve that no disk has.
 const FULL_DISK: [&str; 2] = ["--set", "disk_reserve=4611686018427387904"];
@@ -118,7 +122,7 @@ impl Servers {
 
     fn remove(&mut self, number: usize) {
         self.members.retain(|it| *it != number);
-        eventually(&format!("node {number} is removed"), || {
+        poll(&format!("node {number} is removed"), MEMBERSHIP_WAIT, || {
             let printed = self.cluster.command(self.members[0], &["remove", &number.to_string()]);
             // A command that failed may still have had its effect.
             let status = self.cluster.command(self.members[0], &["status"]);
@@ -134,7 +138,7 @@ impl Servers {
     /// Waits until the cluster survives the loss of any member. The leaders need not be balanced.
     fn wait_for_voters(&self) {
         let wanted = self.members.iter().map(ToString::to_string).collect::<Vec<_>>().join(",");
-        eventually(&format!("{wanted} vote in every shard"), || {
+        poll(&format!("{wanted} vote in every shard"), MEMBERSHIP_WAIT, || {
             let shards = self.cluster.shards(self.members[0]);
             shards.iter().all(|it| it.1 == wanted).then_some(()).ok_or(format!("{shards:?}"))
         });
