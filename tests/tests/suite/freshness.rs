@@ -146,9 +146,9 @@ async fn strong_reads_of_a_replica_leave_a_paused_upstream() {
     let (reader, count) = (TestClient::strong(&replica).await, "SELECT count(*) FROM airports");
     assert_eq!(reader.one(count).await, "0");
     cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA')");
-    cluster.node(2).signal("STOP");
+    cluster.node(2).signal("-STOP");
     assert_eq!(reader.one(count).await, "1");
-    cluster.node(2).signal("CONT");
+    cluster.node(2).signal("-CONT");
 }
 
 #[tokio::test]
