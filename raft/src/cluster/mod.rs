@@ -269,9 +269,9 @@ impl Cluster {
         self.inner.execute(command).await
     }
 
-    /// Returns whether every member can read [`Command::Require`] and its event.
-    pub fn supports_required_positions(&self) -> bool {
-        self.inner.control.protocol_level() >= crate::net::feature::REQUIRED_POSITIONS_VERSION
+    /// Returns whether a peer is known to lack a feature. It is `false` for a peer that never connected.
+    pub fn peer_lacks(&self, node_id: NodeId, feature: crate::Feature) -> bool {
+        self.inner.network.version_of(node_id).is_some_and(|version| version < feature.version())
     }
 
     /// Returns the members and the status of every shard.

@@ -3,10 +3,6 @@
 //! To add one, raise [`super::handshake::PROTOCOL_VERSION`] and list the feature here with that version. Check
 //! [`crate::Node::supports`] before its first message or event. The cluster raises its level by itself.
 
-/// The first protocol version with [required positions](crate::cluster::control::ClusterState::required). It is no
-/// variant of [`Feature`], because released programs can match that type exhaustively.
-pub(crate) const REQUIRED_POSITIONS_VERSION: u16 = 8;
-
 /// A kind of message or stored data that older releases cannot read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Feature {
@@ -34,6 +30,8 @@ pub enum Feature {
     CatalogAmendments,
     /// The messages that report a node's votes in all shards, for proofs of leadership.
     VoteReports,
+    /// The [required positions](crate::cluster::control::ClusterState::required) in the cluster state.
+    RequiredPositions,
 }
 
 impl Feature {
@@ -47,7 +45,7 @@ impl Feature {
             | Self::TruncatePrivilege
             | Self::Routing
             | Self::Scenarios => 7,
-            Self::CatalogAmendments | Self::VoteReports => 8,
+            Self::CatalogAmendments | Self::VoteReports | Self::RequiredPositions => 8,
         }
     }
 }

@@ -304,6 +304,12 @@ impl Network {
         self.shared.level()
     }
 
+    /// Returns a peer's protocol version, or `None` if it never connected.
+    pub(crate) fn version_of(&self, node_id: NodeId) -> Option<u16> {
+        let versions = &self.shared.peer_versions;
+        versions.by(node_id).map(|version| version.max(versions.level()))
+    }
+
     /// Records that the cluster has reached a protocol level, which never falls again.
     pub fn raise_level(&self, level: u16) {
         self.shared.peer_versions.raise_level(level);

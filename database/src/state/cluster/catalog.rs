@@ -87,7 +87,7 @@ async fn install_current(database: &Database, cluster: &Cluster) -> Result<Logge
     let awaits_founder = latest.records == 0
         && cluster.node_address().id != BOOTSTRAP_NODE
         && cluster.state().members.contains_key(&BOOTSTRAP_NODE)
-        && database.node().supports(Feature::CatalogAmendments);
+        && !cluster.peer_lacks(BOOTSTRAP_NODE, Feature::CatalogAmendments);
     if awaits_founder {
         return Err(sqlstate::unconfirmed_catalog("Node 1 has not published them yet."));
     }

@@ -16,10 +16,10 @@ use parking_lot::RwLock;
 use rotabase_engine::position::{Positions, SharedPositions};
 use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_raft::Request;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::cluster::control::{self, ClusterState};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
+use rotabase_raft::{Feature, Request};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
@@ -115,7 +115,7 @@ pub(crate) async fn announce(database: &Database, positions: &Positions) -> Resu
     let Some(cluster) = database.shared().membership() else { return Ok(()) };
     // The copies go first, so that the write nodes can continue if this node fails in between.
     write_node::time_zones::send_change(database).await;
-    if !cluster.supports_required_positions() {
+    if !database.node().supports(Feature::RequiredPositions) {
         return Ok(());
     }
     let state = store(cluster, positions).await?;
