@@ -17,7 +17,6 @@ use rotabase_queries::types::Datum;
 use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::SessionEntry;
-use crate::state::node::time_zones;
 use crate::state::session::api::{
     ExecuteOptions, Execution, Prepared, SessionApi as _, Statements,
 };
@@ -108,6 +107,9 @@ impl Session {
             if let Err(error) = self.after_write().await {
                 result = Err(error);
             }
+        } else {
+            // The error for a used idempotency key acknowledges the first attempt.
+            result = self.access.visibility.announce_time_zones().await.and(result);
         }
         if let Err(error) = &mut result {
             self.access.notices.discard_if_duplicate(earlier_notices, error);
@@ -348,12 +350,10 @@ impl Session {
 
     /// Completes a write that the statement has stored, if any, before it is acknowledged.
     pub(super) async fn after_write(&mut self) -> Result<()> {
-        let announced = match self.access.visibility.take_stored_time_zones() {
-            Some(positions) => {
-                Box::pin(time_zones::announce(&self.access.database, &positions)).await
-            }
-            None => Ok(()),
-        };
+        if self.access.transaction.open().is_none() {
+            self.access.visibility.end_write(true);
+        }
+        let announced = self.access.visibility.announce_time_zones().await;
         self.report_verdict().await;
         announced
     }
@@ -365,6 +365,9 @@ impl Session {
             self.access.visibility.note_concurrent_write();
         }
         self.fail_transaction();
+        if self.access.transaction.is_idle() {
+            self.access.visibility.end_write(false);
+        }
         self.listening.discard_requested();
     }
 

@@ -93,7 +93,11 @@ impl Session {
     fn committing_implicit(&mut self) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             let commit = async {
-                self.commit_implicit().await?;
+                if let Err(error) = self.commit_implicit().await {
+                    // The error for a used idempotency key acknowledges the first attempt.
+                    self.access.visibility.announce_time_zones().await?;
+                    return Err(error);
+                }
                 self.after_write().await
             };
             let result = guarded(pin!(commit)).await;

@@ -133,6 +133,7 @@ impl Session {
     fn transaction_ended(&mut self, committed: bool) {
         self.access.forget_definitions();
         self.access.settings.leave_transaction(committed);
+        self.access.visibility.end_write(committed);
         self.access.key.transaction_writes = false;
         clear_if_spent(&mut self.access);
         self.portals.end_transaction(committed);

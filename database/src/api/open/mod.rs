@@ -400,6 +400,7 @@ impl Database {
         crate::state::cluster::open_catalog(self, &membership).await?;
         self.spawn_task(crate::state::cluster::exchange_catalog);
         time_zones::start(self);
+        self.spawn_task(crate::state::node::time_zones::store_baseline);
         peer_messages::serve(self);
         self.spawn_task(freshness::member::keep_proving);
         let following =

@@ -21,6 +21,7 @@ use rotabase_raft::cluster::control::{self, ClusterState};
 use rotabase_raft::remote::LEADER_WAIT_TIMEOUT;
 use rotabase_raft::{Feature, Request};
 use serde::{Deserialize, Serialize};
+use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::{Database, DatabaseState};
@@ -88,16 +89,43 @@ pub(crate) async fn renew_lease(database: &Database) -> Result<()> {
     let (changes, began) =
         (&shared.time_zones, (Instant::now(), shared.config.clock.now_microseconds()));
     let is_first = changes.lease.read().is_none();
-    if is_first && !database.is_write_node() {
-        // The system shard lacks the changes of a former single node, and those of older releases. A write node gets
-        // them with its first copy.
+    database.catalog_barrier().await.map_err(|error| unconfirmed(database, error))?;
+    // A write node gets the earlier changes with its first copy.
+    if is_first && !database.is_write_node() && !has_baseline(cluster) {
         changes.positions.merge(&database.read_barrier().await?);
     }
-    database.catalog_barrier().await.map_err(|error| unconfirmed(database, error))?;
     changes.positions.merge(&cluster.state().required);
     let mut lease = changes.lease.write();
     *lease = lease.max(Some(began));
     Ok(())
+}
+
+/// Returns whether the system shard covers the changes of a former single node and of older releases, which were never
+/// announced. The first positions that it stores always include a read barrier of all shards.
+fn has_baseline(cluster: &Cluster) -> bool {
+    cluster.state().required.iter().next().is_some()
+}
+
+/// Stores the [baseline](has_baseline) once all members can read it, so that a starting node needs no data shard for its
+/// lease.
+pub(crate) async fn store_baseline(database: Database, mut stop: watch::Receiver<bool>) {
+    let Some(cluster) = database.shared().membership() else { return };
+    let storing = async {
+        while !database.is_write_node() && !has_baseline(cluster) {
+            if database.node().supports(Feature::RequiredPositions)
+                && cluster.catch_up().await.is_ok()
+                && !has_baseline(cluster)
+                && let Err(error) = announce_all(&database).await
+            {
+                tracing::debug!(%error, "could not announce the earlier time zone changes yet");
+            }
+            tokio::time::sleep(LEASE).await;
+        }
+    };
+    tokio::select! {
+        () = storing => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
 }
 
 /// Rewords the failure to read the system shard for a statement that needs time zones.
@@ -113,14 +141,22 @@ fn unconfirmed(database: &Database, mut error: SqlError) -> SqlError {
 /// Makes the later statements of all members use a committed change. It must not be acknowledged unless this succeeds.
 pub(crate) async fn announce(database: &Database, positions: &Positions) -> Result<()> {
     let Some(cluster) = database.shared().membership() else { return Ok(()) };
+    let is_supported = database.node().supports(Feature::RequiredPositions);
+    // The write may also have found a zone already set, by a change whose node failed before announcing it.
+    let mut covered = database.node().applied();
+    covered.merge(positions);
+    if is_supported && !has_baseline(cluster) {
+        covered.merge(&database.read_barrier().await.map_err(|_| unannounced())?);
+    }
+    database.shared().time_zones.positions.merge(&covered);
     // The copies go first, so that the write nodes can continue if this node fails in between.
     write_node::time_zones::send_change(database).await;
-    if !database.node().supports(Feature::RequiredPositions) {
+    if !is_supported {
         return Ok(());
     }
-    let state = store(cluster, positions).await?;
+    let state = store(cluster, &covered).await?;
     let leases_end = Instant::now() + CONFIRMATION_TIMEOUT;
-    let notice = Notice::TimeZonesChanged { positions: positions.to_string() };
+    let notice = Notice::TimeZonesChanged { positions: covered.to_string() };
     let notice = Bytes::from(serde_json::to_vec(&notice).expect("the message has only a string"));
     let others = state.members.keys().filter(|id| **id != cluster.node_address().id);
     let calls: Vec<_> = others.map(|id| database.node().call_peer(*id, notice.clone())).collect();
@@ -130,6 +166,15 @@ pub(crate) async fn announce(database: &Database, positions: &Positions) -> Resu
         tokio::time::sleep_until(leases_end).await;
     }
     Ok(())
+}
+
+/// Like [`announce`], for all committed changes.
+pub(crate) async fn announce_all(database: &Database) -> Result<()> {
+    if database.shared().is_single_node() {
+        return Ok(());
+    }
+    let committed = database.read_barrier().await.map_err(|_| unannounced())?;
+    announce(database, &committed).await
 }
 
 /// Stores the positions of a change in the system shard. Returns a state with every member that joined before.
@@ -144,12 +189,16 @@ async fn store(cluster: &Cluster, positions: &Positions) -> Result<Arc<ClusterSt
         }
         if Instant::now() >= until {
             tracing::warn!(?stored, "could not record a time zone change in the system shard");
-            return Err(error!(TRANSACTION_RESOLUTION_UNKNOWN, "could not announce the change of time zones to the other nodes")
-                .with_detail("The transaction was committed, but a node that is behind may still use the former time zones.")
-                .with_hint("Wait until all nodes are ready before you write legs at the changed airports."));
+            return Err(unannounced());
         }
         tokio::time::sleep(RETRY).await;
     }
+}
+
+fn unannounced() -> SqlError {
+    error!(TRANSACTION_RESOLUTION_UNKNOWN, "could not announce the change of time zones to the other nodes")
+        .with_detail("The transaction was committed, but a node that is behind may still use the former time zones.")
+        .with_hint("Wait until all nodes are ready before you write legs at the changed airports.")
 }
 
 /// Records another member's [`Notice`], and returns the response. Returns `None` for any other message.

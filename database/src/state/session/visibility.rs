@@ -40,6 +40,8 @@ pub(crate) struct Visibility {
     changes_time_zones: bool,
     /// The positions of a stored time zone change that has yet to be announced to the other nodes.
     stored_time_zones: Option<Positions>,
+    /// Whether a write has set time zones without storing anything. It may repeat a change that was never announced.
+    repeats_time_zones: bool,
     ahead: WriteThrottle,
     /// The last `rotabase.read_after` that was found to belong to this database's history.
     checked_read_after: Mutex<Positions>,
@@ -75,6 +77,7 @@ impl Visibility {
             defined: 0,
             changes_time_zones: false,
             stored_time_zones: None,
+            repeats_time_zones: false,
             ahead,
             checked_read_after: Mutex::default(),
         }
@@ -108,12 +111,22 @@ impl Visibility {
         }
     }
 
-    /// Returns the positions of the time zone changes that the session has stored since the last call.
-    pub(crate) fn take_stored_time_zones(&mut self) -> Option<Positions> {
-        self.stored_time_zones.take()
+    /// Records the end of a transaction, or of a statement outside one.
+    pub(crate) fn end_write(&mut self, committed: bool) {
+        self.repeats_time_zones |= std::mem::take(&mut self.changes_time_zones) && committed;
     }
 
-    /// Records that the next write changes airport time zones.
+    /// Announces the time zones that the session has committed since the last call to the other nodes.
+    pub(crate) async fn announce_time_zones(&mut self) -> Result<()> {
+        let database = &self.database;
+        match (std::mem::take(&mut self.repeats_time_zones), self.stored_time_zones.take()) {
+            (true, _) => Box::pin(time_zones::announce_all(database)).await,
+            (false, Some(positions)) => Box::pin(time_zones::announce(database, &positions)).await,
+            (false, None) => Ok(()),
+        }
+    }
+
+    /// Records that the next write sets or removes airport time zones, even if they have those values already.
     pub(crate) fn note_time_zones(&mut self) {
         self.changes_time_zones = true;
     }

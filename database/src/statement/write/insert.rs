@@ -22,7 +22,7 @@ use super::rows::{
 use super::submit::{
     not_written, note_maintenance_airports, submit, try_submit, warn_of_suspicious_values,
 };
-use super::target::target_of;
+use super::target::{is_time_zone, target_of};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::{BoundStatement, Planned};
@@ -256,6 +256,9 @@ fn upserted_rows(
     let ConflictAction::Update { assignments, defaulted, condition } = action else {
         return Err(SqlError::internal("ON CONFLICT DO UPDATE has no assignments"));
     };
+    if assignments.iter().any(|(column, _)| is_time_zone(target, *column)) {
+        access.visibility.note_time_zones();
+    }
     let time_zones = context.snapshot.time_zones()?;
     let decided_legs = access.parts.decided_legs();
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);

@@ -22,7 +22,7 @@ use super::rows::{
 use super::submit::{
     note_maintenance_airports, request_recomputation, submit, warn_of_suspicious_values,
 };
-use super::target::target_of;
+use super::target::{is_time_zone, target_of};
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
@@ -65,6 +65,14 @@ impl UpdateOrDelete<'_> {
         match self {
             Self::Update(update) => update.returning.as_ref(),
             Self::Delete(delete) => delete.returning.as_ref(),
+        }
+    }
+
+    /// Returns whether the statement sets or removes the time zones of airports.
+    fn writes_time_zones(&self, target: Target) -> bool {
+        match self {
+            Self::Update(update) => update.columns.iter().any(|it| is_time_zone(target, *it)),
+            Self::Delete(_) => target == Target::Airports,
         }
     }
 
@@ -127,6 +135,9 @@ pub(crate) async fn update_or_delete(
     }
     if matches!((work, target), (UpdateOrDelete::Update(_), Target::Legs)) {
         access.visibility.wait_for_time_zones(statement).await?;
+    }
+    if work.writes_time_zones(target) {
+        access.visibility.note_time_zones();
     }
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
