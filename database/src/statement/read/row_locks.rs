@@ -125,10 +125,12 @@ async fn lock_and_read(
             // locked.
             context.reads = None;
         }
-        let (rows, context) = collect(access, planned, context, statement).await?;
-        if input.must_repeat(planned, Some((rows.len(), &context)))? {
+        let selected = collect(access, planned, context, statement).await;
+        let found = selected.as_ref().ok().map(|(rows, context)| (rows.len(), context));
+        if input.must_repeat(planned, found)? {
             continue;
         }
+        let (rows, context) = selected?;
         let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
         if wanted.is_empty() {
             note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;

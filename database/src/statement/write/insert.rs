@@ -226,8 +226,17 @@ async fn upsert(
     }
     refuse_repeated_keys(target, &rows)?;
     let (mut context, mut locked) = (context.clone(), LockedRows::new());
+    let mut may_be_outdated = true;
     let mut changes = loop {
-        let changes = upserted_rows(access, target, &conflict.action, &rows, &context)?;
+        let changes = upserted_rows(access, target, &conflict.action, &rows, &context);
+        if changes.is_err()
+            && std::mem::take(&mut may_be_outdated)
+            && advance_after_refusal(access, statement).await?
+        {
+            context.snapshot = read_snapshot(access)?;
+            continue;
+        }
+        let changes = changes?;
         let again = locks_written(access)
             && lock_written(access, changes.locks(), &mut locked, &context.snapshot, statement)
                 .await?;
