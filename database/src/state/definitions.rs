@@ -58,9 +58,22 @@ impl Pending {
         apply(&self.views, &mut objects.views);
     }
 
-    /// Returns whether both changes affect the same role or view.
+    /// Returns whether this change drops or renames an object that a definition in `other` may refer to.
+    fn may_invalidate(&self, other: &Self) -> bool {
+        let drops_role = |name: &String| self.roles.get(name).is_some_and(Option::is_none);
+        // Only binding a query would show which views it reads.
+        let drops_view = self.views.values().any(Option::is_none);
+        other.views().any(|view| drops_view || drops_role(&view.owner))
+            || other.roles.values().flatten().any(|role| {
+                (drops_view && !role.grants.is_empty()) || role.member_of.keys().any(drops_role)
+            })
+    }
+
+    /// Returns whether both changes affect the same role or view, or one removes an object that the other may refer to.
     fn conflicts_with(&self, other: &Self) -> bool {
-        self.roles.keys().any(|name| other.roles.contains_key(name))
+        self.may_invalidate(other)
+            || other.may_invalidate(self)
+            || self.roles.keys().any(|name| other.roles.contains_key(name))
             || self.views.keys().any(|name| other.views.contains_key(name))
     }
 }
@@ -137,7 +150,7 @@ impl Objects {
 fn check_conflict(change: &Pending, objects: &Objects) -> Result<()> {
     if objects.pending.iter().any(|pending| pending.conflicts_with(change)) {
         return Err(sqlstate::conflict()
-            .with_detail("Another transaction is committing a change to the same role or view."));
+            .with_detail("Another transaction is committing a change to a related role or view."));
     }
     Ok(())
 }

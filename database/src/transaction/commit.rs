@@ -36,6 +36,7 @@ use super::open_write::{CHUNK_DEADLINE, COMMIT_DEADLINE};
 use super::row_locks::lock_rows;
 use super::submit::note_stored;
 use crate::state::blocking::blocking;
+use crate::state::node::pending_catalog::commit_check;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -198,6 +199,7 @@ async fn store_at_known_versions(
     );
     let locks_keys_locally = node.is_sole_voter() && access.settings.idempotency_key().is_none();
     let is_one_step = requests.len() <= STEP_REQUESTS_MAX
+        && access.transaction.stored_as().is_none()
         && same_shard(&requests, &shard_of)
         && (locks_keys_locally || !finished.has_unique_keys(access));
     if is_one_step {
@@ -273,6 +275,16 @@ async fn store(
     statement: &running::Statement,
 ) -> Result<Outcome, CommitFailure> {
     moves.record_progress();
+    if let Some(check) = pending_check(access) {
+        match decide(&mut write, vec![check], moves, statement).await {
+            Err(CommitFailure::Changed(error)) => {
+                let detail =
+                    "The commit took so long that its change of roles and views was discarded.";
+                return Err(error.with_detail(detail).into());
+            }
+            decided => decided?,
+        }
+    }
     if finished.has_unique_keys(access) {
         let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
         checked.map_err(|error| unstored(error, moves, statement))?;
@@ -281,6 +293,11 @@ async fn store(
     // The commit can no longer be cancelled, so that the client learns its outcome.
     let stored = write.commit(COMMIT_DEADLINE).await;
     stored.map_err(|error| unstored(error, moves, statement))
+}
+
+/// Returns the request that fails the commit if its change of roles and views has been discarded.
+pub(super) fn pending_check(access: &Access) -> Option<Request<Schedule>> {
+    commit_check(&access.database, access.transaction.stored_as()?)
 }
 
 fn unstored(

@@ -149,6 +149,11 @@ impl Transaction {
         self.stored_as.or_else(|| self.row_locks.as_ref().map(HeldRows::transaction))
     }
 
+    /// Returns the transaction's id while it commits with a pending change of roles and views.
+    pub(crate) fn stored_as(&self) -> Option<Uuid> {
+        self.stored_as
+    }
+
     /// Sets the id under which the transaction is stored, or clears it after the commit.
     pub(crate) fn store_as(&mut self, name: Option<Uuid>) {
         self.stored_as = name;

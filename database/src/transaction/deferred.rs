@@ -32,6 +32,7 @@ pub(super) async fn commit(
         let id = serial_aggregate(node.shard_of(&first.id), &|id| node.shard_of(id));
         requests.push(Request { id, expected_version: None, command: None });
     }
+    requests.extend(super::commit::pending_check(access));
     let stored = dispatch(access, Commands { requests, ..Commands::default() }, statement).await;
     stored.map(drop).map_err(|error| client_error(error, txn.deferred(), statement))
 }

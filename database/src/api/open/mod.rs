@@ -372,6 +372,8 @@ impl Database {
                 *self.shared.following.lock() = Some(task);
                 Ok(())
             }
+            // A member that is opened without its peers cannot learn the outcomes.
+            (None, None) if crate::state::cluster::is_member(self.path()) => Ok(()),
             (None, None) => resolve_pending(self, true).await,
         }
     }

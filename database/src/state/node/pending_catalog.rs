@@ -5,8 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_raft::{Feature, Request, WriteError};
 use uuid::Uuid;
 
 use super::config::COMMAND_DEADLINE;
@@ -14,7 +18,7 @@ use super::handle::Database;
 use crate::state::definitions::Pending;
 use crate::state::sqlstate;
 
-/// The age at which a pending change counts as abandoned. By then its transaction has either committed or never will.
+/// The age at which a pending change counts as abandoned. If its transaction has not committed by then, it fails.
 const SETTLED_AFTER: Duration = Duration::from_secs(60);
 
 /// Resolves the changes abandoned by sessions of other nodes or by a crash. `at_once` ignores their age, which is safe
@@ -29,6 +33,9 @@ pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Resul
         - i64::try_from(SETTLED_AFTER.as_micros()).unwrap_or(i64::MAX);
     let left = shared.objects.current().pending.clone();
     for pending in left.iter().filter(|pending| at_once || pending.since <= oldest) {
+        if !at_once && !is_stored(database, pending).await? {
+            prevent_commit(database, pending).await?;
+        }
         let is_stored = is_stored(database, pending).await?;
         tracing::warn!(
             transaction = pending.transaction,
@@ -40,10 +47,29 @@ pub(crate) async fn resolve_pending(database: &Database, at_once: bool) -> Resul
     Ok(())
 }
 
+/// Returns the request that the commit of a transaction with a pending change must include. It fails once the change
+/// counts as abandoned. Returns `None` while a member cannot read the request.
+pub(crate) fn commit_check(database: &Database, transaction: Uuid) -> Option<Request<Schedule>> {
+    let check = Request::check(AggregateId::IdempotencyKey(transaction), Version(0));
+    database.node().supports(Feature::RecordedKeys).then_some(check)
+}
+
+/// Makes the transaction's [`commit_check`] fail, because its session may only be paused or waiting for a lock.
+async fn prevent_commit(database: &Database, pending: &Pending) -> Result<()> {
+    let transaction = Uuid::parse_str(&pending.transaction).ok();
+    let Some(check) = transaction.and_then(|it| commit_check(database, it)) else { return Ok(()) };
+    let requests = vec![Request { command: Some(Command::RecordKey), ..check }];
+    match database.node().execute(requests, Metadata::default(), COMMAND_DEADLINE).await {
+        // After a mismatch, another node has stored the event.
+        Ok(_) | Err(WriteError::VersionMismatch { .. }) => Ok(()),
+        Err(error) => Err(sqlstate::write_error(error)),
+    }
+}
+
 /// Returns whether the pending change's transaction was committed, by searching the shards' logs.
 async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
-    let barrier = database.node().read_barrier(COMMAND_DEADLINE).await;
-    let barrier = barrier.map_err(sqlstate::write_error)?;
+    // A read barrier would miss a two-phase commit that is decided but has no outcomes yet.
+    let barrier = database.settled_barrier().await?;
     let unreadable = |_| SqlError::internal("could not parse the position of a transaction");
     let after: Positions = pending.after.parse().map_err(unreadable)?;
     let transaction = Uuid::parse_str(&pending.transaction).ok();
@@ -79,5 +105,9 @@ pub(crate) fn schedule_resolve_pending(database: &Database) {
             }
         }
         database.shared().settling.store(false, Ordering::Release);
+        // A change that arrived since the last check found this task still running.
+        if !database.shared().objects.current().pending.is_empty() {
+            schedule_resolve_pending(&database);
+        }
     });
 }
