@@ -170,3 +170,19 @@ async fn subscriptions_accept_a_token_that_covers_a_view() {
         assert!(String::from_utf8_lossy(&row).contains(next), "{row:?}");
     }
 }
+
+#[tokio::test]
+async fn upsert_and_row_lock_report_no_error_from_a_replaced_row() {
+    let mut cluster = leader_and_learner(&[]);
+    cluster.node(1).run("INSERT INTO airports (code, revision) VALUES ('AAA', 0)");
+    TestClient::strong(cluster.node(2)).await.run("SELECT * FROM airports").await;
+    fill_learners_disk(&mut cluster);
+    let (writer, locker) =
+        (TestClient::to(cluster.node(2)).await, TestClient::to(cluster.node(2)).await);
+    cluster.node(1).run("UPDATE airports SET revision = 1");
+    let upsert = "INSERT INTO airports (code) VALUES ('AAA') \
+                  ON CONFLICT (code) DO UPDATE SET revision = 2 / airports.revision";
+    let lock = "BEGIN; SELECT 2 / revision FROM airports WHERE code = 'AAA' FOR UPDATE";
+    let (upserted, selected) = tokio::join!(writer.attempt(upsert), locker.attempt(lock));
+    assert_eq!([upserted, selected], ["57P03"; 2]);
+}

@@ -73,6 +73,7 @@ mod object_storage;
 mod packages;
 mod panics;
 mod partitions;
+mod pending_definitions;
 mod pipelines;
 mod placement;
 mod planning_procedures;

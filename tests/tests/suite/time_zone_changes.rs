@@ -106,6 +106,19 @@ async fn node_that_cannot_receive_a_change_derives_no_offset() {
     clients[0].run(&with_offsets).await;
 }
 
+/// The node that stored the zone may have failed before it announced the change.
+#[tokio::test]
+async fn setting_the_same_zone_is_announced_unless_rolled_back() {
+    let mut cluster = start(&[]);
+    fill_learners_disk(&mut cluster);
+    let (changer, writer) =
+        (TestClient::to(cluster.node(1)).await, eventual_client(cluster.node(2)).await);
+    changer.run_all(&["BEGIN", &set_zone("Asia/Tokyo"), "ROLLBACK", &insert(2)]).await;
+    writer.run(&insert(3)).await;
+    changer.run_all(&["BEGIN", &set_zone("UTC"), "COMMIT"]).await;
+    writer.refused(&insert(4), "57P03").await;
+}
+
 /// Changes the zone while node 2 is paused, and while it is stopped.
 async fn assert_missed_changes_apply(mut cluster: Cluster) {
     let returning = |flight| format!("{} RETURNING departure_utc_offset", insert(flight));

@@ -6,8 +6,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
-use rotabase_engine::position::Positions;
-use rotabase_engine::position::Version;
+use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::{Feature, Request, WriteError};
