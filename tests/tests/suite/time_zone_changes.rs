@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use rotabase_tests::client::{TestClient, state};
-use rotabase_tests::cluster::Cluster;
+use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::{DEADLINE, Server};
 use tokio::time::timeout;
 
@@ -153,4 +153,21 @@ async fn full_node_uses_a_change_that_it_missed() {
 #[tokio::test]
 async fn write_node_uses_a_change_that_it_missed() {
     assert_missed_changes_apply(start(&["--node-type", "write"])).await;
+}
+
+#[tokio::test]
+async fn restarted_node_derives_offsets_while_a_data_shard_has_no_leader() {
+    let mut cluster = start(&[]);
+    cluster.command(1, &["voters", "1"]).expect_success();
+    eventually("node 2 is the only voter of a shard", || {
+        let shards = cluster.shards(1);
+        let has_moved = shards.iter().any(|(leader, voters, _)| leader == "2" && voters == "2");
+        has_moved.then_some(()).ok_or_else(|| format!("{shards:?}"))
+    });
+    cluster.kill(2);
+    cluster.stop(1);
+    cluster.restart(1);
+    let writer = eventual_client(cluster.node(1)).await;
+    let sql = format!("BEGIN; {} RETURNING departure_utc_offset; ROLLBACK", insert(2));
+    assert_eq!(writer.one(&sql).await, "0");
 }
