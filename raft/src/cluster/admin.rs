@@ -12,7 +12,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::{Reader, write_signed};
 use uuid::Uuid;
 
-use super::control::{Command, Member};
+use super::control::{Command, Member, Refusal};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, LoggedRows};
@@ -273,10 +273,8 @@ impl Inner {
             AdminRequest::Remove(node_id) => {
                 self.remove(node_id).await.map(|()| AdminResponse::Done)
             }
-            AdminRequest::Transfer(_, to) if !self.view.state().members.contains_key(&to) => {
-                Err(format!("node {to} is not a member of the cluster"))
-            }
             AdminRequest::Transfer(shard, to) => {
+                self.check_view(|| self.check_member(to)).await?;
                 let data = self.data.lock().clone();
                 let data = data.ok_or_else(|| "the node is starting".to_owned())?;
                 data.transfer(shard, to).await.map(|()| AdminResponse::Done)
@@ -318,6 +316,25 @@ impl Inner {
         Ok(())
     }
 
+    fn check_member(&self, node_id: NodeId) -> Result<(), String> {
+        let is_member = self.view.state().members.contains_key(&node_id);
+        if is_member { Ok(()) } else { Err(Refusal::NoMember(node_id).to_string()) }
+    }
+
+    /// Returns the cluster's protocol level, or fails if it is above a new node's `version`.
+    fn check_version(&self, version: u16) -> Result<u16, String> {
+        let state = self.view.state();
+        let has_write_nodes = !state.write_nodes.is_empty();
+        let needed = if has_write_nodes { Feature::WriteNodes.version() } else { 0 };
+        let level = self.control.protocol_level().max(state.level).max(needed);
+        if version < level {
+            return Err(format!(
+                "the cluster uses version {level} of the peer protocol, but the release of the new node supports only version {version}: upgrade it first"
+            ));
+        }
+        Ok(level)
+    }
+
     /// Admits a node whose release supports the protocol up to `version`.
     async fn admit(
         &self,
@@ -325,14 +342,6 @@ impl Inner {
         node_type: NodeType,
         version: u16,
     ) -> Result<AdminResponse, String> {
-        let has_write_nodes = !self.view.state().write_nodes.is_empty();
-        let needed = if has_write_nodes { Feature::WriteNodes.version() } else { 0 };
-        let level = self.control.protocol_level().max(needed);
-        if version < level {
-            return Err(format!(
-                "the cluster uses version {level} of the peer protocol, but the release of the new node supports only version {version}: upgrade it first"
-            ));
-        }
         let token = member.token;
         let command = match node_type {
             NodeType::Full => Command::Admit(member),
@@ -341,21 +350,19 @@ impl Inner {
                 Command::AdmitWriteNode(member)
             }
         };
-        self.run(command).await?;
+        let level = self.execute_checked(command, || self.check_version(version)).await?;
+        let find = || {
+            let state = self.view.state();
+            let admitted = state.members.iter().find(|(_, member)| member.token == token);
+            let node_id = admitted.map(|(node_id, _)| *node_id);
+            node_id.ok_or_else(|| "the node was admitted but is no longer a member".to_owned())
+        };
+        let node_id = self.check_view(find).await?;
         let state = self.view.state();
-        let admitted = state.members.iter().find(|(_, member)| member.token == token);
-        let (node_id, _) =
-            admitted.ok_or_else(|| "the node was admitted but is no longer a member".to_owned())?;
         let members =
             state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
         let (cluster, shards) = self.network.identity();
-        Ok(AdminResponse::Admitted(Admission {
-            cluster,
-            shards,
-            node_id: *node_id,
-            members,
-            level,
-        }))
+        Ok(AdminResponse::Admitted(Admission { cluster, shards, node_id, members, level }))
     }
 
     pub(super) fn status(&self) -> ClusterStatus {

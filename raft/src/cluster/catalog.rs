@@ -1,12 +1,10 @@
 //! Stores the changes of the database's catalog in the system shard, and reads them back in order. Their encoding
 //! belongs to the database layer.
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
-use rotabase_engine::entry::{CommittedEntry, Metadata};
+use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::Positions;
 use rotabase_engine::threshold::Threshold;
 
@@ -119,16 +117,7 @@ impl Cluster {
 
     /// Waits for the earlier catalog changes of all nodes, in arrival order, and until this node has received them.
     pub async fn reserve_catalog(&self) -> Result<CatalogReservation, WriteError<Control>> {
-        let mut write = self.inner.control.begin(Metadata::default());
-        let wanted = BTreeSet::from([(ClusterId, None)]);
-        let held = tokio::time::timeout(DEADLINE, write.hold(&wanted)).await;
-        let committed = match held {
-            // Nothing has been proposed, so the outcome is known.
-            Err(_) | Ok(Err(WriteError::OutcomeUnknown)) => return Err(WriteError::Deadline),
-            Ok(held) => held?,
-        };
-        self.wait_for(&committed).await?;
-        Ok(CatalogReservation(write))
+        self.inner.reserve_state().await.map(CatalogReservation)
     }
 
     /// Returns whether this node is connected to a majority of the system shard's voters.

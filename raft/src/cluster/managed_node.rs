@@ -19,16 +19,20 @@ use crate::shard::ShardStatus;
 /// How long a node may take to catch up. It outlasts an election.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(6);
 
+/// Reports whether the placement that a leader is about to act on is still the cluster's.
+pub(crate) type ConfirmPlacement<'a> = dyn Fn() -> BoxFuture<'a, bool> + Sync + 'a;
+
 /// The domain-independent interface through which the cluster manages the control node and the data node.
 pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
     /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether
-    /// any step was attempted, even if it failed.
-    fn reconcile<'a>(
+    /// any step was due.
+    fn reconcile<'a, 'c: 'a>(
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
         write_nodes: &'a Voters,
         network: &'a dyn ClusterNetwork,
+        confirm: &'a ConfirmPlacement<'c>,
     ) -> BoxFuture<'a, bool>;
 
     /// Transfers one leadership to a node not in `unfit`, if that improves the balance. Returns whether it did. A node
@@ -77,15 +81,16 @@ pub(crate) trait ManagedNode: Debug + Send + Sync + 'static {
 }
 
 impl<D: Domain> ManagedNode for Node<D> {
-    fn reconcile<'a>(
+    fn reconcile<'a, 'c: 'a>(
         &'a self,
         state: &'a ClusterState,
         voters: &'a [Voters],
         write_nodes: &'a Voters,
         network: &'a dyn ClusterNetwork,
+        confirm: &'a ConfirmPlacement<'c>,
     ) -> BoxFuture<'a, bool> {
-        manager::reconcile(self, state, voters, write_nodes, |node_id| network.reaches(node_id))
-            .boxed()
+        let reaches = |node_id| network.reaches(node_id);
+        manager::reconcile(self, state, voters, write_nodes, reaches, confirm).boxed()
     }
 
     fn balance<'a>(

@@ -28,6 +28,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::sort::SharedSort as _;
 
 use super::control::ClusterState;
+use super::managed_node::ConfirmPlacement;
 use super::voter_placement::Voters;
 use crate::node::Node;
 use crate::placement::{first_replica_id, placed_replica_id};
@@ -241,24 +242,34 @@ impl Replicas {
 }
 
 /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
-/// step was attempted, even if it failed.
+/// step was due.
 pub(super) async fn reconcile<D: Domain>(
     node: &Node<D>,
     state: &ClusterState,
     voters: &[Voters],
     write_nodes: &Voters,
     reaches: impl Fn(NodeId) -> bool + Copy,
+    confirm: &ConfirmPlacement<'_>,
 ) -> bool {
-    let mut changed = false;
+    let (mut changed, mut is_current) = (false, true);
     let mut catching_up =
         if write_nodes.is_empty() { Voters::new() } else { node.inner.nodes_catching_up() };
     for shard in node.inner.shards.iter().filter(|shard| shard.leads()) {
         let voters = voters.get(usize::from(shard.id.0));
         let wanted = TargetMembership { state, voters, write_nodes, catching_up: &catching_up };
         node.inner.pacing.set_target_voters(shard.id, wanted.voters.cloned().unwrap_or_default());
-        let step = Replicas::of(&shard).and_then(|replicas| replicas.next(wanted, reaches));
-        if let Some(step) = step {
+        let Some(replicas) = Replicas::of(&shard) else { continue };
+        if let Some(step) = replicas.next(wanted, reaches) {
             changed = true;
+            // An outdated placement would undo the steps of a former leader. Leaving a joint configuration needs none.
+            if !replicas.joint {
+                is_current = is_current && confirm().await;
+                let is_unchanged =
+                    Replicas::of(&shard).is_some_and(|it| it.index == replicas.index);
+                if !is_current || !is_unchanged {
+                    continue;
+                }
+            }
             take(node, &shard, step).await;
             if !write_nodes.is_empty() {
                 catching_up = node.inner.nodes_catching_up();

@@ -20,6 +20,7 @@
 mod admin;
 mod catalog;
 pub mod control;
+mod current_state;
 pub(crate) mod early_election;
 pub mod fitness;
 mod foreign_claim;
@@ -39,6 +40,7 @@ pub mod voter_placement;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures::FutureExt as _;
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
@@ -397,8 +399,7 @@ impl Inner {
         let Some(system) = self.control.status().pop() else { return };
         let level = self.control.protocol_level();
         // An outdated member list could lack a node of an older release.
-        if level > *raised && system.leader.is_some() && self.control.catch_up().await.is_ok() {
-            self.view.wait_for(&self.control.applied(), DEADLINE).await;
+        if level > *raised && system.leader.is_some() && self.refresh_view().await {
             self.apply_members();
             *raised = self.control.protocol_level();
             self.network.raise_level(*raised);
@@ -424,6 +425,7 @@ impl Inner {
                 self.count_shards(&state).await;
                 self.raise_level(&mut raised).await;
                 self.apply_write_nodes(&self.view.state());
+                let confirm = || self.confirm_placement(&state).boxed();
                 // Members of both types store the system shard.
                 let write_nodes = [&Voters::new(), &state.write_nodes];
                 for ((node, voters), write_nodes) in self.nodes(&state).into_iter().zip(write_nodes)
@@ -431,8 +433,9 @@ impl Inner {
                     if *self.removed.borrow() {
                         node.retire();
                     } else if !state.members.is_empty() {
-                        changed |=
-                            node.reconcile(&state, voters, write_nodes, &*self.network).await;
+                        changed |= node
+                            .reconcile(&state, voters, write_nodes, &*self.network, &confirm)
+                            .await;
                     }
                 }
                 // Balance leaders only once the voters have stopped changing.

@@ -8,17 +8,19 @@ use crate::replica::type_config::NodeId;
 impl Inner {
     /// Removes a member. The error is the reason for a refusal.
     pub(super) async fn remove(&self, node_id: NodeId) -> Result<(), String> {
-        self.check_removal(node_id)?;
+        let check = || self.check_removal(node_id);
+        self.check_view(check).await?;
         // A node that has just joined or that lags knows outdated voters, or none.
         for (node, _) in self.nodes(&self.view.state()) {
             node.catch_up().await.map_err(|error| {
                 format!("could not determine the voters of all shards ({error}): retry later")
             })?;
         }
-        self.check_removal(node_id)?;
+        check()?;
         // Transfer its leaderships first, so that clients need not wait for elections.
         self.transfer_from(node_id).await;
-        self.execute(Command::Remove(node_id)).await.map_err(|error| error.to_string())
+        // A concurrent removal may have taken another voter of the same shard.
+        self.execute_checked(Command::Remove(node_id), check).await
     }
 
     fn check_removal(&self, node_id: NodeId) -> Result<(), String> {
