@@ -85,7 +85,7 @@ pub use request::{Decided, Outcome, Request, Subject, Timeouts};
 pub use row_locks::held_rows::HeldRows;
 pub use row_locks::{LockError, Row, RowLock};
 pub use shard::ShardStatus;
-pub use storage::committed_end::committed_end;
+pub use storage::committed_end::{committed_end, names_other_nodes};
 pub use storage::directory::DirectoryStore;
 pub use transactions::key_locks::KeyLocks;
 pub use transactions::local_keys::KeyTurn;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
-use rotabase_engine::position::Positions;
+use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::threshold::Threshold;
 
 use super::control::{ClusterId, Command, Control, Event};
@@ -13,6 +13,8 @@ use super::{Cluster, DEADLINE};
 use crate::error::WriteError;
 use crate::feed::subscription::Subscription;
 use crate::request::Request;
+use crate::storage::directory::DirectoryStore;
+use crate::storage::shard_log::{read_row, resolve};
 use crate::transactions::write::Write;
 
 /// The maximum size of one event of an amendment.
@@ -45,24 +47,51 @@ impl CatalogReader {
                 break;
             }
             for (_, event) in entries.iter().flat_map(CommittedEntry::events) {
-                records.extend(self.complete(Control::decode_event(event.kind, event.payload)?));
+                let event = Control::decode_event(event.kind, event.payload)?;
+                records.extend(complete(&mut self.parts, event));
             }
         }
         Ok(records)
     }
+}
 
-    /// Returns the record that `event` completes, if any.
-    fn complete(&mut self, event: Event) -> Option<CatalogRecord> {
-        match event {
-            Event::CatalogReplaced(catalog) => Some(CatalogRecord::Replacement(catalog)),
-            Event::CatalogAmended { part, is_last } => {
-                self.parts.push(part);
-                let parts = is_last.then(|| std::mem::take(&mut self.parts))?;
-                Some(CatalogRecord::Amendment(parts.concat().into()))
-            }
-            _ => None,
+/// Returns the record that `event` completes, if any. `parts` collects an unfinished amendment.
+fn complete(parts: &mut Vec<Bytes>, event: Event) -> Option<CatalogRecord> {
+    match event {
+        Event::CatalogReplaced(catalog) => Some(CatalogRecord::Replacement(catalog)),
+        Event::CatalogAmended { part, is_last } => {
+            parts.push(part);
+            let parts = is_last.then(|| std::mem::take(parts))?;
+            Some(CatalogRecord::Amendment(parts.concat().into()))
+        }
+        _ => None,
+    }
+}
+
+/// Passes each whole catalog record in a stopped node's system shard to `apply`. Every entry counts as committed, but
+/// nothing is written.
+pub fn replay_catalog<E: From<StoreError>>(
+    control: &DirectoryStore,
+    mut apply: impl FnMut(CatalogRecord) -> Result<(), E>,
+) -> Result<(), E> {
+    let (log, shard) = (control.shard_log(), ShardId(0));
+    let Some((last, _)) = log.last(shard) else { return Ok(()) };
+    let (mut sequence, mut parts) = (0, Vec::new());
+    for index in (0..=last.0).map(LogIndex) {
+        let resolved = resolve(&*log, shard, &read_row(&*log, shard, index)?)?;
+        // An entry out of sequence is void.
+        let Some(resolved) = resolved.filter(|it| it.entry.sequence == sequence) else { continue };
+        sequence += 1;
+        if !resolved.is_in_feed() {
+            continue;
+        }
+        for event in resolved.entry.events.iter() {
+            let event =
+                Control::decode_event(event.kind, event.payload).map_err(StoreError::from)?;
+            complete(&mut parts, event).map_or(Ok(()), &mut apply)?;
         }
     }
+    Ok(())
 }
 
 /// The exclusive right to store the cluster's next catalog record. It ends when it is dropped, or with the leader's term.

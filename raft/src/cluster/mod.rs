@@ -53,7 +53,7 @@ pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
     join_as,
 };
-pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation};
+pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
 use self::fitness::LeaderFitness;
 use self::health_poll::Conditions;

@@ -1,13 +1,14 @@
-//! Finds the commit index of an offline log, for verification and for rebuilding derived data.
+//! Finds the commit index and the memberships of an offline log.
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::log::{LogRow, LogStore, RowKind};
+use rotabase_engine::log::{LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::rebuild::recorded_commit_index;
 use rotabase_engine::threshold::Threshold;
 
 use crate::node::read_replica::is_read_replica;
 use crate::replica::records;
+use crate::replica::type_config::{Membership, NodeId};
 
 /// The read size when scanning the log.
 const READ_BYTES: Threshold = Threshold::new(4 << 20, 128);
@@ -23,24 +24,45 @@ pub fn committed_end(store: &LogStore, shard: ShardId) -> Result<Option<LogIndex
 
 /// Returns whether the applied membership and all later ones have a single replica.
 fn is_single_node(store: &LogStore, shard: ShardId) -> Result<bool, StoreError> {
-    let names_one = |row: &LogRow| {
-        Ok::<_, StoreError>(records::decode_membership(&row.payload)?.nodes().count() == 1)
-    };
+    any_membership(store, shard, |it| it.nodes().count() != 1).map(|is_shared| !is_shared)
+}
+
+/// Returns whether the newest membership of some shard has a node other than `here`.
+pub fn names_other_nodes(store: &LogStore, here: NodeId) -> Result<bool, StoreError> {
+    for shard in store.shards() {
+        let mut newest = None;
+        any_membership(store, shard, |it| {
+            newest = Some(it);
+            false
+        })?;
+        if newest.is_some_and(|it| it.nodes().any(|(_, node)| node.id != here)) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Tests the applied membership and the later ones in order, and reads no further than the first match.
+fn any_membership(
+    store: &LogStore,
+    shard: ShardId,
+    mut matches: impl FnMut(Membership) -> bool,
+) -> Result<bool, StoreError> {
     let applied = store.index().applied(shard);
     if let Some(index) = applied.and_then(|applied| applied.membership)
         && let Some(row) = store.get(shard, index)?
-        && !names_one(&row)?
+        && matches(records::decode_membership(&row.payload)?)
     {
-        return Ok(false);
+        return Ok(true);
     }
     let mut next = applied.map_or(LogIndex(0), |applied| LogIndex(applied.index.0 + 1));
     loop {
         let rows = store.read(shard, next..LogIndex(u64::MAX), READ_BYTES.get())?;
-        let Some(last) = rows.last() else { return Ok(true) };
+        let Some(last) = rows.last() else { return Ok(false) };
         next = LogIndex(last.index.0 + 1);
         for row in rows.iter().filter(|row| row.kind == RowKind::Membership) {
-            if !names_one(row)? {
-                return Ok(false);
+            if matches(records::decode_membership(&row.payload)?) {
+                return Ok(true);
             }
         }
     }

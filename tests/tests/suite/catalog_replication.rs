@@ -6,7 +6,7 @@ use std::path::Path;
 use futures::future::join_all;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::command::{init, verify};
+use rotabase_tests::command::{init, rotabase, verify};
 use rotabase_tests::server::Server;
 
 /// Starts a cluster of one shard, without waiting for its voters to be placed.
@@ -139,6 +139,41 @@ async fn a_failed_write_of_the_file_keeps_no_old_role_and_is_retried() {
         fs::remove_dir(server.data().join("catalog.new")).unwrap();
         wait_for_file(server, false);
     }
+}
+
+#[tokio::test]
+async fn recovery_keeps_the_changes_that_the_file_lacks() {
+    let mut cluster = members(1);
+    let data = cluster.data(1);
+    cluster.node(1).run("CREATE ROLE leaver LOGIN; CREATE ROLE clerk LOGIN");
+    let outdated = fs::read(data.join("catalog.json")).unwrap();
+    cluster.node(1).run("DROP ROLE leaver");
+    cluster.kill(1);
+    fs::write(data.join("catalog.json"), outdated).unwrap();
+    rotabase(&["recover", "--data", data.to_str().unwrap(), "--yes"]).expect_success();
+    let recovered = Server::start_on(&data, &[]);
+    assert!(can_log_in(&recovered, "clerk").await);
+    assert!(!can_log_in(&recovered, "leaver").await);
+}
+
+#[test]
+fn a_member_without_its_system_shard_starts_only_after_recovery() {
+    let mut cluster = members(2);
+    cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA')");
+    cluster.node(2).wait_for_output("SELECT code FROM airports", "FRA");
+    for node in [2, 1] {
+        cluster.kill(node);
+        fs::remove_dir_all(cluster.data(node).join("cluster")).unwrap();
+    }
+    for node in [1, 2] {
+        let started = Server::try_start_on(&cluster.data(node), &["--peer", cluster.peer(node)]);
+        let refusal = started.unwrap_err();
+        assert!(refusal.contains("cluster\" is missing"), "{refusal}");
+    }
+    let data = cluster.data(1);
+    rotabase(&["recover", "--data", data.to_str().unwrap(), "--yes"]).expect_success();
+    let recovered = Server::start_on(&data, &["--peer", cluster.peer(1)]);
+    assert_eq!(recovered.rows("SELECT code FROM airports"), "FRA");
 }
 
 #[tokio::test]

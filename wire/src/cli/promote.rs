@@ -10,8 +10,8 @@ use super::backup::open_existing;
 use super::error::CliError;
 use super::{DataArguments, maintain, print, runtime};
 use crate::backup::{
-    ArchiveOptions, Survivor, SurvivorKind, check_archive, convert_with_archive, describe_effect,
-    inspect_directory, planned_losses,
+    ArchiveOptions, Survivor, SurvivorKind, check_archive, conversion_warnings,
+    convert_with_archive, describe_effect, inspect_directory, planned_losses,
 };
 use crate::env::{SystemClock, SystemRandom};
 use crate::units;
@@ -51,7 +51,7 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
         SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
     let archive = required_archive(&data, &survivor, arguments.backup.as_deref())?;
-    print_data_loss(&survivor, "the upstream node")?;
+    print_data_loss(&data, &survivor, "the upstream node")?;
     convert(
         &data,
         archive.as_ref(),
@@ -74,7 +74,7 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         SurvivorKind::SingleNode => return Err(already_a_database(&data)),
     }
     let archive = required_archive(&data, &survivor, None)?;
-    print_data_loss(&survivor, "other members")?;
+    print_data_loss(&data, &survivor, "other members")?;
     convert(
         &data,
         archive.as_ref(),
@@ -108,7 +108,10 @@ fn required_archive(
 }
 
 /// Prints how current the surviving data is, and which acknowledged writes may be lost.
-fn print_data_loss(survivor: &Survivor, others: &str) -> Result<(), CliError> {
+fn print_data_loss(data: &Path, survivor: &Survivor, others: &str) -> Result<(), CliError> {
+    for warning in conversion_warnings(data, survivor.kind) {
+        print(&format!("warning: {warning}"))?;
+    }
     let newest = survivor.newest.map_or_else(|| "none".to_owned(), units::show);
     match &survivor.complete {
         Some(complete) => {

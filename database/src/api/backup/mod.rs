@@ -28,8 +28,8 @@ pub use conversion::{describe_effect, name_transaction, torn_for_good};
 pub use deprecated::{Complete, Copy, CopyError, Saved, Until, Wanted, examine, make_database};
 pub use offline::take_offline;
 pub use promotion::{
-    Survivor, SurvivorKind, check_archive, convert_to_single_node, convert_with_archive,
-    inspect_directory, planned_losses,
+    Survivor, SurvivorKind, check_archive, conversion_warnings, convert_to_single_node,
+    convert_with_archive, inspect_directory, planned_losses,
 };
 pub use restore::{RestoreOptions, RestoredDatabase, restore};
 pub use rotabase_backup::{

@@ -12,9 +12,9 @@ use uuid::Uuid;
 use super::archive::{READ_BYTES, attach};
 use super::error::backup_error;
 use super::promotion::reject_write_node;
+use crate::state::cluster::newest_catalog;
 use crate::state::node::LOG_DIRECTORY;
 use crate::state::node::archive_options::ArchiveOptions;
-use crate::state::roles::ObjectStore;
 
 /// Copies the log, roles and views of a stopped node to a location without backups. As in a recovery, every entry counts
 /// as committed. A cluster can still replace such an entry, so it must never reach a backup that running nodes extend.
@@ -36,7 +36,7 @@ pub async fn take_offline(
         .with_hint("Back up a data directory to a new location."));
     }
     let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
-    let objects = ObjectStore::open(data)?.with_origins(&origins).current();
+    let objects = newest_catalog(data)?.with_origins(&origins).current();
     let catalog = serde_json::to_string(&*objects);
     let catalog = catalog.map_err(|error| SqlError::internal(error.to_string()))?;
     let (cluster, shards) = (log.identity().cluster.to_string(), log.identity().shards);

@@ -7,16 +7,19 @@ use std::sync::Arc;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
-use rotabase_raft::{DirectoryStore, NodeType};
+use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
 
 use super::archive::{attach, check_readable};
 use super::conversion::{convert, describe_effect};
 use super::restore::io_error;
-use crate::state::cluster::{CLUSTER_DIRECTORY, is_member};
+use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::state::node::archive_options::ArchiveOptions;
 use crate::state::node::completeness::CompletenessRecord;
 use crate::state::node::{FailurePolicy, LOG_DIRECTORY};
+use crate::state::replica::seeding;
+use crate::state::roles::CATALOG_FILE;
 
 /// The kind of node that a data directory belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -50,15 +53,35 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     reject_write_node(&store, data)?;
     let kind = if rotabase_raft::is_read_replica(&store)? {
         SurvivorKind::Replica
-    } else if is_member(data) {
+    } else if is_member(data) || names_other_nodes(&store, BOOTSTRAP_NODE).unwrap_or(false) {
+        // The log identifies a member that has lost its cluster state.
         SurvivorKind::Member
     } else {
         SurvivorKind::SingleNode
     };
     let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
-    let (complete, database) =
-        (CompletenessRecord::read(data), store.identity().cluster.to_string());
+    let complete = CompletenessRecord::read(data).filter(|_| !seeding::is_incomplete(data));
+    let database = store.identity().cluster.to_string();
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
+}
+
+/// Describes what a surviving directory may lack besides the latest writes.
+#[doc(hidden)]
+pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
+    let mut warnings = Vec::new();
+    if kind == SurvivorKind::Replica && seeding::is_incomplete(data) {
+        let warning = "the replica has not caught up since it was created or repaired, so writes of any age may be missing";
+        warnings.push(warning.to_owned());
+    }
+    let logged = logged_catalog(data).unwrap_or_else(|error| {
+        warnings.push(format!("roles and views may be outdated: {}", error.message));
+        None
+    });
+    if kind == SurvivorKind::Member && logged.is_none() && !data.join(CATALOG_FILE).exists() {
+        let warning = "the node has no roles or views, so the database will have only the default superuser, without a password";
+        warnings.push(warning.to_owned());
+    }
+    warnings
 }
 
 /// Fails if the log belongs to a write node, which lacks some shards.
@@ -132,7 +155,11 @@ pub async fn convert_with_archive(
         Ok(store)
     };
     let cluster = random.uuid_v7(clock.now_microseconds());
-    for transaction in convert(data, open()?, open, (cluster, clock)).await? {
+    let store = open()?;
+    if is_member(data) {
+        newest_catalog(data)?.save()?;
+    }
+    for transaction in convert(data, store, open, (cluster, clock)).await? {
         tracing::warn!("{}", describe_effect(&transaction));
     }
     failures.check()?;

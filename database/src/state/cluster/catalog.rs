@@ -128,7 +128,7 @@ pub(crate) async fn replicate_change<T>(
         // An acknowledgement would promise that this node's sessions see the change.
         return Err(replication_error(&WriteError::OutcomeUnknown));
     }
-    // `rotabase recover` reads the file. After a failure, a background task logs the error and retries.
+    // A restarted node starts from the file. After a failure, a background task logs the error and retries.
     let _ = database.shared().objects.save();
     Ok(value)
 }

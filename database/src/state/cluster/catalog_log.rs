@@ -1,13 +1,16 @@
 //! Builds a member's roles and views from the records of the system shard, in log order.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use rotabase_queries::error::Result;
-use rotabase_raft::cluster::{CatalogReader, CatalogRecord, Cluster};
+use rotabase_raft::cluster::{CatalogReader, CatalogRecord, Cluster, replay_catalog};
 use rotabase_raft::offload;
 
-use crate::state::roles::{Amendment, Objects, parse};
+use super::member::{is_member, open_control_as};
+use crate::state::node::FailurePolicy;
+use crate::state::roles::{Amendment, ObjectStore, Objects, parse};
 
 /// The catalog after some records of the log.
 #[derive(Clone, Debug)]
@@ -21,6 +24,12 @@ pub(super) struct LoggedCatalog {
 #[derive(Debug)]
 pub(crate) struct CatalogLog {
     reader: CatalogReader,
+    replay: Replay,
+}
+
+/// The result of the records so far.
+#[derive(Debug)]
+struct Replay {
     catalog: LoggedCatalog,
     /// The latest replacement and its revision, if it is not applied yet. A log of an earlier release has one for each
     /// change, and only the last needs parsing.
@@ -29,8 +38,7 @@ pub(crate) struct CatalogLog {
 
 impl CatalogLog {
     pub(super) fn new(cluster: &Cluster) -> Self {
-        let catalog = LoggedCatalog { objects: Arc::new(Objects::empty()), records: 0 };
-        Self { reader: cluster.read_catalog(), catalog, replacement: None }
+        Self { reader: cluster.read_catalog(), replay: Replay::new() }
     }
 
     /// Applies all records that this node has received. It is cancel safe, and starts over after an error.
@@ -39,17 +47,52 @@ impl CatalogLog {
             *self = Self::new(cluster);
             return Err(error);
         }
-        Ok(self.catalog.clone())
+        Ok(self.replay.catalog.clone())
     }
 
     async fn apply_received(&mut self) -> Result<()> {
         loop {
             let records = self.reader.read().await?;
             if records.is_empty() {
-                return self.apply_replacement();
+                return self.replay.apply_replacement();
             }
-            offload::run(|| records.into_iter().try_for_each(|record| self.apply(record)))?;
+            offload::run(|| records.into_iter().try_for_each(|record| self.replay.apply(record)))?;
         }
+    }
+}
+
+/// Returns the catalog in a stopped node's system shard, or `None` if it has none.
+pub(crate) fn logged_catalog(data: &Path) -> Result<Option<Arc<Objects>>> {
+    if !is_member(data) {
+        return Ok(None);
+    }
+    let store = open_control_as(data, &FailurePolicy::poison(), None)?;
+    let mut replay = Replay::new();
+    let replayed = replay_catalog(&store, |record| replay.apply(record));
+    store.close();
+    replayed?;
+    replay.apply_replacement()?;
+    Ok((replay.catalog.records > 0).then_some(replay.catalog.objects))
+}
+
+/// Opens the newest catalog of a stopped node without saving it. A member's file can be behind its system shard.
+pub(crate) fn newest_catalog(data: &Path) -> Result<ObjectStore> {
+    let store = ObjectStore::open(data)?;
+    match logged_catalog(data) {
+        Ok(Some(logged)) if logged.revision >= store.current().revision => {
+            store.install(logged);
+        }
+        Ok(_) => {}
+        // A corrupt system shard must not prevent the rescue of the data.
+        Err(error) => tracing::warn!(%error, "could not read the system shard's roles and views"),
+    }
+    Ok(store)
+}
+
+impl Replay {
+    fn new() -> Self {
+        let catalog = LoggedCatalog { objects: Arc::new(Objects::empty()), records: 0 };
+        Self { catalog, replacement: None }
     }
 
     fn apply(&mut self, record: CatalogRecord) -> Result<()> {

@@ -15,7 +15,7 @@ use rotabase_raft::cluster::{
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
 use rotabase_raft::type_config::{NodeAddress, NodeId};
-use rotabase_raft::{DirectoryStore, NodeConfig, NodeType};
+use rotabase_raft::{DirectoryStore, NodeConfig, NodeType, is_read_replica, names_other_nodes};
 use tokio::net::TcpListener;
 
 use super::options::PeerOptions;
@@ -125,6 +125,7 @@ async fn open_data(
     };
     let store = open_log(config, reserve, failures, (!exists).then(new))?;
     let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+    check_cluster_state(&store, &config.path, node_id)?;
     if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
         let message = format!("data directory \"{data}\" already contains a database");
@@ -143,6 +144,22 @@ async fn open_data(
     }
     let Identity { cluster, shards } = store.log_store().identity();
     Ok((store, Admission { cluster, shards, node_id, members: Vec::new(), level: 0 }))
+}
+
+/// Fails if a member has lost its system shard. A new one would lack the node's vote, and node 1 would found the cluster
+/// a second time.
+fn check_cluster_state(store: &DirectoryStore, data: &Path, node_id: NodeId) -> Result<()> {
+    let log = store.log_store();
+    if is_member(data) || is_read_replica(log)? || !names_other_nodes(log, node_id)? {
+        return Ok(());
+    }
+    let missing = data.join(CLUSTER_DIRECTORY);
+    Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the cluster state in \"{}\" is missing", missing.display())
+        .with_detail(format!("The log belongs to node {node_id} of a cluster with other members."))
+        .with_hint(format!(
+            "If its disk is not mounted, mount it. Otherwise run `rotabase cluster remove {node_id}`, and join with a \
+             new data directory. If the cluster has lost its quorum for good, use `rotabase recover`."
+        )))
 }
 
 /// Requests admission from `seed`, retrying until it accepts or rejects this node.
@@ -253,7 +270,7 @@ fn open_control(
     open_control_as(data, failures, is_new.then_some(Identity { cluster, shards: 1 }))
 }
 
-fn open_control_as(
+pub(super) fn open_control_as(
     data: &Path,
     failures: &FailurePolicy,
     create: Option<Identity>,

@@ -23,6 +23,7 @@ pub(crate) use catalog::{
     MemberCatalog, catch_up, exchange_catalog, follow, open_catalog, replicate_change,
     wait_for_roles,
 };
+pub(crate) use catalog_log::{logged_catalog, newest_catalog};
 pub use log_repair::is_marked_for_repair;
 pub(crate) use log_repair::{clear_repair_marker, has_repair_source, mark_for_repair, repair_log};
 #[expect(deprecated, reason = "released programs use this name")]

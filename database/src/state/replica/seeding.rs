@@ -6,17 +6,20 @@ use std::path::Path;
 
 use rotabase_queries::error::{Result, SqlError};
 
+use crate::state::node::completeness::CompletenessRecord;
+
 const MARKER_FILE: &str = "SEEDING";
 
 /// Sets the marker durably. Called before the log is created, or truncated by a repair.
 pub(crate) fn begin(data: &Path) -> Result<()> {
+    CompletenessRecord::forget(data);
     let created = File::create(data.join(MARKER_FILE)).and_then(|_| File::open(data)?.sync_all());
     created.map_err(|error| {
         SqlError::from_file_error("could not mark the replica as incomplete", &error)
     })
 }
 
-pub(super) fn is_incomplete(data: &Path) -> bool {
+pub(crate) fn is_incomplete(data: &Path) -> bool {
     data.join(MARKER_FILE).exists()
 }
 
