@@ -271,3 +271,20 @@ fn archived_log_entries_remain_readable() {
     restore(&backup, &world.path("restored"), &[]).expect_success();
     assert!(Server::start_on(&world.path("restored"), &[]).run(EVERYTHING) == everything);
 }
+
+#[test]
+fn promote_claims_no_completeness_for_a_replica_under_repair() {
+    let (upstream, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let data = directory.path().join("replica");
+    let replica = Server::start_on(&data, &["--replica-of", &upstream.address()]);
+    eventually("the replica has caught up", || {
+        let is_complete = data.join("complete.json").exists() && !data.join("SEEDING").exists();
+        is_complete.then_some(()).ok_or_else(|| replica.log())
+    });
+    drop(replica);
+    let report = || rotabase(&["promote", "--data", data.to_str().unwrap()]).out;
+    assert!(report().contains("is complete"));
+    std::fs::write(data.join("SEEDING"), "").unwrap();
+    let report = report();
+    assert!(report.contains("writes of any age") && !report.contains("is complete"), "{report}");
+}

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::rotabase;
 use rotabase_tests::load::WriteLog;
 
 /// Returns the number of shards that each node votes in, according to node `asked`.
@@ -100,4 +101,24 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
     assert!(!needed.success && needed.err.contains("drain the node first"), "{needed:?}");
     cluster.node(2).run("INSERT INTO airports (code) VALUES ('FRA');");
     assert_eq!(cluster.node(1).run("SELECT code FROM airports;"), "FRA\n");
+}
+
+#[test]
+fn concurrent_removals_leave_a_quorum() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    for from in ["1", "2"] {
+        let to = cluster.add().to_string();
+        cluster.command(1, &["move-shard", "0", from, &to]).expect_success();
+    }
+    let ask = |node: usize, removed| {
+        let peer = cluster.peer(node).to_owned();
+        std::thread::spawn(move || rotabase(&["cluster", "remove", removed, "--peer", &peer]))
+    };
+    let results = [ask(1, "4"), ask(2, "5")].map(|it| it.join().unwrap());
+    assert!(results.iter().any(|it| it.success), "{results:?}");
+    eventually("the shard accepts writes", || {
+        let sql = "INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING;";
+        let inserted = cluster.node(3).psql_with(&["-v", "ON_ERROR_STOP=1"], sql);
+        if inserted.success { Ok(()) } else { Err(inserted.err) }
+    });
 }
