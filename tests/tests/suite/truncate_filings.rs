@@ -33,6 +33,27 @@ fn files_load_whole_after_truncate() {
 }
 
 #[test]
+fn a_concurrent_import_keeps_or_loses_its_legs_together_with_their_filings() {
+    let server = Server::start();
+    let copy = |flight| {
+        let record = Record::daily(flight, ("02NOV26", "08NOV26"), (480, 540));
+        let file = ssim::file("RB", "02NOV26", "08NOV26", &[record]);
+        format!("COPY ssim FROM STDIN;\n{file}\\.\n")
+    };
+    let imports: String = (1..=20).map(copy).collect();
+    for truncate in ["TRUNCATE legs", "TRUNCATE legs, airports", "BEGIN; TRUNCATE legs; COMMIT"] {
+        let script = format!("{truncate};\n{COUNTS};\n").repeat(20);
+        let output = std::thread::scope(|scope| {
+            scope.spawn(|| server.psql(&imports));
+            server.psql(&script).out
+        });
+        let counts: Vec<_> = output.lines().filter_map(|line| line.split_once('|')).collect();
+        assert_eq!(counts.len(), 20, "{output}");
+        assert!(counts.iter().all(|(legs, filed)| legs == filed), "{truncate}: {counts:?}");
+    }
+}
+
+#[test]
 fn undo_restores_the_filings_and_a_deleted_leg_stays_deleted() {
     let server = Server::start_sharded();
     import_both(&server);

@@ -22,7 +22,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::statement::bind::plan_part;
-use crate::statement::read::wait_until_latest;
+use crate::statement::read::{locks_written, wait_until_latest};
 use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
 use crate::transaction::{Access, Commands, newest_snapshot, submit};
 
@@ -38,11 +38,9 @@ pub(crate) async fn truncate(
         let table = plan_part(access, bound, statement, Bound::Delete(delete.clone())).await?;
         if delete.table.schema().name == Target::Legs.table() {
             wait_until_latest(access, statement).await?;
-            if newest_snapshot(access)?.has_filings()? {
-                let truncated = Box::pin(TruncateLegs(&table).store(access, statement)).await;
-                truncated.map_err(|error| error.into_sql_error(statement))?;
-                continue;
-            }
+            let truncated = Box::pin(TruncateLegs(&table).store(access, statement)).await;
+            truncated.map_err(|error| error.into_sql_error(statement))?;
+            continue;
         }
         if needs_open_write(&table.bound) && access.transaction.open().is_none() {
             in_one_write(access, &table, Vec::new(), statement).await?;
@@ -54,7 +52,8 @@ pub(crate) async fn truncate(
     Ok(Execution::Done("TRUNCATE TABLE".to_owned()))
 }
 
-/// The DELETE of all legs, followed by the removal of all filings.
+/// The DELETE of all legs, followed by the removal of all filings. Both steps read one snapshot, so that a concurrent
+/// import keeps or loses its legs together with their filings.
 struct TruncateLegs<'s>(&'s Arc<BoundStatement>);
 
 impl TruncateLegs<'_> {
@@ -67,8 +66,16 @@ impl TruncateLegs<'_> {
         if access.transaction.open().is_none() {
             return open_write::in_one_write(access, statement, self).await;
         }
-        update_or_delete(access, self.0, statement, Vec::new()).await?;
-        let requests = clear_filings(newest_snapshot(access)?, statement).await?;
+        if locks_written(access) {
+            // Waiting for row locks advances the snapshot. The DELETE below finds only the legs added meanwhile.
+            update_or_delete(access, self.0, statement, Vec::new()).await?;
+        }
+        let snapshot = newest_snapshot(access)?;
+        access.parts.begin(snapshot.clone());
+        let deleted = update_or_delete(access, self.0, statement, Vec::new()).await;
+        access.parts.end();
+        deleted?;
+        let requests = clear_filings(snapshot, statement).await?;
         let commands = Commands { requests, computed: true, ..Commands::default() };
         submit(access, commands, statement).await.map(drop)
     }
@@ -82,7 +89,6 @@ impl Attempt for TruncateLegs<'_> {
         access: &mut Access,
         statement: &running::Statement,
     ) -> AttemptResult<()> {
-        // Both steps read one snapshot, so that a concurrent import keeps or loses its legs together with their filings.
         let snapshot = newest_snapshot(access).map_err(failed)?;
         access.parts.begin(snapshot.clone());
         let deleted =
