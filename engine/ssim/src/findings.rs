@@ -7,6 +7,8 @@ use super::error::{ERRORS_MAX, Fault, SsimError, SsimRefused, SsimWarning};
 #[derive(Debug)]
 pub(super) struct Findings {
     strict: bool,
+    /// Whether a leg without a date variation may depart before the previous leg arrives.
+    pub(super) allows_early_departures: bool,
     /// The number of the current record.
     record: u64,
     errors: Vec<SsimError>,
@@ -17,7 +19,15 @@ pub(super) struct Findings {
 
 impl Findings {
     pub(super) fn new(strict: bool) -> Self {
-        Self { strict, record: 0, errors: Vec::new(), count: 0, last: None, warnings: Vec::new() }
+        Self {
+            strict,
+            allows_early_departures: false,
+            record: 0,
+            errors: Vec::new(),
+            count: 0,
+            last: None,
+            warnings: Vec::new(),
+        }
     }
 
     pub(super) fn is_strict(&self) -> bool {

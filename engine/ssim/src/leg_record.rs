@@ -294,7 +294,7 @@ fn check_connection(
         return Ok(());
     }
     let fault = Fault::field(record, 44, 47, "E324", "departure: before the previous leg arrives");
-    if fields.departure.days.is_none() {
+    if fields.departure.days.is_none() && !findings.allows_early_departures {
         // This is ambiguous: the leg may belong to the previous day's flight, or its period may be that of the first
         // leg.
         return Err(fault);

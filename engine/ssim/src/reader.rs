@@ -103,6 +103,12 @@ impl SsimReader {
         }
     }
 
+    /// Reads a leg that departs before the previous leg arrives as it is written, for a caller that reports such legs.
+    #[doc(hidden)]
+    pub fn allow_early_departures(&mut self) {
+        self.findings.allows_early_departures = true;
+    }
+
     /// Parses the next chunk, and passes the legs of each completed record to `sink`. After a bad record no more legs
     /// are produced, and the caller must discard the earlier ones.
     pub fn feed(&mut self, bytes: &[u8], sink: &mut impl FnMut(Leg)) {

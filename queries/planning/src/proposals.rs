@@ -73,17 +73,23 @@ pub(super) fn through_proposals(input: &ChainInput<'_>) -> Vec<Proposal> {
 /// Returns the leg that continues `leg`, among `candidates` of its flight and day in departure order.
 ///
 /// Legs inserted with SQL often keep the default leg sequence, so any later departure from the arrival airport counts.
-/// The next leg by sequence is preferred, and counts even if it departs too early.
+/// The next leg by sequence is preferred, and counts even if it departs too early. A departure while `leg` is in the air
+/// counts last.
 fn continuation(legs: &[Leg], leg: &Leg, candidates: impl Iterator<Item = usize>) -> Option<usize> {
     let is_same_variation = |next: &Leg| next.itinerary_variation == leg.itinerary_variation;
     let is_next_in_sequence = |next: &Leg| {
         is_same_variation(next) && leg.leg_sequence.checked_add(1) == Some(next.leg_sequence)
     };
+    let is_after_arrival = |next: &Leg| next.block.departure() >= leg.block.arrival();
+    let is_later_in_variation =
+        |next: &Leg| is_same_variation(next) && next.block.departure() > leg.block.departure();
     let continues = |next: &Leg| {
         next.designator.departure_airport == leg.arrival_airport
-            && (next.block.departure() >= leg.block.arrival() || is_next_in_sequence(next))
+            && (is_after_arrival(next) || is_later_in_variation(next) || is_next_in_sequence(next))
     };
-    let rank = |next: &Leg| (!is_next_in_sequence(next), !is_same_variation(next));
+    let rank = |next: &Leg| {
+        (!is_next_in_sequence(next), !is_after_arrival(next), !is_same_variation(next))
+    };
     candidates.filter(|at| continues(&legs[*at])).min_by_key(|at| rank(&legs[*at]))
 }
 

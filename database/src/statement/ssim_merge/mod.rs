@@ -79,6 +79,8 @@ pub(crate) struct LoadOptions {
     pub(crate) ssim: SsimOptions,
     pub(crate) overwrite: bool,
     pub(crate) replace: bool,
+    /// Whether `rotabase check` loads the file, and will report its impossible through stops.
+    pub(crate) is_check: bool,
 }
 
 /// Reads an SSIM file and sends the commands that merge it into the schedule. Returns the number of dated legs in the
@@ -91,7 +93,7 @@ pub(crate) fn load(
     entry: &Entry,
     cancel: &Cancel,
 ) -> Result<u64> {
-    let (mut records, summary) = read(reader, options.ssim, entry, cancel)?;
+    let (mut records, summary) = read(reader, options, entry, cancel)?;
     if options.replace {
         check_whole(&summary)?;
     }
@@ -135,11 +137,14 @@ pub(crate) fn load(
 /// Parses all records of a file.
 fn read(
     mut reader: Box<dyn Read + Send>,
-    options: SsimOptions,
+    options: &LoadOptions,
     entry: &Entry,
     cancel: &Cancel,
 ) -> Result<(Vec<SsimRecord>, SsimSummary)> {
-    let mut ssim = SsimReader::new(options);
+    let mut ssim = SsimReader::new(options.ssim);
+    if options.is_check {
+        ssim.allow_early_departures();
+    }
     let mut records = Vec::new();
     let mut sink = |record| records.push(record);
     let mut buffer = vec![0; READ_BYTES];

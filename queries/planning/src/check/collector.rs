@@ -133,6 +133,12 @@ pub(super) fn ground_time(leg: &Leg, next: &Leg) -> i64 {
     next.block.departure().0.saturating_sub(leg.block.arrival().0)
 }
 
+/// Returns whether two legs belong to the same flight and day of origin.
+pub(super) fn is_through_stop(leg: &Leg, next: &Leg) -> bool {
+    let dated_flight = |leg: &Leg| (leg.designator.flight, leg.designator.day_of_origin);
+    dated_flight(leg) == dated_flight(next)
+}
+
 /// Formats the magnitude of a duration, as in `10 minutes`.
 pub(super) fn minutes(microseconds: i64) -> String {
     let length = microseconds.saturating_abs();

@@ -5,6 +5,8 @@
 //! | `overlaps` | Overlapping legs of one airplane, which cannot be stored in a rotation |
 //! | `violations` | The rows of `schedule_violations` |
 //! | `links` | Through stops and onward flights that no airplane can fly as filed |
+//! | `onward` | Onward flights that have already left, or do not depart |
+//! | `returns` | Return flights that leave too early |
 //! | `offsets` | UTC offsets that contradict a time zone |
 //! | `fleets` | The airplanes that each type needs, and its unbalanced airports |
 
@@ -13,8 +15,10 @@ mod collector;
 mod fleets;
 mod links;
 mod offsets;
+mod onward;
 mod overlaps;
 mod report;
+mod returns;
 mod trace;
 mod violations;
 
@@ -76,6 +80,7 @@ pub fn check(
     let chained = chain_legs(&input);
     cancel.check()?;
     links::check(&input, &chained, &open, &mut found);
+    returns::check(&input, &chained, &open, &mut found);
 
     Ok(ScheduleReport {
         findings: found.finish(),

@@ -108,6 +108,56 @@ fn other_broken_links_are_warnings() {
     }
 }
 
+/// Returns the findings of a file with the given content.
+fn findings_of(name: &str, text: &str, status: i32) -> Value {
+    let folder = Folder::new();
+    folder.write(name, text);
+    folder.json(&format!("{name} --min-ground-time 30"), status)["findings"].take()
+}
+
+#[test]
+fn a_type_change_hides_no_short_turn() {
+    for (file, kind) in
+        [("short-through-stop.ssim", "through_stop"), ("short-onward-turn.ssim", "onward_turn")]
+    {
+        let findings = findings_of(file, &content(file).replacen("320Y", "321Y", 1), 1);
+        assert_eq!(each(&findings, "kind"), [kind, "type_change"]);
+    }
+}
+
+#[test]
+fn a_negative_through_stop_is_a_violation() {
+    let ssim = content("short-through-stop.ssim").replace("MUC09050905", "MUC08500850");
+    let sheet = "Flight,Date,From,To,STD UTC,STA UTC\n\
+        X1100,2027-03-01,FRA,MUC,08:00,09:00\nX1100,2027-03-01,MUC,FCO,08:50,10:00\n";
+    for (name, text) in [("early.ssim", ssim.as_str()), ("early.csv", sheet)] {
+        let message = "X1100 FRA-MUC arrives 10 minutes after X1100 MUC-FCO departs";
+        assert_eq!(each(&findings_of(name, text, 1), "message"), [message]);
+    }
+}
+
+#[test]
+fn the_days_of_a_series_distinguish_a_missed_onward_flight_from_a_night_stop() {
+    let daily = content("short-onward-turn.ssim").replace("MUC09000900", "MUC17101710");
+    assert_eq!(findings_of("daily.ssim", &daily, 0), json!([]));
+    let findings = findings_of("gap.ssim", &daily.replace("1234567", "123 567"), 1);
+    let message = "X1100 FRA-MUC arrives 480 minutes after X1101 MUC-FRA departs";
+    assert_eq!(each(&findings, "message"), [message]);
+    assert_eq!(findings[0]["days"].as_array().unwrap().len(), 6);
+}
+
+#[test]
+fn a_return_before_the_arrival_is_named_and_hides_no_short_turn() {
+    let sheet = "Flight,Date,From,To,STD UTC,STA UTC\n\
+        RB1,2027-03-01,FRA,MUC,08:00,09:00\nRB2,2027-03-01,MUC,FRA,08:40,09:40\n\
+        RB1,2027-03-03,FRA,MUC,08:00,09:00\nRB2,2027-03-03,MUC,FRA,09:10,10:10\n";
+    let expected = [
+        "RB1 FRA-MUC arrives 20 minutes after RB2 MUC-FRA departs",
+        "RB1 FRA-MUC to RB2 MUC-FRA has 10 minutes at MUC, but needs 30 minutes",
+    ];
+    assert_eq!(each(&findings_of("returns.csv", sheet, 0), "message"), expected);
+}
+
 #[test]
 fn an_offset_is_compared_with_the_stored_or_else_the_known_zone() {
     let (folder, file) = (Folder::new(), arguments("summer-offset-in-winter.ssim"));

@@ -52,6 +52,8 @@ fn an_unbalanced_type_has_no_fleet_size() {
     let Some(report) = report(LONG_HAUL, &[], 0) else { return };
     assert!(report.contains("Type 772: unknown"), "{report}");
     assert!(report.contains("CDG has 194 arrivals and 175 departures"), "{report}");
+    assert!(report.contains("XX977 RUN-CDG (10 days, 2005-"), "{report}");
+    assert!(report.contains("Type AT7: at least 2 airplanes"), "{report}");
     // An airplane is delivered from Seattle on the first day.
     assert!(!report.contains("SEA has"), "{report}");
 }

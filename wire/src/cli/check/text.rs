@@ -164,11 +164,13 @@ impl Style {
         let legs = counted(fleet.legs, "leg", "legs");
         if let Some(needed) = fleet.airplanes_needed {
             let airplanes = counted(needed, "airplane", "airplanes");
-            let idle = (needed > 2 * fleet.busy_at_peak).then(|| {
-                let busy = counted(fleet.busy_at_peak, "is", "are");
-                format!(". At most {busy} busy at once, so positioning flights may be missing")
-            });
-            return vec![format!("{name}: {airplanes} for {legs}{}", idle.unwrap_or_default())];
+            if needed <= 2 * fleet.busy_at_peak {
+                return vec![format!("{name}: {airplanes} for {legs}")];
+            }
+            let busy = counted(fleet.busy_at_peak, "airplane", "airplanes");
+            return vec![format!(
+                "{name}: at least {busy} for {legs}. Positioning flights may be missing: without them it takes {airplanes}"
+            )];
         }
         let limit = self.limit(AIRPORTS_MAX);
         let mut lines =
@@ -182,17 +184,11 @@ impl Style {
     fn airport(self, unbalanced: &UnbalancedAirport) -> String {
         let UnbalancedAirport { airport, arrivals, departures, flights, .. } = unbalanced;
         let lack = if arrivals > departures { "no departure after" } else { "no arrival before" };
-        let flight = |series: &Series| {
-            if self.is_verbose || flights.len() == 1 {
-                return self.series(series);
-            }
-            format!("{} ({})", series.message, counted(series.days.len(), "day", "days"))
-        };
         format!(
             "{airport} has {} and {}: {lack} {}",
             counted(arrivals, "arrival", "arrivals"),
             counted(departures, "departure", "departures"),
-            listed(flights.iter().map(flight), self.limit(LISTED_MAX))
+            listed(flights.iter().map(|it| self.series(it)), self.limit(LISTED_MAX))
         )
     }
 

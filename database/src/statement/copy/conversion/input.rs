@@ -87,7 +87,8 @@ impl CopyConverter {
         let SsimLoad { horizon, overwrite, replace, strict } = &self.copy.options.ssim;
         let horizon = self.date_option(horizon.as_deref())?;
         let ssim = SsimOptions { horizon, strict: *strict, ..SsimOptions::default() };
-        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace })
+        let is_check = self.output.trace.is_some();
+        Ok(LoadOptions { ssim, overwrite: *overwrite, replace: *replace, is_check })
     }
 
     fn date_option(&self, text: Option<&str>) -> Result<Option<DayOfOrigin>> {

@@ -1,0 +1,120 @@
+//! Reports the filed onward flights that have left before the arrival, or that do not depart at all.
+//!
+//! An onward flight has no date, so one that leaves too early looks like a wait for the next day's departure. The days
+//! of the whole series show which of the two is meant.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AggregateId, AirportCode, FlightId, Leg, LegId, OnwardFlight};
+use rotabase_values::datetime::{DAY, MINUTE};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::collector::{Collector, ground_time, is_through_stop, minutes, route};
+use super::report::FindingKind;
+use crate::{ChainInput, ChainedLegs};
+
+/// If an onward flight leaves at most this long before the arrival, the wait for the next one is no usual night stop.
+const NEAR_MISS_MAX: i64 = 6 * 60 * MINUTE;
+
+/// The departures of one onward flight from one airport, and the times of the arrivals that name it.
+#[derive(Default)]
+struct Movements<'i> {
+    departures: BTreeMap<i64, &'i Leg>,
+    arrivals: BTreeSet<i64>,
+}
+
+/// An arrival, and a departure of its onward flight in the 12 hours before it.
+struct Miss<'i> {
+    leg: &'i Leg,
+    onward: OnwardFlight,
+    earlier: &'i Leg,
+    /// Whether the flight does not depart again within a day of the arrival.
+    lacks_departure: bool,
+    /// Whether no other arrival turns to the earlier departure.
+    lacks_arrival: bool,
+}
+
+/// Checks the onward flights of the `open` legs. Returns the legs whose onward flight is an earlier departure than the
+/// one that chaining has tried.
+pub(super) fn check(
+    input: &ChainInput<'_>,
+    chained: &ChainedLegs,
+    open: &FxHashSet<LegId>,
+    found: &mut Collector<'_>,
+) -> FxHashSet<LegId> {
+    let unmatched = chained.broken.iter().filter(|link| link.next_leg.is_none());
+    let unmatched: FxHashSet<LegId> = unmatched.map(|link| input.legs[link.leg].id).collect();
+    let times = || input.legs.iter().map(|leg| leg.block.departure().0);
+    let (start, end) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
+    let movements = movements(input);
+    let mut series: BTreeMap<_, Vec<Miss<'_>>> = BTreeMap::new();
+    for leg in input.legs.iter().filter(|leg| open.contains(&leg.id)) {
+        let Some(onward) = (input.filed)(leg).onward else { continue };
+        let place = (onward.flight, leg.arrival_airport);
+        let Movements { departures, arrivals } = &movements[&place];
+        let arrival = leg.block.arrival().0;
+        let layover_end = arrival.saturating_add((i64::from(onward.layover) + 1) * DAY);
+        let may_follow_the_schedule = layover_end > end && !departures.is_empty();
+        let lacks_departure = unmatched.contains(&leg.id) && !may_follow_the_schedule;
+        let missed = departures.range(arrival.saturating_sub(DAY / 2)..arrival).next_back();
+        match missed.filter(|(_, it)| onward.layover == 0 && !is_through_stop(leg, it)) {
+            Some((&time, &earlier)) => {
+                let day_before = time.saturating_sub(DAY);
+                let lacks_arrival =
+                    day_before >= start && arrivals.range(day_before..=time).next().is_none();
+                let key = (leg.designator.flight, place, arrival - time);
+                let miss = Miss { leg, onward, earlier, lacks_departure, lacks_arrival };
+                series.entry(key).or_default().push(miss);
+            }
+            None if lacks_departure => report_missing(leg, onward, found),
+            None => {}
+        }
+    }
+    let mut late = FxHashSet::default();
+    for ((.., missed_by), misses) in series {
+        let is_near = missed_by <= NEAR_MISS_MAX;
+        let means_earlier =
+            misses.iter().any(|it| it.lacks_departure) && misses.iter().any(|it| it.lacks_arrival);
+        for Miss { leg, onward, earlier, lacks_departure, .. } in misses {
+            if means_earlier || (is_near && lacks_departure) {
+                found.add_short_turn(FindingKind::OnwardTurn, (leg, earlier), 0);
+                late.insert(leg.id);
+            } else if lacks_departure {
+                report_missing(leg, onward, found);
+            } else if is_near {
+                report_wait(leg, earlier, found);
+            }
+        }
+    }
+    late
+}
+
+fn movements<'i>(input: &ChainInput<'i>) -> FxHashMap<(FlightId, AirportCode), Movements<'i>> {
+    let mut places: FxHashMap<_, Movements<'i>> = FxHashMap::default();
+    for leg in input.legs {
+        if let Some(onward) = (input.filed)(leg).onward {
+            let place = places.entry((onward.flight, leg.arrival_airport)).or_default();
+            place.arrivals.insert(leg.block.arrival().0);
+        }
+    }
+    for leg in input.legs {
+        let key = (leg.designator.flight, leg.designator.departure_airport);
+        if let Some(place) = places.get_mut(&key) {
+            place.departures.insert(leg.block.departure().0, leg);
+        }
+    }
+    places
+}
+
+fn report_wait(leg: &Leg, earlier: &Leg, found: &mut Collector<'_>) {
+    let (from, to, late) = (route(leg), route(earlier), minutes(ground_time(leg, earlier)));
+    let message = format!("{from} misses {to} by {late}, and waits a day for it");
+    found.add(FindingKind::OnwardMissing, message, leg, Some(earlier));
+}
+
+fn report_missing(leg: &Leg, onward: OnwardFlight, found: &mut Collector<'_>) {
+    let (from, to, airport) = (route(leg), AggregateId::Flight(onward.flight), leg.arrival_airport);
+    let when = if onward.layover == 0 { "within a day" } else { "after the layover" };
+    let message = format!("{from} should turn to {to}, which does not leave {airport} {when}");
+    found.add(FindingKind::OnwardMissing, message, leg, None);
+}

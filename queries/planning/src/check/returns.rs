@@ -1,0 +1,70 @@
+//! Reports the return flights that leave too early for the airplane of their outbound flight.
+//!
+//! Chaining names a short turn only if it raises the fleet size, so another fault at the airport can hide it. This
+//! module judges each pair of flights with adjacent numbers by itself, and also if the two cross in the air.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_values::datetime::DAY;
+use rustc_hash::FxHashSet;
+
+use super::collector::{Collector, ground_time, is_through_stop};
+use super::report::FindingKind;
+use crate::{ChainInput, ChainedLegs};
+
+/// An airplane that waits longer than this for a return flight counts as a spare.
+const NIGHT_STOP_MAX: i64 = DAY / 2;
+
+/// Reports the pairs of `open` legs whose return flight needs a spare airplane on most days.
+pub(super) fn check(
+    input: &ChainInput<'_>,
+    chained: &ChainedLegs,
+    open: &FxHashSet<LegId>,
+    found: &mut Collector<'_>,
+) {
+    let (mut continued, mut has_airplane) = (FxHashSet::default(), FxHashSet::default());
+    for pair in chained.rotations.iter().flat_map(|rotation| rotation.windows(2)) {
+        let (leg, next) = (&input.legs[pair[0]], &input.legs[pair[1]]);
+        if is_through_stop(leg, next) {
+            continued.insert(leg.id);
+        }
+        if ground_time(leg, next) <= NIGHT_STOP_MAX {
+            has_airplane.insert(next.id);
+        }
+    }
+    let order = |leg: &Leg| {
+        (leg.designator.departure_airport, leg.arrival_airport, leg.block.departure().0)
+    };
+    let mut legs: Vec<&Leg> = input.legs.iter().filter(|leg| open.contains(&leg.id)).collect();
+    legs.sort_unstable_by_key(|leg| order(leg));
+    let mut series: BTreeMap<_, Vec<(&Leg, &Leg)>> = BTreeMap::new();
+    for &leg in &legs {
+        if continued.contains(&leg.id) || (input.filed)(leg).onward.is_some() {
+            continue;
+        }
+        let (from, to, departure) = order(leg);
+        let ready = leg.block.arrival().0.saturating_add((input.minimum)(leg));
+        let later = &legs[legs.partition_point(|it| order(it) <= (to, from, departure))..];
+        let mut too_early = later.iter().take_while(|it| order(it) < (to, from, ready));
+        if let Some(&next) = too_early.find(|it| are_paired(leg, it)) {
+            let key = (leg.designator.flight, to, ground_time(leg, next));
+            series.entry(key).or_default().push((leg, next));
+        }
+    }
+    for turns in series.into_values() {
+        let covered = turns.iter().filter(|(_, next)| has_airplane.contains(&next.id)).count();
+        if 2 * covered < turns.len() {
+            for (leg, next) in turns {
+                found.add_short_turn(FindingKind::ReturnTurn, (leg, next), (input.minimum)(leg));
+            }
+        }
+    }
+}
+
+fn are_paired(leg: &Leg, next: &Leg) -> bool {
+    let number = |leg: &Leg| leg.designator.flight.number.get();
+    leg.carrier() == next.carrier()
+        && leg.aircraft_type == next.aircraft_type
+        && number(leg).abs_diff(number(next)) == 1
+}
