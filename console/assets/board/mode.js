@@ -1,5 +1,6 @@
 // The time mode: UTC, or the local time at each station. It applies to the axis, the legs, the forms and the other pages.
 
+import { ApiError } from './fetch.js';
 import { localDay } from './go.js';
 import { look } from './theme.js';
 import { Zone } from './time.js';
@@ -13,19 +14,50 @@ const LIFETIME = 365 * 24 * 60 * 60;
 /** The `localStorage` key of the time zone that the user has chosen for the axis in local mode. */
 const ZONE = 'rotabase.zone';
 
+/** Selects the known time zones of the schedule's airports that have no stored one, with the busiest first. */
+const FALLBACK_ZONES = `SELECT code, time_zone FROM (SELECT code, legs FROM unregistered_airports
+    UNION ALL SELECT code, 0 FROM airports WHERE time_zone IS NULL) a JOIN known_airports USING (code) ORDER BY legs DESC, code`;
+
+/** @type {Map<string, { zone: string|null }>} */
+export const fallbackZones = new Map();
+
+/** @type {Promise<void>|null} */
+let loading = null;
+
+/**
+ * Loads `fallbackZones` once. The query reads all legs, so it waits until local times are wanted. After a failure, the
+ * axis keeps its zone, and the next call tries again unless the role lacks a privilege.
+ * @param {Board} board
+ */
+export function loadFallbackZones(board) {
+    loading ??= board.remote.rows(FALLBACK_ZONES).then(rows => {
+        for (const [code, zone] of rows) if (code && zone) fallbackZones.set(code, { zone });
+        if (fallbackZones.size) board.dispatchEvent(new Event('lines'));
+    }, error => {
+        if (!(error instanceof ApiError && error.sqlstate.startsWith('42'))) loading = null;
+    });
+    return loading;
+}
+
 /** Returns whether the user last chose local times, on any page. */
 export const prefersLocal = () => document.cookie.split('; ').includes(`${COOKIE}=local`);
 
 /**
- * Returns the time zone of the axis in local mode: the chosen one, or else the one that most airports have.
- * @param {Board} board
+ * Returns the time zone that most airports have, if any has one.
+ * @param {ReadonlyMap<string, { zone: string|null }>} airports
  */
-export function localZone(board) {
+function commonZone(airports) {
     /** @type {Map<string, number>} */
     const counts = new Map();
-    for (const { zone } of board.airports.values()) if (zone) counts.set(zone, (counts.get(zone) ?? 0) + 1);
-    return localStorage.getItem(ZONE) ?? [...counts].sort((a, b) => b[1] - a[1])[0]?.[0] ?? 'UTC';
+    for (const { zone } of airports.values()) if (zone) counts.set(zone, (counts.get(zone) ?? 0) + 1);
+    return [...counts].sort((a, b) => b[1] - a[1])[0]?.[0];
 }
+
+/**
+ * Returns the time zone of the axis in local mode: the chosen one, or else the most common stored or known one.
+ * @param {Board} board
+ */
+export const localZone = board => localStorage.getItem(ZONE) ?? commonZone(board.airports) ?? commonZone(fallbackZones) ?? 'UTC';
 
 /**
  * Sets and stores the time mode.

@@ -5,7 +5,7 @@ import { attachFilters } from './filters.js';
 import { attachFind } from './find.js';
 import { PRESETS, activePreset, goToDay, goToNow, localDay, zoom } from './go.js';
 import { menu } from './menu.js';
-import { localZone, setMode } from './mode.js';
+import { fallbackZones, loadFallbackZones, localZone, setMode } from './mode.js';
 import { button, make } from './page.js';
 import { look } from './theme.js';
 import { DAY, HOUR, dayOf, daysName, isoDay } from './time.js';
@@ -113,6 +113,9 @@ function attachMode(board) {
     const element = button('Local time', () => setMode(board, !look.isLocal), 'Show and enter the local time at each station instead of UTC, on all pages');
     board.addEventListener('lines', () => {
         element.setAttribute('aria-pressed', String(look.isLocal));
+        if (look.isLocal && board.isRead) void loadFallbackZones(board);
+        // An open form has labelled its times with the current zone.
+        if (document.querySelector('dialog[open]')) return;
         // The airports are loaded after the mode is set.
         if (look.isLocal && look.zone.name === 'UTC' && localZone(board) !== 'UTC') setMode(board, true);
     });
@@ -128,7 +131,7 @@ function attachZone(board) {
     const fill = () => {
         /** @type {Map<string, string[]>} */
         const zones = new Map([['UTC', []]]);
-        for (const [code, { zone }] of board.airports) {
+        for (const [code, { zone }] of [...board.airports, ...fallbackZones]) {
             if (zone) zones.set(zone, [...zones.get(zone) ?? [], code]);
         }
         const own = Intl.DateTimeFormat().resolvedOptions().timeZone;
@@ -144,6 +147,7 @@ function attachZone(board) {
     let isClicked = false;
     for (const name of ['pointerdown', 'keydown']) select.addEventListener(name, () => (isClicked = name === 'pointerdown'));
     select.addEventListener('change', () => isClicked && board.surface.focus({ preventScroll: true }));
+    for (const name of ['pointerenter', 'focus']) select.addEventListener(name, () => void loadFallbackZones(board));
     board.addEventListener('lines', fill);
     board.key('Z', 'time zone', () => select.focus());
     fill();

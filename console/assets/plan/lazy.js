@@ -1,5 +1,7 @@
 // Loads the dialogs on first use, so that they do not delay the first bar.
 
+import { loadFallbackZones } from '../board/mode.js';
+import { look } from '../board/theme.js';
 import { report } from './messages.js';
 import { loadKnownZones } from './zones.js';
 
@@ -13,7 +15,7 @@ let loaded = null;
  * @param {import('../board/board.js').Board} board
  */
 export async function loadDialogs(board) {
-    [loaded] = await Promise.all([import('./dialogs/index.js'), loadKnownZones(board)]);
+    [loaded] = await Promise.all([import('./dialogs/index.js'), loadKnownZones(board), look.isLocal && look.zone.name === 'UTC' && loadFallbackZones(board)]);
     return loaded;
 }
 
