@@ -26,8 +26,19 @@ pub(super) struct MissingAirport {
     offsets: String,
 }
 
-/// Returns the unregistered airports, or none if the role cannot register them.
-pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, SqlError> {
+/// The unregistered airports that a form offers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Offer {
+    All,
+    /// Those that gain legs in the open transaction.
+    WithNewLegs,
+}
+
+/// Returns unregistered airports, or none if the role cannot register them.
+pub(super) async fn read(
+    session: &mut Session,
+    offer: Offer,
+) -> Result<Vec<MissingAirport>, SqlError> {
     const MAY_REGISTER: &str = concat!(
         "SELECT 1 WHERE has_table_privilege('airports', 'SELECT')
         AND ",
@@ -41,21 +52,27 @@ pub(super) async fn read(session: &mut Session) -> Result<Vec<MissingAirport>, S
         return Ok(Vec::new());
     }
     let rows = inspected(session, Side::After, AIRPORTS, &[]).await?;
-    let airports: Vec<[String; 2]> = rows.into_iter().map(values).collect();
+    let counted_legs = |[code, legs]: [String; 2]| (code, legs.parse::<u64>().unwrap_or(0));
+    let mut airports: Vec<_> = rows.into_iter().map(values).map(counted_legs).collect();
+    if offer == Offer::WithNewLegs && !airports.is_empty() {
+        let rows = inspected(session, Side::Before, AIRPORTS, &[]).await?;
+        let before: BTreeMap<_, _> = rows.into_iter().map(values).map(counted_legs).collect();
+        airports.retain(|(code, legs)| before.get(code).is_none_or(|earlier| legs > earlier));
+    }
     if airports.is_empty() {
         return Ok(Vec::new());
     }
-    let codes = || airports.iter().map(|[code, _]| code.as_str());
+    let codes = || airports.iter().map(|(code, _)| code.as_str());
     let mut zones = known_zones(session, array(codes())).await?.unwrap_or_default();
     let codes = array(codes().take(AIRPORTS_MAX));
     let offsets: Vec<[String; 3]> =
         inspected(session, Side::After, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
-    let airport = |[code, legs]: [String; 2]| {
+    let airport = |(code, legs): (String, u64)| {
         let own = offsets.iter().filter(|[airport, ..]| *airport == code);
         let own: Vec<String> =
             own.map(|[_, minutes, at]| format!("{minutes}@{}", time::instant(at))).collect();
         let zone = zones.remove(&code).unwrap_or_default();
-        MissingAirport { code, legs: legs.parse().unwrap_or(0), zone, offsets: own.join(" ") }
+        MissingAirport { code, legs, zone, offsets: own.join(" ") }
     };
     Ok(airports.into_iter().map(airport).collect())
 }
@@ -72,7 +89,7 @@ pub(super) async fn known_zones(
 
 /// Renders the form for the stored schedule.
 pub(super) async fn part(Reader(visit): Reader, headers: HeaderMap) -> Response {
-    let airports = visit.work(settings(), |session| Box::pin(read(session))).await;
+    let airports = visit.work(settings(), |session| Box::pin(read(session, Offer::All))).await;
     let body = airports.map(|airports| html! { section data-part { (form(&airports.value)) } });
     layout::part(&visit, &headers, "/data", "Unregistered airports", body).await
 }

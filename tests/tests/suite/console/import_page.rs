@@ -84,8 +84,13 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     assert_eq!(asked(&server, stored), "2026-11-02|2026-11-25|1.3....|08:00:00|8");
 
     browser.press("Data");
-    choose(&browser, &directory, "second.ssim", &open_ended(490));
+    asked(&server, "DELETE FROM airports");
+    let file = open_ended(490);
+    let (truncated, _) = file.split_once("\n5").unwrap();
+    choose(&browser, &directory, "second.ssim", &format!("{truncated}\n"));
     set_horizon(&browser);
+    browser.wait_for_text("trailer");
+    assert!(!browser.text().contains("Register 2 airports"), "no airport gains legs");
     assert_eq!(series(&browser), [row("Current", "08:00|09:00"), row("New", "08:10|09:10")]);
     browser.click("#accept");
     browser.wait_for_text("The file was imported");

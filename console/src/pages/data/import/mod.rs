@@ -33,7 +33,7 @@ use crate::exchange::upload::{Upload, with_location};
 use crate::format::{Address, checksum, counted, grouped};
 use crate::pages::common::{Reader, layout, preview, wording};
 use crate::pages::data::missing_airports;
-use crate::pages::data::missing_airports::MissingAirport;
+use crate::pages::data::missing_airports::{MissingAirport, Offer};
 use crate::sessions::{AuthenticatedRequest, Settings, settings};
 
 /// The figures of an outcome that [`losses`] shows.
@@ -239,7 +239,7 @@ async fn apply(
     let mut unassigned = Unassigned::default();
     if has_legs(&report) {
         unassigned = Unassigned::read(session).await?;
-        missing_airports = missing_airports::read(session).await?;
+        missing_airports = missing_airports::read(session, Offer::WithNewLegs).await?;
         before = flights::read(session, Side::Before, &carriers).await?;
     }
     if before.is_some() {
@@ -343,10 +343,8 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
 }
 
 fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: bool) -> Markup {
-    // Collapse the format warnings of an SSIM file, which concern its author. Other warnings concern the planner.
-    let (collapsed, shown): (Vec<_>, Vec<_>) = notices
-        .iter()
-        .partition(|it| report.format == Format::Ssim && it.notice.severity == Severity::Warning);
+    let is_about_airports =
+        |it: &TypedNotice| it.notice.error.table.as_deref() == Some("unregistered_airports");
     // The figures and the columns repeat most notices about sheets. One with a hint needs attention.
     let is_harmless = |it: &&TypedNotice| {
         let is_about_sheets = !report.sheets.is_empty() && it.outcome.is_none();
@@ -354,18 +352,16 @@ fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: boo
             it.notice.severity != Severity::Warning && it.notice.error.hint.is_none();
         Topic::Reading.is_of(&it.notice.error) || (is_about_sheets && is_plain_notice)
     };
-    let (readings, shown): (Vec<_>, Vec<_>) = shown.into_iter().partition(is_harmless);
+    let (readings, shown): (Vec<_>, Vec<_>) =
+        notices.iter().filter(|it| !is_about_airports(it)).partition(is_harmless);
     html! {
         @for it in shown {
             @let error = &it.notice.error;
-            @if error.table.as_deref() == Some("unregistered_airports") { @if !offers_airports { p.notice { (error.message) } } }
-            @else if it.outcome.is_none() { (layout::notice(it)) }
+            @if it.outcome.is_none() { (layout::notice(it)) }
             @else if let Some(detail) = &error.detail { details { summary { "Legs that become unassigned" } p.detail { (detail) } } }
         }
         @if !readings.is_empty() { details { summary { "How the file was read" } @for it in readings { (layout::notice(it)) } } }
-        @if !collapsed.is_empty() {
-            details { summary { (counted(collapsed.len(), "warning")) } @for it in collapsed { (layout::notice(it)) } }
-        }
+        @for it in notices.iter().filter(|it| !offers_airports && is_about_airports(it)) { p.quiet { (it.notice.error.message) } }
     }
 }
 
