@@ -102,7 +102,7 @@ impl Leg {
 #[serde(rename_all = "snake_case")]
 enum Loss {
     Cancelled,
-    /// The leg loses its aircraft or its rotation, or is added without a rotation.
+    /// The leg loses its aircraft or its rotation.
     Unassigned,
 }
 
@@ -110,7 +110,7 @@ impl Loss {
     fn between(before: Option<&Leg>, after: Option<&Leg>) -> Option<Self> {
         let Some(after) = after else { return Some(Self::Cancelled) };
         let is_opened =
-            after.rotation.is_empty() && before.is_none_or(|it| !it.rotation.is_empty());
+            after.rotation.is_empty() && before.is_some_and(|it| !it.rotation.is_empty());
         let loses_aircraft =
             after.aircraft.is_empty() && before.is_some_and(|it| !it.aircraft.is_empty());
         (is_opened || loses_aircraft).then_some(Self::Unassigned)
@@ -241,6 +241,7 @@ impl LegChanges {
             (None, None) => return,
             (None, Some(after)) => {
                 self.counts.added += 1;
+                self.placements.added_unassigned += usize::from(after.rotation.is_empty());
                 self.counts.open += usize::from(after.rotation.is_empty());
                 &after.departure
             }

@@ -33,6 +33,7 @@ pub(crate) struct Fact {
 /// The numbers of legs that end up without an aircraft, on another one, or only in another rotation. No leg counts twice.
 #[derive(Default)]
 pub(super) struct Placements {
+    pub(super) added_unassigned: usize,
     pub(super) unassigned: usize,
     pub(super) reassigned: usize,
     pub(super) moved: usize,
@@ -120,24 +121,45 @@ fn retimed(legs: &LegCounts) -> String {
     format!("retimed ({largest}{end}{})", shift(legs.shift))
 }
 
+/// Returns the phrases for the cancelled or unassigned legs, and for the other changed legs.
+fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
+    let Placements { added_unassigned, unassigned, reassigned, moved, ref aircraft } = *placements;
+    // Only a leg that exists in both states can count in several kinds.
+    let updated = legs.total - legs.added - legs.cancelled;
+    let is_total_evident =
+        [unassigned, legs.retimed, reassigned, moved, legs.edited].contains(&updated);
+    let (retimed, edited) = if legs.retimed == updated && legs.edited == updated {
+        (retimed(legs) + " and edited", 0)
+    } else {
+        (retimed(legs), legs.edited)
+    };
+    let added = match added_unassigned {
+        0 => "added".to_owned(),
+        count if count == legs.added => "added (unassigned)".to_owned(),
+        count => format!("added ({} unassigned)", grouped(count)),
+    };
+    let mut lost =
+        phrases(&[(legs.cancelled, "leg", "cancelled"), (unassigned, "leg", "left unassigned")]);
+    let mut kept = phrases(&[(legs.added, "leg", added.as_str())]);
+    if added_unassigned > 0 {
+        lost.append(&mut kept);
+    }
+    kept.extend(phrases(&[
+        (legs.retimed, "leg", retimed.as_str()),
+        (reassigned, "leg", aircraft.verb(reassigned == 1).as_str()),
+        (moved, "leg", if moved == 1 { "changes rotation" } else { "change rotation" }),
+        (edited, "leg", "edited"),
+        (if is_total_evident { 0 } else { legs.total }, "leg", "in total"),
+    ]));
+    [lost, kept]
+}
+
 /// Returns the phrases for the lost legs, and for all other changed objects.
 fn of_objects(counts: &Counts, placements: &Placements, additions: &Additions) -> [Vec<String>; 2] {
     let Counts { legs, rotations, .. } = counts;
-    let Placements { unassigned, reassigned, moved, ref aircraft } = *placements;
-    let (retimed, changes_aircraft) = (retimed(legs), aircraft.verb(reassigned == 1));
-    let lost = [(legs.cancelled, "leg", "cancelled"), (unassigned, "leg", "left unassigned")];
-    let kept = [
-        (legs.added, "leg", "added"),
-        (legs.retimed, "leg", retimed.as_str()),
-        (reassigned, "leg", changes_aircraft.as_str()),
-        (moved, "leg", if moved == 1 { "changes rotation" } else { "change rotation" }),
-        (legs.edited, "leg", "edited"),
-    ];
-    // A leg can count in several kinds, so their sum is not the total.
-    let is_total_evident = lost.iter().chain(&kept).any(|it| it.0 == legs.total);
+    let [lost, kept] = of_legs(legs, placements);
     let [added, deleted] = additions.periods;
     let others = [
-        (if is_total_evident { 0 } else { legs.total }, "leg", "in total"),
         (rotations.added, "rotation", "added"),
         (rotations.deleted, "rotation", "deleted"),
         (rotations.renamed, "rotation", "renamed"),
@@ -149,7 +171,7 @@ fn of_objects(counts: &Counts, placements: &Placements, additions: &Additions) -
         (deleted, "maintenance period", "deleted"),
         (counts.periods.saturating_sub(added + deleted), "maintenance period", "changed"),
     ];
-    [phrases(&lost), [phrases(&kept), phrases(&others)].concat()]
+    [lost, [kept, phrases(&others)].concat()]
 }
 
 /// Returns the number and the noun of each kind of violation that occurs.

@@ -123,10 +123,7 @@ fn editing_writes_only_the_changed_fields() {
     // The STA follows the STD, and a new destination breaks the continuity.
     browser.press("Edit");
     enter_values(&browser, &[("time_mode", "utc"), ("std", "05:00"), ("to", "DOH")]);
-    assert_eq!(
-        save_as_previewed(&server, &browser, "1 leg retimed (−1:00) · 1 leg edited"),
-        [1, 1, 0]
-    );
+    assert_eq!(save_as_previewed(&server, &browser, "1 leg retimed (−1:00) and edited"), [1, 1, 0]);
     assert!(flight(&server, 156).starts_with("2026-10-19|FRADOH|19 05:00|19 11:00|351|C|D-A\n"));
 
     browser.press("Edit");

@@ -157,7 +157,7 @@ fn a_series_is_copied_and_cancelled_from_the_flights_page() {
     preview(&browser, "14 legs added");
     enter_values(&browser, &[("flight", "RB102A"), ("period_to", "2026-11-29"), ("rate", "2")]);
     assert_eq!(
-        save_and_return(&server, &browser, "14 legs left unassigned · 14 legs added · no new"),
+        save_and_return(&server, &browser, "14 legs added (unassigned) · no new"),
         [14, 0, 0]
     );
     let weeks = "SELECT DISTINCT extract(week FROM day_of_origin) FROM open_legs WHERE suffix = 'A' ORDER BY 1";

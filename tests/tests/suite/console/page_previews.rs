@@ -258,7 +258,6 @@ fn losses_come_first_and_are_listed_in_a_large_change() {
         ("1 leg left unassigned", true),
         ("1 new station mismatch", true),
         ("56 legs added", false),
-        ("59 legs in total", false),
     ];
     assert_eq!(
         effects["facts"],

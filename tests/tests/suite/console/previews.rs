@@ -87,18 +87,23 @@ impl State {
 
 /// Reads the numbers of [`State::changes_to`] from a text such as `9 legs retimed · 2 new short turns`.
 pub(super) fn numbers_in(text: &str) -> [usize; 3] {
-    let mut numbers = [0; 3];
+    let (mut numbers, mut updated, mut total) = ([0; 3], 0, None);
     for part in text.split(" · ") {
         let Some((count, rest)) = part.split_once(' ') else { continue };
         let Ok(count) = count.replace(',', "").parse::<usize>() else { continue };
         if rest.starts_with("leg") {
-            numbers[0] = numbers[0].max(count);
+            match rest.split(' ').nth(1) {
+                Some("added" | "cancelled") => numbers[0] += count,
+                Some("in") => total = Some(count),
+                _ => updated = count.max(updated),
+            }
         } else if rest.starts_with("new ") {
             numbers[1] += count;
         } else if rest.ends_with(" resolved") {
             numbers[2] += count;
         }
     }
+    numbers[0] = total.unwrap_or(numbers[0] + updated);
     numbers
 }
 

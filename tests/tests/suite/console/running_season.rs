@@ -35,6 +35,7 @@ fn imported() -> (Server, Browser) {
     browser.click("#decision:not([hidden]) #accept");
     browser.wait(&format!("{BOARD}.drawn().legs.length"));
     browser.press("Local time");
+    browser.wait("document.querySelector('select.zone').value === 'Europe/Rome'");
     (server, browser)
 }
 
@@ -80,7 +81,8 @@ fn a_new_destination_and_a_new_weekday_are_stored_at_the_previewed_local_times()
         &[("flight", "RB7"), ("from", "BZO"), ("to", "VIE"), ("std", "0900"), ("sta", "1010")],
     );
     enter_values(&browser, &[("period_from", &first), ("period_to", &last)]);
-    preview(&browser, "36 legs added");
+    assert_eq!(preview(&browser, "36 legs added"), "36 legs added (unassigned) · no new violation");
+    assert!(!browser.text().contains("become unassigned"));
     keep_picture(&browser, "destination");
     assert!(!browser.text().contains("SQL"));
     save_with_times(&server, &browser, "flight_number = 7", "09:00|10:10");
@@ -135,7 +137,7 @@ fn forms_ask_for_an_unknown_zone_and_offsets_follow_a_new_date_or_airport() {
     enter_values(&browser, &[("date", "2030-07-15")]);
     preview(&browser, "Choose the time zone of XXA");
     enter_values(&browser, &[("zone_XXA", "Europe/Vienna"), ("from", "VIE")]);
-    preview(&browser, "1 leg edited");
+    preview(&browser, "and edited");
     save_with_times(&server, &browser, NEW_LEG, "VIE–XXA|09:00|10:10");
 
     // A leg's own offset takes precedence over the known zone, as in an import.
