@@ -42,6 +42,8 @@ pub struct ConsoleOptions {
     pub directory: Option<PathBuf>,
     /// Whether the database is the temporary one of `rotabase check`, which has one user and one node.
     pub is_temporary: bool,
+    /// The violations in the report of `rotabase check`, which also covers legs without a rotation.
+    pub reported_violations: Vec<String>,
 }
 
 /// The state that all requests share.

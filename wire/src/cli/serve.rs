@@ -232,10 +232,12 @@ impl ConsoleServer {
         database: &Database,
         config: &Config,
         random: Arc<dyn Random>,
+        reported_violations: Vec<String>,
     ) -> Result<Self, CliError> {
         let listener = bind(free_port(config.http)).await?;
         let port = listener.local_addr().map_or(0, |address| address.port());
-        let options = ConsoleOptions { is_temporary: true, ..console_options(config) };
+        let options =
+            ConsoleOptions { is_temporary: true, reported_violations, ..console_options(config) };
         let console = Console::new(database.clone(), options, random, port);
         let metrics = Arc::new(Metrics::default());
         let health = start_health(database, &metrics);
@@ -349,6 +351,7 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
         proofs: [config.auth_local, config.auth_remote].map(proof),
         directory: config.console_directory.clone(),
         is_temporary: false,
+        reported_violations: Vec::new(),
     }
 }
 

@@ -116,10 +116,19 @@ pub(super) async fn status(visit: &AuthenticatedRequest, has_violations: bool) -
     }
     items.dedup_by(|one, other| one.0 == other.0);
     let mismatches = count(visit, MISMATCHES).await.unwrap_or(0);
+    let options = visit.console.options();
+    let reported = &options.reported_violations;
     html! {
+        @if !reported.is_empty() {
+            details open[!has_violations] {
+                summary { b { "The check found violations in the files" } }
+                ul { @for line in reported { li { (line) } } }
+                p.quiet { "This report includes legs without a rotation, and does not follow your edits." }
+            }
+        }
         @if !items.is_empty() {
             div.notice.unchecked {
-                p { b { @if has_violations { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
+                p { b { @if has_violations || !reported.is_empty() { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
                 ul { @for item in &items { li { (item) } } }
             }
         } @else if !has_violations {

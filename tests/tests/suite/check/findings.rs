@@ -74,6 +74,18 @@ fn assignments_rotations_and_messages_can_cause_an_overlap() {
 }
 
 #[test]
+fn the_console_shows_violations_of_legs_without_a_rotation() {
+    let folder = Folder::new();
+    let mut child = folder.spawn(&format!("{} --board", arguments("short-onward-turn.ssim")));
+    let (port, key) = super::console(&mut child);
+    let cookie = super::log_in(port, &key).unwrap_or_default();
+    let page = super::ask(port, "GET", "/violations", &[("Cookie", &cookie)], b"").body;
+    super::signal(&child, "-TERM");
+    assert_eq!(folder.finish(child).status, 1);
+    assert!(page.contains("Short onward turn: X1100") && !page.contains("No violations"), "{page}");
+}
+
+#[test]
 fn short_filed_turns_are_violations_and_no_rotation_is_stored() {
     let folder = Folder::new();
     let onward = format!(

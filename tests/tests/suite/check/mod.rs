@@ -345,20 +345,22 @@ fn console(child: &mut Child) -> (u16, String) {
     (port.parse().unwrap(), key.to_owned())
 }
 
+/// Returns the cookie of a login with `key`, unless the console refuses it.
+fn log_in(port: u16, key: &str) -> Option<String> {
+    let origin = format!("http://127.0.0.1:{port}");
+    let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", &origin)];
+    let answer =
+        ask(port, "POST", "/login", &headers, format!("user=rotabase&key={key}").as_bytes());
+    Some(answer.header("set-cookie")?.split(';').next()?.to_owned())
+}
+
 #[test]
 fn the_board_is_the_only_port_and_needs_its_key() {
     let folder = Folder::new();
     let mut child = folder.spawn("legs.csv --min-ground-time 30 --board");
     let (port, key) = console(&mut child);
-    let origin = format!("http://127.0.0.1:{port}");
-    let log_in = |key: &str| {
-        let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", &origin)];
-        let answer =
-            ask(port, "POST", "/login", &headers, format!("user=rotabase&key={key}").as_bytes());
-        Some(answer.header("set-cookie")?.split(';').next()?.to_owned())
-    };
     let (ports, without_key, cookie) =
-        (listening_ports(&child), log_in(""), log_in(&key).unwrap_or_default());
+        (listening_ports(&child), log_in(port, ""), log_in(port, &key).unwrap_or_default());
     let page = ask(port, "GET", "/violations", &[("Cookie", &cookie)], b"");
     signal(&child, "-TERM");
     let outcome = folder.finish(child);

@@ -145,7 +145,8 @@ impl Check {
         if !arguments.board {
             return self.print(arguments, None);
         }
-        let console = ConsoleServer::start(database, config, random).await?;
+        let violations = text::violations(self, arguments);
+        let console = ConsoleServer::start(database, config, random, violations).await?;
         if let Some(address) = self.findings.as_ref().and_then(Findings::board_address) {
             console.set_start_page(address);
         }
