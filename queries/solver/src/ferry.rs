@@ -40,6 +40,8 @@ pub struct Ferries {
     pub flights: Vec<Ferry>,
     /// The checks and legs that these flights leave out.
     pub unreachable: Vec<Unreachable>,
+    /// Whether an airplane would rejoin more of its flights if ferry flights were cheap.
+    pub lower_cost_keeps_legs: bool,
 }
 
 /// An airplane on the ground.

@@ -4,8 +4,11 @@
 //! lose all flights from there, although one ferry flight keeps them.
 
 use crate::ferry::{FerryPlanner, Position, stays};
-use crate::problem::{Airport, Assignment, Leg, Plan};
+use crate::problem::{Airport, Assignment, Leg, Plan, VIOLATION_COST};
 use crate::rules::{Departure, Rules};
+
+/// The cost at which a ferry flight is worth five legs.
+pub(crate) const CHEAP_FERRY_COST: i64 = 500;
 
 /// Gives an airplane back the runs of its lost flights that are worth more than a ferry flight to their start. `legs` are
 /// its legs in the plan, and the rules must allow no delay.
@@ -28,7 +31,13 @@ fn best_run(
 ) -> Vec<usize> {
     let rules = planner.rules;
     let Some(here) = Position::after(rules, last) else { return Vec::new() };
-    let (flights, ferry_cost) = (&rules.problem.flights, rules.objective.options.ferry_cost);
+    let flights = &rules.problem.flights;
+    let ferry_cost = match rules.objective.options.ferry_cost {
+        // The default cost is that of a violation, but a ferry flight before the first leg causes none.
+        cost if last.is_none() && cost <= VIOLATION_COST => cost.min(CHEAP_FERRY_COST),
+        cost if cost < VIOLATION_COST => cost,
+        _ => return Vec::new(),
+    };
     let is_lost = |at: &usize| plan[*at].is_none() && flights[*at].owner == Some(rules.index);
     let is_between = |at: &usize| {
         last.is_none_or(|last| last.arrival <= flights[*at].first().departure)

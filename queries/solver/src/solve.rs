@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::ferry::{Ferries, FerryPlanner, costly_stays};
 use crate::ferry_times::FerryTimes;
-use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem, VIOLATION_COST};
-use crate::rejoin::rejoin;
+use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem};
+use crate::rejoin::{CHEAP_FERRY_COST, rejoin};
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
 use crate::search::search;
 
@@ -53,16 +53,15 @@ pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -
     }
     let plan = plans.into_iter().min_by_key(|plan| cost(problem, &rules, plan))?;
     let is_lost = |(flight, it): (&Flight, &Option<_>)| flight.owner.is_some() && it.is_none();
-    let may_rejoin =
-        options.ferry_cost < VIOLATION_COST && problem.flights.iter().zip(&plan).any(is_lost);
+    let may_rejoin = problem.flights.iter().zip(&plan).any(is_lost);
     let mut routes = rules.iter().zip(problem.legs(&plan));
     let may_need_ferries =
         may_rejoin || routes.any(|(it, legs)| costly_stays(it, &legs).next().is_some());
     Some(Solution { cost: cost(problem, &rules, &plan), plan, may_need_ferries })
 }
 
-/// Returns the ferry flights for the plan of a [`repair`]. If they cost less than a violation, it first gives `plan` the
-/// lost flights that ferry flights inside the window can keep.
+/// Returns the ferry flights for the plan of a [`repair`]. It first gives `plan` the lost flights that are worth a
+/// ferry flight inside the window.
 pub fn plan_ferries(
     problem: &Problem,
     options: Options,
@@ -75,13 +74,23 @@ pub fn plan_ferries(
     let rules = rules_of(problem, on_time, &turns, &current);
     let planners = || rules.iter().map(|rules| FerryPlanner { rules, times });
     for (planner, legs) in planners().zip(problem.legs(plan)) {
-        if options.ferry_cost < VIOLATION_COST && !planner.rules.airplane.is_tolerant {
+        if !planner.rules.airplane.is_tolerant {
             rejoin(&planner, &legs, plan);
         }
     }
     let mut ferries = Ferries::default();
     for (planner, legs) in planners().zip(problem.legs(plan)) {
         planner.add_route(&legs, &mut ferries);
+    }
+    if options.ferry_cost > CHEAP_FERRY_COST {
+        let mut cheaper = plan.clone();
+        plan_ferries(
+            problem,
+            Options { ferry_cost: CHEAP_FERRY_COST, ..options },
+            times,
+            &mut cheaper,
+        );
+        ferries.lower_cost_keeps_legs = cheaper != *plan;
     }
     ferries
 }

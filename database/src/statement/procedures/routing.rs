@@ -178,6 +178,7 @@ fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
         still_open: count(changes.left_open),
         allows_delays: wanted.max_delay > 0,
         can_raise_max_delay: wanted.max_delay < REPAIR_DELAY_MAX,
+        lower_ferry_cost_keeps_legs: repaired.lower_ferry_cost_keeps_legs,
         delayed: Listed::first(EXPLANATIONS_MAX, delayed),
         delay_minutes: minutes(changes.delayed.iter().map(|(_, by)| by).sum()),
         ferry_flights: Listed::first(EXPLANATIONS_MAX, ferry_flights.iter().map(ferry_flight)),

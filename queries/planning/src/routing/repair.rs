@@ -73,6 +73,8 @@ pub struct Repaired {
     pub ferry_flights: Vec<FerryFlight>,
     /// The checks and legs that no ferry flight reaches, in the order of time.
     pub unreachable: Vec<Unreachable>,
+    /// Whether a `ferry_cost` of 500 would let an airplane rejoin opened legs.
+    pub lower_ferry_cost_keeps_legs: bool,
     /// The fleets' violations in the window that are not tolerated, each with its `detail` in `schedule_violations`.
     pub remaining: Vec<(Finding, String)>,
     /// The number of violations in the window that airplanes outside the scope had before, and that still exist.
@@ -95,6 +97,7 @@ pub fn repair(
     let options =
         solver::Options { max_delay: *max_delay, delay_unit: DELAY_UNIT, ferry_cost: *ferry_cost };
     let (mut ferry_flights, mut unreachable) = (Vec::new(), Vec::new());
+    let mut lower_ferry_cost_keeps_legs = false;
     let (rerouting, changes) = reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
         if let Some(scope) = registrations {
             model.tolerate_others(scope);
@@ -108,12 +111,19 @@ pub fn repair(
             let ferries = solver::plan_ferries(&model.problem, options, &times, &mut solution.plan);
             ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
             unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
+            lower_ferry_cost_keeps_legs |= ferries.lower_cost_keeps_legs;
         }
         Ok(Some(solution.plan))
     })?;
     ferry_flights.sort_shared_by_key(|it| (it.free_from, it.registration));
     unreachable.sort_shared_by_key(|it| (it.due, it.registration));
-    let mut repaired = Repaired { changes, ferry_flights, unreachable, ..Repaired::default() };
+    let mut repaired = Repaired {
+        changes,
+        ferry_flights,
+        unreachable,
+        lower_ferry_cost_keeps_legs,
+        ..Repaired::default()
+    };
     let after = snapshot.with(snapshot.newest(), &rerouting.events()?)?;
     repaired.add_violations([snapshot, &after], repair, &fleets, cancel)?;
     Ok((rerouting, repaired))

@@ -82,7 +82,7 @@ fn stranded_airplane_rejoins_its_flights_with_an_early_ferry_flight() {
     let call = repair(", ferry_cost => 500");
     let ferry = "ferry: airplane D-A from FRA to HAM, free from 2026-11-02T12:00";
     plan.check(&call, "1- 2A 3A 4A 5A 6A 9A", &["1 violation remains", ferry]);
-    plan.check(&repair(""), "1- 2- 3- 4- 5- 6A 9A", &["1 violation remains"]);
+    plan.check(&repair(""), "1- 2- 3- 4- 5- 6A 9A", &["1 violation remains", "a lower ferry_cost"]);
     // One hour is too short for the ferry flight and its turn.
     let plan = plan.with_period("A 1200 1300");
     plan.check(&call, "1- 2- 3A 4A 5A 6A 9A", &["from FRA to VIE"]);
@@ -118,6 +118,18 @@ fn airplane_that_breaks_before_its_first_leg_rejoins_its_flights() {
         let notice = ["; 1 ferry flight needed\n", ferry];
         plan.with_period(period).check(&repair(", ferry_cost => 500"), "1- 2A 3A 4A", &notice);
     }
+}
+
+#[test]
+fn airplane_without_an_earlier_leg_rejoins_its_flights_by_default() {
+    let plan = Timetable::of(&[
+        "A: 1 FRA HAM 0800 0900, 2 HAM VIE 1400 1500, 3 VIE HAM 1530 1630, 4 HAM VIE 1700 1800,
+            5 VIE HAM 1830 1930, 6 HAM VIE 2000 2100, 7 VIE HAM 2130 2230",
+    ])
+    .with_period("A 0000 1200");
+    let notice = plan.check(&repair(""), "1- 2A 3A 4A 5A 6A 7A", &["; 1 ferry flight needed\n"]);
+    assert!(!notice.contains("ferry_cost"), "{notice}");
+    plan.check(&repair(", ferry_cost => 10001"), "1- 2- 3- 4- 5- 6- 7-", &["a lower ferry_cost"]);
 }
 
 #[test]

@@ -186,6 +186,8 @@ pub struct RepairOutcome {
     pub allows_delays: bool,
     /// Whether `max_delay` was below its limit.
     pub can_raise_max_delay: bool,
+    /// Whether a `ferry_cost` of 500 would let an airplane rejoin opened legs.
+    pub lower_ferry_cost_keeps_legs: bool,
     /// The delayed legs.
     pub delayed: Listed<ShiftedLeg>,
     /// The total of all delays, rounded up to minutes.

@@ -247,6 +247,8 @@ fn repair_hint(it: &RepairOutcome) -> Option<String> {
     };
     let hints = [
         (it.opened.count > 0 && it.can_raise_max_delay).then_some(delay),
+        it.lower_ferry_cost_keeps_legs
+            .then_some("A ferry flight can keep opened legs: try a lower ferry_cost, such as 500."),
         misses(true)
             .then_some("If a check is out of reach, move the check to another airport or time."),
         misses(false)
