@@ -57,7 +57,8 @@ pub fn record_edits(
         }
     }
     if count > ENTRIES_MAX {
-        return Err(too_large(scenario, &count.to_string()));
+        let idle = idle_deletions(plan, scenario, &edits)?;
+        return Err(too_large(scenario, &count.to_string(), idle));
     }
     Ok(edits.into_iter().map(event).collect())
 }
@@ -131,16 +132,35 @@ pub fn check_size(
         };
         count += ids.iter().zip(plan.legs(ids)?).filter(differs).count();
         if exceeds(count) {
-            return Err(too_large(scenario, &format!("at least {count}")));
+            return Err(too_large(scenario, &format!("at least {count}"), 0));
         }
     }
     Ok(())
 }
 
-fn too_large(scenario: &ScenarioRow, rows: &str) -> SqlError {
+/// Counts the entries that delete a row which the plan lacks, once `edits` are stored.
+fn idle_deletions(plan: &Snapshot, scenario: &ScenarioRow, edits: &Edits) -> Result<usize> {
+    let stored = plan.scenario_entries(scenario.id())?;
+    let kept = stored.iter().filter(|it| !edits.contains_key(&it.key));
+    let deletions = kept.chain(edits.values().flatten()).filter(|it| it.after.is_none());
+    let rows = compare(plan, plan, &deletions.map(|it| it.key).collect())?;
+    Ok(rows.iter().filter(|it| it.before.is_none()).count())
+}
+
+fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlError {
+    let mut detail = format!("Scenario \"{}\" would change {rows} rows.", scenario.attributes.name);
+    let mut hint = "Restore a backup into another database for a larger study.";
+    if idle_deletions > 0 {
+        detail = format!(
+            "{detail} Deletions of rows that the plan lacks account for {idle_deletions} of them. \
+             A scenario keeps the deletion of a sheet's row in case the plan loads that sheet."
+        );
+        hint = "Continue in a new scenario, or drop these deletions with drop_scenario_change(). \
+                In scenario_changes(), their \"after\" is null.";
+    }
     error!(PROGRAM_LIMIT_EXCEEDED, "a scenario can change at most {ENTRIES_MAX} rows")
-        .with_detail(format!("Scenario \"{}\" would change {rows} rows.", scenario.attributes.name))
-        .with_hint("Restore a backup into another database for a larger study.")
+        .with_detail(detail)
+        .with_hint(hint)
 }
 
 /// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the

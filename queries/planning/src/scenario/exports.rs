@@ -2,7 +2,9 @@
 //!
 //! A scenario adds its own edits to the plan's revision, so one revision can denote several rows: the plan's, and those
 //! that scenarios have shown. An imported row counts as an export of the one that it differs from in the fewest columns.
+//! That can be wrong for an edited row, so an overwrite that any other source would forbid is reported too.
 
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{ChildRow, RowKey, RowState};
 use rotabase_executor::tables::{InsertRow, Target, interval, legs};
 use rotabase_projection::history::read;
@@ -17,6 +19,17 @@ use super::rows::{states, subject_of};
 use crate::undo::cancelled;
 use crate::undo::fields::Tolerance;
 use crate::undo::state::State;
+
+/// Whether an imported row overwrites a change that the plan has made after the row's export.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Staleness {
+    /// It overwrites none.
+    Current,
+    /// It does if it comes from a scenario, but another source is at least as likely.
+    Possible,
+    /// It does if it comes from its most likely source.
+    Stale,
+}
 
 /// The values of one column of an imported row.
 struct Column<'r> {
@@ -44,16 +57,16 @@ impl Column<'_> {
 
 /// Returns whether `given` was exported from a scenario, and would overwrite a later change of the row `stored`. Its
 /// revision `read` is at least the stored `revision`.
-pub fn is_stale_export(
+pub fn export_staleness(
     snapshot: &Snapshot,
     target: Target,
     (stored, revision): (&[Datum], i64),
     (given, read): (&InsertRow, i64),
     cancel: &Cancel,
-) -> Result<bool> {
+) -> Result<Staleness> {
     let overwrites = |at: usize| given[at].as_ref().is_some_and(|it| differ(it, &stored[at]));
     if !(0..stored.len()).any(overwrites) {
-        return Ok(false);
+        return Ok(Staleness::Current);
     }
     let key = stored[..target.key_columns()].iter().map(|part| match part {
         Datum::Uuid(id) => id.to_string(),
@@ -61,9 +74,9 @@ pub fn is_stale_export(
         _ => String::new(),
     });
     let key = RowKey::parse(target.table(), &key.collect::<Vec<_>>().join(","));
-    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(false) };
-    // For each possible source of the row: the number of columns that differ from it, and whether it is stale.
-    let mut sources = Vec::new();
+    let (Some(key), plan) = (key, snapshot.plan()) else { return Ok(Staleness::Current) };
+    // For each likely source of the row: the number of columns that differ from it, and whether it is stale.
+    let (mut sources, mut may_lose_edit) = (Vec::new(), false);
     for version in plan.entry_versions(key)? {
         let rows = match (&version.entry.before, &version.entry.after) {
             (None, Some(added)) if added.revision() == read && revision > 1 => {
@@ -79,14 +92,59 @@ pub fn is_stale_export(
             Some(Column { given: given[at].as_ref()?, stored: &stored[at], shown, expected })
         });
         let columns: Vec<Column<'_>> = columns.collect();
+        let loses_edit = columns.iter().any(Column::loses_edit);
+        if loses_edit && predates_row(plan, &version, cancel)? {
+            continue;
+        }
+        may_lose_edit |= loses_edit;
         let edits = columns.iter().filter(|it| differ(it.given, &it.shown)).count();
         let edits_of_stored = columns.iter().filter(|it| differ(it.given, it.stored)).count();
         let is_of_scenario = is_in_plan || columns.iter().any(Column::has_edit_of_scenario);
-        if read > revision || (is_of_scenario && edits < edits_of_stored) {
-            sources.push((edits, columns.iter().any(Column::loses_edit)));
+        // Only a merged entry wins a tie, so that drafts do not block edited exports of the plan.
+        let is_nearer = edits < edits_of_stored || (edits == edits_of_stored && version.is_merged);
+        if read > revision || (is_of_scenario && is_nearer) {
+            sources.push((edits, loses_edit));
         }
     }
-    Ok(sources.into_iter().min().is_some_and(|(_, is_stale)| is_stale))
+    Ok(match sources.into_iter().min() {
+        Some((_, true)) => Staleness::Stale,
+        None | Some((1.., false)) if may_lose_edit => Staleness::Possible,
+        _ => Staleness::Current,
+    })
+}
+
+/// Returns whether the plan has created the entry's row after the entry ended, which restarts the row's revisions.
+fn predates_row(plan: &Snapshot, version: &EntryVersion, cancel: &Cancel) -> Result<bool> {
+    let (Some(ended_at), Some(feed)) = (version.ended_at, plan.feed()) else { return Ok(false) };
+    let (key, stopped) = (version.entry.key, || cancel.check().is_err());
+    let subject = subject_of(key);
+    let [from, to] = [ended_at.0 + 1, u64::MAX].map(|time| subject.key().uint8(time));
+    for event in read::own_rows(plan, &Range { from, to: Some(to) })? {
+        let place = [(subject, event.first)].into_iter();
+        let before = read::states_before(plan, &**feed, place, &stopped)?;
+        let before = before.ok_or_else(cancelled)?.remove(&subject);
+        // A leg is also absent between the two events of a move.
+        if before.and_then(|it| State::of(it).row(key)).is_none()
+            && row_at(plan, key, event.first.timestamp, cancel)?
+                .is_some_and(|it| it.revision() == 1)
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the plan's row at a past time, if it existed and the snapshot can read the log.
+fn row_at(
+    plan: &Snapshot,
+    key: RowKey,
+    at: Timestamp,
+    cancel: &Cancel,
+) -> Result<Option<RowState>> {
+    let Some(feed) = plan.feed() else { return Ok(None) };
+    let (subject, stopped) = (subject_of(key), || cancel.check().is_err());
+    let then = read::states(plan, &**feed, [subject].into_iter(), at, &stopped)?;
+    Ok(then.ok_or_else(cancelled)?.remove(&subject).and_then(|it| State::of(it).row(key)))
 }
 
 /// Returns the row that an updating entry has shown under a revision, if any, and the plan's row without later edits.
@@ -131,12 +189,8 @@ fn followed_row(
             return Ok(now);
         }
     }
-    let Some(feed) = plan.feed() else { return Ok(None) };
     for event in events.iter().rev() {
-        let (at, stopped) = (event.first.timestamp, || cancel.check().is_err());
-        let then = read::states(plan, &**feed, [subject].into_iter(), at, &stopped)?;
-        let row =
-            then.ok_or_else(cancelled)?.remove(&subject).and_then(|it| State::of(it).row(key));
+        let row = row_at(plan, key, event.first.timestamp, cancel)?;
         if let Some(row) = row.filter(|it| it.revision() <= revision) {
             return Ok((row.revision() == revision).then_some(row));
         }

@@ -27,7 +27,7 @@ pub use conflict::EntryConflict;
 use conflict::Reason;
 pub use deleted_imports::{deleted_imports, replaced_deletions};
 pub use edits::{Edits, check_size, drop_entry, record_edits};
-pub use exports::is_stale_export;
+pub use exports::{Staleness, export_staleness};
 use rotabase_engine::schedule::{RowKey, RowState, ScenarioEntry, ScenarioId};
 use rotabase_executor::tables::CommandRequest;
 use rotabase_projection::history::Subject;
@@ -137,6 +137,10 @@ fn target(
     let (key, rows) = (entry.key, [entry.after.as_ref(), entry.before.as_ref(), now]);
     let explain = |conflict| match conflict {
         Conflict::Field(_) if matches!(key, RowKey::Filing(_)) => Reason::Filing(Days::new()),
+        // The plan has never edited this row, so it was added with the other value.
+        Conflict::Field(_) if entry.after.is_none() && now.is_some_and(|it| it.revision() == 1) => {
+            Reason::Added
+        }
         Conflict::Field(field) if entry.after.is_none() => Reason::FieldOfDeleted(field),
         Conflict::Field(field) => Reason::Field(field),
         Conflict::Deleted => Reason::Deleted,

@@ -136,6 +136,8 @@ fn deleted_rows_of_a_sheet_stay_deleted_if_the_plan_loads_it() {
         let fixture = Fixture::new();
         fixture.scenario(own);
         fixture.plan(&sheets(arrival));
+        let added = "SELECT count(*) FROM scenario_changes('test') WHERE conflict LIKE 'The plan has also added leg%'";
+        assert_eq!(fixture.plan(added), conflicts);
         assert_eq!(fixture.plan(CONFLICTS), conflicts);
         fixture.plan(&format!("{DROP_CONFLICTS}{MERGE}"));
         assert_eq!(fixture.plan(IMPORTED), merged);

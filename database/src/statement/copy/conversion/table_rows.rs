@@ -213,6 +213,9 @@ impl TableRows {
                 (existing.changed - unmoved, existing.kept + unmoved);
             counts = ExistingCounts { changed: existing.changed, kept: existing.kept };
             existing.notice().into_iter().for_each(|notice| converter.notice(notice));
+            if let Some(warning) = existing.warning() {
+                converter.output.notice(Severity::Warning, warning);
+            }
         }
         for warning in self.suspicious_legs.warnings().chain(self.ids.and_then(RowIds::warning)) {
             converter.output.notice(Severity::Warning, warning);
