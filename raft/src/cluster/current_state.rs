@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::entry::Metadata;
-use tokio::time::Instant;
 
 use super::control::{ClusterId, ClusterState, Command, Control};
 use super::managed_node::ManagedNode as _;
@@ -61,7 +60,7 @@ impl Inner {
         command: Command,
         check: impl Fn() -> Result<T, String>,
     ) -> Result<T, String> {
-        let until = Instant::now() + LEADER_WAIT_TIMEOUT;
+        let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
         loop {
             let error = match self.reserve_state().await {
                 Ok(write) => {
@@ -73,7 +72,7 @@ impl Inner {
                 }
                 Err(error) => error,
             };
-            if !error.is_retryable(true) || Instant::now() >= until {
+            if !error.is_retryable(true) || tokio::time::Instant::now() >= until {
                 return Err(error.to_string());
             }
             tokio::time::sleep(LEADER_RETRY).await;
