@@ -3,7 +3,7 @@
 //! The search allows a break only at the end of a route. An airplane that misses its flight to another base would thus
 //! lose all flights from there, although one ferry flight keeps them.
 
-use crate::ferry::{FerryPlanner, Position, stays};
+use crate::ferry::{Ferries, FerryPlanner, Position, stays};
 use crate::problem::{Airport, Assignment, Leg, Plan, VIOLATION_COST};
 use crate::rules::{Departure, Rules};
 
@@ -18,6 +18,48 @@ pub(crate) fn rejoin(planner: &FerryPlanner<'_>, legs: &[Leg], plan: &mut Plan) 
         for flight in best_run(planner, last, next, plan) {
             let delays = vec![0; rules.problem.flights[flight].legs.len()];
             plan[flight] = Some(Assignment { airplane: rules.index, delays });
+        }
+    }
+}
+
+/// Gives an airplane back each lost flight that replaces one of its ferry flights. The arguments are those of [`rejoin`].
+pub(crate) fn replace_ferries(planner: &FerryPlanner<'_>, mut legs: Vec<Leg>, plan: &mut Plan) {
+    let rules = planner.rules;
+    let ferries_of = |legs: &[Leg]| {
+        let mut ferries = Ferries::default();
+        planner.add_route(legs, &mut ferries);
+        ferries
+    };
+    let mut needed = ferries_of(&legs);
+    for (at, flight) in rules.problem.flights.iter().enumerate() {
+        let (first, last) = (flight.first(), flight.last());
+        let mut same_route =
+            needed.flights.iter().filter(|it| (it.from, it.to) == (first.from, last.to));
+        let is_lost = plan[at].is_none() && flight.owner == Some(rules.index);
+        if !is_lost
+            || !same_route.any(|it| it.free.0 <= first.departure && last.arrival <= it.free.1)
+        {
+            continue;
+        }
+        let (earlier, later) =
+            legs.split_at(legs.partition_point(|it| it.departure < first.departure));
+        let (previous, next) = (
+            earlier.last().or(rules.airplane.before.as_ref()),
+            later.first().or(rules.airplane.after.as_ref()),
+        );
+        let flown = rules.fly(Departure { flight: at, time: first.departure }, |_| ());
+        if flown.is_none_or(|it| it.cost > 0)
+            || previous.is_some_and(|it| rules.airplane.ready(it) > first.departure)
+            || next.is_some_and(|it| rules.airplane.ready(last) > it.departure)
+        {
+            continue;
+        }
+        let longer: Vec<Leg> = earlier.iter().chain(&flight.legs).chain(later).copied().collect();
+        let rest = ferries_of(&longer);
+        if rest.flights.len() < needed.flights.len() && rest.unreachable == needed.unreachable {
+            plan[at] =
+                Some(Assignment { airplane: rules.index, delays: vec![0; flight.legs.len()] });
+            (legs, needed) = (longer, rest);
         }
     }
 }

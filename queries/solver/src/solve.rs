@@ -4,8 +4,8 @@ use std::ops::Range;
 
 use crate::ferry::{Ferries, FerryPlanner, costly_stays};
 use crate::ferry_times::FerryTimes;
-use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem};
-use crate::rejoin::{CHEAP_FERRY_COST, rejoin};
+use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem, VIOLATION_COST};
+use crate::rejoin::{CHEAP_FERRY_COST, rejoin, replace_ferries};
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
 use crate::search::search;
 
@@ -76,6 +76,11 @@ pub fn plan_ferries(
     for (planner, legs) in planners().zip(problem.legs(plan)) {
         if !planner.rules.airplane.is_tolerant {
             rejoin(&planner, &legs, plan);
+        }
+    }
+    if options.ferry_cost < VIOLATION_COST {
+        for (planner, legs) in planners().zip(problem.legs(plan)) {
+            replace_ferries(&planner, legs, plan);
         }
     }
     let mut ferries = Ferries::default();

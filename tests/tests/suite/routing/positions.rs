@@ -133,6 +133,17 @@ fn airplane_without_an_earlier_leg_rejoins_its_flights_by_default() {
 }
 
 #[test]
+fn airplane_keeps_the_flight_that_replaces_a_ferry_flight() {
+    let plan = Timetable::of(&[
+        "A: 9 MUC FRA -0300 -0200, 1 FRA HAM 0800 0900, 2 HAM FRA 1200 1300, 3 FRA MUC 1500 1600,
+            4 MUC FRA 1700 1800, 5 FRA MUC 3000 3100",
+    ])
+    .with_period("A 1000 1230 HAM");
+    let notice = ["; 1 ferry flight needed\n", "ferry: airplane D-A from HAM to FRA"];
+    plan.check(&repair(", ferry_cost => 500"), "1A 2- 3A 4A 5A 9A", &notice);
+}
+
+#[test]
 fn check_gets_ferry_flights_only_with_time_for_both_ways() {
     // Only an open leg of another day has the block time to London.
     let plan =
