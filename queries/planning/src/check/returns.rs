@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{Leg, LegId};
-use rotabase_values::datetime::DAY;
+use rotabase_values::datetime::{DAY, MINUTE};
 use rustc_hash::FxHashSet;
 
 use super::collector::{Collector, ground_time, is_through_stop};
@@ -15,6 +15,9 @@ use crate::{ChainInput, ChainedLegs};
 
 /// An airplane that waits longer than this for a return flight counts as a spare.
 const NIGHT_STOP_MAX: i64 = DAY / 2;
+
+/// A return flight that leaves longer than this before the arrival crosses it by design, as on long routes.
+const EARLY_MAX: i64 = 180 * MINUTE;
 
 /// Reports the pairs of `open` legs whose return flight needs a spare airplane on most days.
 pub(super) fn check(
@@ -66,5 +69,6 @@ fn are_paired(leg: &Leg, next: &Leg) -> bool {
     let number = |leg: &Leg| leg.designator.flight.number.get();
     leg.carrier() == next.carrier()
         && leg.aircraft_type == next.aircraft_type
+        && ground_time(leg, next) >= -EARLY_MAX
         && number(leg).abs_diff(number(next)) == 1
 }

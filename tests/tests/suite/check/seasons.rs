@@ -54,6 +54,8 @@ fn an_unbalanced_type_has_no_fleet_size() {
     assert!(report.contains("CDG has 194 arrivals and 175 departures"), "{report}");
     assert!(report.contains("XX977 RUN-CDG (10 days, 2005-"), "{report}");
     assert!(report.contains("Type AT7: at least 2 airplanes"), "{report}");
+    // XX974 and XX975 cross every night.
+    assert!(!report.contains("second airplane"), "{report}");
     // An airplane is delivered from Seattle on the first day.
     assert!(!report.contains("SEA has"), "{report}");
 }
