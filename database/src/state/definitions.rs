@@ -2,7 +2,7 @@
 //!
 //! The catalog and the events are stored separately, so COMMIT has three steps: record the catalog change as
 //! [`Pending`], commit the events, and apply the change ([`Objects::conclude`]). The log determines the outcome.
-//! After a crash between the steps, recovery searches the log for the transaction ([`crate::state::node`]).
+//! After a crash between the steps, recovery searches the log for the transaction ([`crate::transaction::pending_catalog`]).
 
 use std::collections::BTreeMap;
 

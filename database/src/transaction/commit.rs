@@ -33,10 +33,10 @@ use uuid::Uuid;
 
 use super::new_leg_ids;
 use super::open_write::{CHUNK_DEADLINE, COMMIT_DEADLINE};
+use super::pending_catalog::commit_check;
 use super::row_locks::lock_rows;
 use super::submit::note_stored;
 use crate::state::blocking::blocking;
-use crate::state::node::pending_catalog::commit_check;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;

@@ -6,7 +6,7 @@ mod upgrade_notices;
 
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicI64, AtomicU64};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -51,8 +51,8 @@ use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
 use crate::state::node::memory_guard::MemoryGuard;
 use crate::state::node::owner::{Owner, TemporaryDirectory};
 use crate::state::node::panic_handler::new_supervisor;
-use crate::state::node::pending_catalog::{resolve_pending, schedule_resolve_pending};
 use crate::state::node::scenario_views::ScenarioViews;
+use crate::state::node::schedule_resolve_pending;
 use crate::state::node::storage_failure::FailurePolicy;
 use crate::state::node::system::RunningSystem;
 use crate::state::node::template_cache::Templates;
@@ -65,6 +65,7 @@ use crate::state::sqlstate::utc;
 use crate::state::write_node::time_zones;
 use crate::state::write_node::time_zones::TimeZoneCopies;
 use crate::statement::flight_series::all_relations;
+use crate::transaction::pending_catalog::{keep_resolving, resolve_pending};
 
 /// How often an offline check looks at the progress of the projections.
 const PROGRESS_POLL: Duration = Duration::from_millis(20);
@@ -343,7 +344,7 @@ impl Database {
             unapplied_leg_ids: UnappliedLegIds::default(),
             system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),
             running: Arc::clone(&running),
-            settling: AtomicBool::new(false),
+            resolution_wanted: tokio::sync::Notify::new(),
             catalog: RwLock::new(Arc::new(base.clone())),
             base,
             generation: AtomicU64::new(0),
@@ -361,6 +362,7 @@ impl Database {
     async fn begin(&self) -> Result<()> {
         self.refresh_catalog();
         self.start_backup_tasks();
+        self.spawn_task(keep_resolving);
         if self.has_replicated_catalog() {
             self.spawn_task(crate::state::node::catalog_barrier::keep_saved);
         }

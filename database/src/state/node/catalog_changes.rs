@@ -23,6 +23,11 @@ pub(crate) struct CatalogWriter<'d> {
     _turn: MutexGuard<'d, ()>,
 }
 
+/// Makes a background task resolve the pending changes once they count as abandoned.
+pub(crate) fn schedule_resolve_pending(database: &Database) {
+    database.shared().resolution_wanted.notify_one();
+}
+
 impl Database {
     /// Waits for this node's earlier catalog changes. Dropping the future leaves the queue.
     pub(crate) async fn catalog_writer(&self) -> Result<CatalogWriter<'_>> {

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock, RwLockUpgradableReadGuard};
@@ -135,8 +135,8 @@ pub(crate) struct DatabaseState {
     pub(crate) system: Arc<System>,
     /// The provider of the runtime state in `system`.
     pub(crate) running: Arc<RunningSystem>,
-    /// Whether a task is scheduled to resolve abandoned changes to roles and views.
-    pub(crate) settling: AtomicBool,
+    /// Wakes the task that resolves abandoned changes to roles and views.
+    pub(crate) resolution_wanted: tokio::sync::Notify,
     /// The catalog of built-in relations, without user-defined views.
     pub(crate) base: Catalog,
     pub(crate) catalog: RwLock<Arc<Catalog>>,

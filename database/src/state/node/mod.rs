@@ -18,7 +18,6 @@ pub(crate) mod memory_guard;
 mod memory_limit;
 pub(crate) mod owner;
 pub(crate) mod panic_handler;
-pub(crate) mod pending_catalog;
 pub(crate) mod positions;
 pub(crate) mod report;
 pub(crate) mod scenario_views;
@@ -30,6 +29,7 @@ pub(crate) mod template_cache;
 pub(crate) mod time_zones;
 pub(crate) mod watch;
 
+pub(crate) use catalog_changes::schedule_resolve_pending;
 pub use config::{
     COMMAND_DEADLINE, Consistency, DATABASE_NAME, DatabaseConfig, HISTORY_RETENTION_DEFAULT,
     QUERIES_MAX, SHARDS_OF_CLUSTER, SHARDS_OF_ONE_NODE, SessionDefaults, is_database_name,
@@ -40,5 +40,4 @@ pub use handle::Database;
 pub(crate) use handle::DatabaseState;
 pub(crate) use owner::Owner;
 pub use owner::{new_runtime, new_runtime_with_workers};
-pub(crate) use pending_catalog::schedule_resolve_pending;
 pub(crate) use storage_failure::FailurePolicy;

@@ -1,8 +1,6 @@
 //! Resolves pending changes to roles and views whose sessions ended during COMMIT. A change is applied if its
 //! transaction is in the log, and discarded otherwise.
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rotabase_engine::entry::Metadata;
@@ -10,11 +8,11 @@ use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::{Feature, Request, WriteError};
+use tokio::sync::watch;
 use uuid::Uuid;
 
-use super::config::COMMAND_DEADLINE;
-use super::handle::Database;
 use crate::state::definitions::Pending;
+use crate::state::node::{COMMAND_DEADLINE, Database};
 use crate::state::sqlstate;
 
 /// The age at which a pending change counts as abandoned. If its transaction has not committed by then, it fails.
@@ -88,25 +86,21 @@ async fn is_stored(database: &Database, pending: &Pending) -> Result<bool> {
     }
 }
 
-/// Spawns a task that resolves pending changes once they count as abandoned, unless such a task is already running.
-pub(crate) fn schedule_resolve_pending(database: &Database) {
-    let shared = Arc::clone(database.shared());
-    if shared.settling.swap(true, Ordering::AcqRel) {
-        return;
-    }
-    drop(shared);
-    let database = database.without_owner();
-    database.clone().spawn_supervised(async move {
-        while !database.shared().objects.current().pending.is_empty() {
-            tokio::time::sleep(SETTLED_AFTER).await;
-            if let Err(error) = resolve_pending(&database, false).await {
-                tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
+/// After each request, resolves the pending changes once they count as abandoned. Runs until `stop` is signalled.
+pub(crate) async fn keep_resolving(database: Database, mut stop: watch::Receiver<bool>) {
+    let resolving = async {
+        loop {
+            database.shared().resolution_wanted.notified().await;
+            while !database.shared().objects.current().pending.is_empty() {
+                tokio::time::sleep(SETTLED_AFTER).await;
+                if let Err(error) = resolve_pending(&database, false).await {
+                    tracing::warn!(%error, "could not resolve a pending change of roles and views yet");
+                }
             }
         }
-        database.shared().settling.store(false, Ordering::Release);
-        // A change that arrived since the last check found this task still running.
-        if !database.shared().objects.current().pending.is_empty() {
-            schedule_resolve_pending(&database);
-        }
-    });
+    };
+    tokio::select! {
+        () = resolving => {}
+        _ = stop.wait_for(|stop| *stop) => {}
+    }
 }
