@@ -112,7 +112,7 @@ fn other_broken_links_are_warnings() {
         ("X1  101 ", "        ", "return_turn", "has 10 minutes at MUC"),
     ] {
         folder.write("changed.ssim", &file.replacen(old, new, 1));
-        let minimum = if kind == "onward_missing" { 10 } else { 30 };
+        let minimum = if kind == "return_turn" { 30 } else { 10 };
         let findings =
             &folder.json(&format!("changed.ssim --min-ground-time {minimum}"), 0)["findings"];
         assert_eq!(each(findings, "kind"), [kind]);
