@@ -45,17 +45,15 @@ async fn ddl_and_data_commit_atomically_across_a_crash() {
     for crash in 0..CRASHES {
         let mut server = Server::start_on(&data, &SOCKET_IN_DATA);
         let client = server.connect().await;
-        let defining = async {
-            loop {
-                number += 1;
-                let block = format!(
-                    "BEGIN; CREATE VIEW w{number} AS SELECT 1; INSERT INTO rotations (name) VALUES ('w{number}'); COMMIT"
-                );
-                if client.batch_execute(&block).await.is_err() {
-                    return;
-                }
-            }
+        let mut next_block = || {
+            number += 1;
+            format!(
+                "BEGIN; CREATE VIEW w{number} AS SELECT 1; INSERT INTO rotations (name) VALUES ('w{number}'); COMMIT"
+            )
         };
+        // On a loaded host, no other transaction may commit before the crash.
+        client.batch_execute(&next_block()).await.unwrap();
+        let defining = async { while client.batch_execute(&next_block()).await.is_ok() {} };
         tokio::select! {
             () = defining => panic!("the server has ended by itself"),
             () = tokio::time::sleep(Duration::from_millis(150 + 37 * crash)) => server.kill(),
