@@ -294,7 +294,7 @@ impl Operation {
                 }
             }
         }
-        // An UPDATE that leaves a zone as it is does not announce it to the other nodes.
+        // A statement that finds no airport announces nothing to the other nodes.
         let only_changes = matches!(self.plan.action, Action::Define(Object::Zone, Verb::Use));
         Window { all_before, server, only_changes, until }
     }
