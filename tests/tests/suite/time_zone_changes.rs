@@ -95,6 +95,8 @@ async fn node_that_cannot_receive_a_change_derives_no_offset() {
     // Other missing writes do not matter.
     clients[0].run_all(&[&insert(10), &insert(11)]).await;
     cluster.node(1).run(&set_zone("Asia/Tokyo"));
+    // A statement that repeated its wait of five seconds would be cancelled.
+    join_all(clients.iter().map(|client| client.run("SET statement_timeout = '25s'"))).await;
     let attempts =
         clients.iter().zip(&writes).map(|(client, (flight, sql))| attempt(client, *flight, sql));
     let states = timeout(DEADLINE, join_all(attempts)).await.expect("no write waits indefinitely");

@@ -6,8 +6,10 @@ use std::sync::Arc;
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_queries::types::Datum;
 use rotabase_raft::AttemptError;
+use tokio::time::Instant;
 
 use super::with::run_all_parts;
+use crate::state::node::freshness::{CUT_OFF_MAX, LogState};
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::parts::Recomputation;
@@ -44,6 +46,15 @@ pub(crate) async fn recompute_if_stale(
     written.map_err(|error| error.into_sql_error(statement))
 }
 
+/// Returns whether an attempt has waited in vain for entries although the leaders are reachable, as with a full disk.
+/// Another attempt would only wait again.
+fn has_waited_for_stalled_log(access: &Access, began: Instant) -> bool {
+    let node = access.database.shared();
+    began.elapsed() >= CUT_OFF_MAX
+        && !node.is_disconnected()
+        && node.log_state() == LogState::Stalled
+}
+
 pub(super) struct WriteStatement<'s> {
     pub(super) bound: &'s Arc<BoundStatement>,
     pub(super) parameters: &'s [Datum],
@@ -57,11 +68,15 @@ impl Attempt for WriteStatement<'_> {
         access: &mut Access,
         statement: &running::Statement,
     ) -> AttemptResult<Execution> {
+        let began = Instant::now();
         let execution = run_all_parts(access, self.bound, self.parameters, statement).await;
         match (access.parts.take_recomputation(), execution) {
             (Some(late), _) => Err(AttemptError::Late(late.subjects)),
             // There was no leader, so nothing was stored.
-            (None, Err(error)) if error.state == SqlState::CANNOT_CONNECT_NOW => {
+            (None, Err(error))
+                if error.state == SqlState::CANNOT_CONNECT_NOW
+                    && !has_waited_for_stalled_log(access, began) =>
+            {
                 Err(AttemptError::Moved(error.into()))
             }
             (None, execution) => execution.map_err(open_write::failed),
