@@ -193,6 +193,11 @@ fn relevance(error: &UpstreamError) -> (bool, bool) {
     (!is_misconfigured(error), error.write_node_refusal("back up").is_none())
 }
 
+/// Returns the number of the interval of [`CATALOG_MICROSECONDS`] that contains a time.
+fn catalog_interval(at: i64) -> i64 {
+    at / CATALOG_MICROSECONDS
+}
+
 async fn follow(
     source: &Source,
     place: &Location,
@@ -222,9 +227,7 @@ async fn follow(
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
                 Message::Catalog(text, at) => {
                     if let Some((earlier, Some(since))) = catalog.replace((text, at))
-                        && at.is_some_and(|at| {
-                            at / CATALOG_MICROSECONDS != since / CATALOG_MICROSECONDS
-                        })
+                        && at.is_some_and(|at| catalog_interval(at) != catalog_interval(since))
                     {
                         writer.push_catalog(since, &String::from_utf8_lossy(&earlier));
                     }
