@@ -65,7 +65,7 @@ pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
 }
 
-/// Describes what a surviving directory may lack besides the latest writes.
+/// Returns a warning for each kind of data that a surviving directory may lack, besides the latest writes.
 #[doc(hidden)]
 pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     let mut warnings = Vec::new();
