@@ -22,10 +22,10 @@ jobs:
     env:
       ROTABASE: target/portable/build/release/rotabase
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - name: Compare the tag with the version
         run: grep -x "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml && grep -x "## ${GITHUB_REF_NAME#v}" CHANGELOG.md
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - uses: taiki-e/install-action@nextest
       - run: apt-get update && apt-get install --yes clang libclang-dev python3-venv
       - run: ROTABASE_COMMIT=$GITHUB_SHA packaging/build-portable
@@ -36,7 +36,7 @@ jobs:
         run: |
           tar --extract --file dist/*.tar.gz --strip-components 1 --one-top-level=archive
           packaging/debian/build archive/bin/rotabase dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: dist/rotabase*
@@ -46,7 +46,7 @@ jobs:
     runs-on: macos-15
     timeout-minutes: 120
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: cargo build --locked --bin rotabase
       - run: target/debug/rotabase check tests/data/ssim/example_local.ssim
 
@@ -59,8 +59,8 @@ jobs:
     env:
       GH_TOKEN: ${{ github.token }}
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           path: dist
           merge-multiple: true
