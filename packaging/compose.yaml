@@ -1,4 +1,5 @@
-# A cluster of three nodes and a read replica on one machine:
+# A cluster of three nodes and a read replica on one host:
+#   packaging/release "$(packaging/build-portable)" dist
 #   head -c 18 /dev/urandom | base64 > packaging/rotabase-password
 #   docker compose -f packaging/compose.yaml up --build --detach
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
@@ -33,8 +34,6 @@ services:
     build:
       context: ..
       dockerfile: packaging/container/Containerfile
-      args:
-        ROTABASE_COMMIT:
     command: [start, --peer, "node1:7433"]
     ports: ["127.0.0.1:7432:7432", "127.0.0.1:7480:7480"]
     volumes: ["node1:/var/lib/rotabase"]

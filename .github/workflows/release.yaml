@@ -41,6 +41,19 @@ jobs:
           name: ${{ matrix.runner }}
           path: dist/rotabase*
 
+  image:
+    needs: linux
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
+        with:
+          path: dist
+          merge-multiple: true
+      - run: docker build -f packaging/container/Containerfile -t rotabase .
+      - run: docker run --rm --volume "$PWD/tests/data/ssim:/ssim:ro" rotabase check /ssim/example_local.ssim
+
   # This job only shows whether Rotabase builds and runs on macOS. The release does not depend on it.
   macos:
     runs-on: macos-15

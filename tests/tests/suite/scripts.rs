@@ -114,9 +114,32 @@ fn the_test_command_runs_selected_tests_on_another_server() {
     assert!(calls.ends_with("cargo nextest run --test main undo [other]\n"), "{calls}");
 }
 
-#[test]
-fn the_image_contains_the_optimised_server() {
+/// Runs the command of the image's first stage, after `setup`. There, `pack VERSION ARCHITECTURE` archives the
+/// directory `top`, with those two words in place of a server. The output is the unpacked server.
+fn unpack_for_image(setup: &str) -> ProgramOutput {
     let file = std::fs::read_to_string(in_repository("packaging/container/Containerfile")).unwrap();
-    assert!(file.contains("RUN cargo build --release --locked --bin rotabase "), "{file}");
-    assert!(file.contains("COPY --from=build /rotabase/target/release/rotabase "), "{file}");
+    let (_, rest) = file.split_once("\nRUN ").unwrap();
+    let (unpack, _) = rest.split_once("\n\n").unwrap();
+    assert!(unpack.contains("tar --extract"), "{unpack}");
+    let script = format!(
+        r#"pack() {{ mkdir -p top/bin; echo "$*" > top/bin/rotabase; tar czf "rotabase-$1-linux-$2.tar.gz" top; }}
+        {setup}
+        {unpack} && cat bin/rotabase"#
+    );
+    let directory = tempfile::tempdir().unwrap();
+    tool::run(Command::new("sh").args(["-c", &script]).current_dir(directory.path()), "")
+}
+
+#[test]
+fn the_image_takes_the_only_portable_archive_of_its_architecture() {
+    let server = unpack_for_image("pack 1.0 $(uname -m); pack 2.0 other").expect_success();
+    assert!(server.starts_with("1.0 "), "{server}");
+    for (setup, error) in [
+        ("pack 1.0 other", "exactly one archive"),
+        ("pack 1.0 $(uname -m); pack 2.0 $(uname -m)", "exactly one archive"),
+        ("mkdir -p top/lib; pack 1.0 $(uname -m)", "packaging/build-portable"),
+    ] {
+        let printed = unpack_for_image(setup);
+        assert!(!printed.success && printed.err.contains(error), "{setup}: {printed:?}");
+    }
 }
