@@ -107,28 +107,45 @@ install_packages() {
 # The oldest RocksDB that the build links. It must match OLDEST in engine/build.rs.
 rocksdb_oldest=7.8
 
-# Installs the compilers, and the system's RocksDB if it is recent enough. Sets `compiles_rocksdb` otherwise.
+# Installs the compilers, and the system's RocksDB if it is recent enough.
 install_build_packages() {
-    local packages=(build-essential clang libclang-dev) version
-    compiles_rocksdb=
+    local packages=(build-essential clang libclang-dev) version index
     if has_apt; then
         is_installed librocksdb-dev || update_lists
         version=$(candidate librocksdb-dev)
         if [ -n "$version" ] && dpkg --compare-versions "$version" ge "$rocksdb_oldest"; then
             packages+=(librocksdb-dev)
-        else
-            compiles_rocksdb=yes
         fi
-    elif [ ! -e /usr/include/rocksdb/version.h ] && [ ! -e /usr/local/include/rocksdb/version.h ]; then
-        compiles_rocksdb=yes
     fi
     install_packages "${packages[@]}" "$@"
+    # The build replaces a missing RocksDB with the bundled one, so no step fails without it.
+    for index in "${!missing[@]}"; do
+        [ "${missing[index]}" != librocksdb-dev ] || unset 'missing[index]'
+    done
 }
 
 report_missing() {
     [ "${#missing[@]}" -gt 0 ] || return 0
     echo "These packages are missing, under their Debian names: ${missing[*]}" >&2
     echo "Steps that need them will fail. Install their equivalents, and repeat the command." >&2
+}
+
+# Checks whether an installed RocksDB is recent enough. It searches the same directories as engine/build.rs.
+has_system_rocksdb() {
+    local directory version
+    for directory in ${ROCKSDB_INCLUDE_DIR:+"$ROCKSDB_INCLUDE_DIR"} "${ROCKSDB_LIB_DIR:-/usr/lib}/../include" /usr/{,local/}include; do
+        [ -e "$directory/rocksdb/version.h" ] || continue
+        version=$(awk '$2 ~ /^ROCKSDB_(MAJOR|MINOR)$/ { print $3 }' "$directory/rocksdb/version.h" | paste -s -d . -)
+        sort -V -C <<< "$rocksdb_oldest"$'\n'"$version"
+        return
+    done
+    return 1
+}
+
+# Checks whether a first build has to compile RocksDB. An interrupted compilation leaves a directory but no library.
+compiles_rocksdb() {
+    case ${ROCKSDB_COMPILE:-} in 1 | true) return 0 ;; esac
+    ! has_system_rocksdb && ! compgen -G "$target/rotabase-rocksdb/release/build/*/out/librocksdb.a" > /dev/null
 }
 
 # Builds the default server, or the optimised one if $1 is --release. Sets `server_binary` to its path.
@@ -141,8 +158,9 @@ build_server() {
     fi
     if [ -x "$server_binary" ]; then
         step "Compiling the changes to the $kind"
-    elif [ -n "$compiles_rocksdb" ] && [ ! -d "$target/rotabase-rocksdb" ]; then
-        step "Compiling the $kind and RocksDB, because the system offers no RocksDB $rocksdb_oldest or newer (up to $((minutes + 25)) minutes on two 2 GHz cores, once)"
+    elif compiles_rocksdb; then
+        step "Compiling the $kind and RocksDB (up to $((minutes + 25)) minutes on two 2 GHz cores, once)"
+        has_system_rocksdb || echo "Installing RocksDB $rocksdb_oldest or newer (librocksdb-dev) would save 25 of these minutes."
     else
         step "Compiling the $kind (up to $minutes minutes on two 2 GHz cores, once)"
     fi

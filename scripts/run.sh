@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs missing packages, builds and starts a server, loads an SSIM file and shows its violations.
+# Installs missing packages, builds and starts a server, and runs the tour in tests/tour/tour.sql.
 # The server runs until Enter is pressed, or stops at once without a terminal. Its data is then deleted.
 # `--release` builds the optimised server, which takes longer.
 # With files, it runs `rotabase check` on them instead, and passes on all other arguments.
@@ -57,13 +57,26 @@ until grep -q port= "$ready"; do
 done
 cat "$ready"
 
-step "Loading a schedule and showing its violations"
+step "Running a tour in psql"
 if has_program psql; then
-    psql -X "$(sed -n 's/.*psql "\([^"]*\)".*/\1/p' "$ready")" -f tests/tour/tour.sql
+    # With -f, psql would print the file name and line number before each notice.
+    psql -X "$(sed -n 's/.*psql "\([^"]*\)".*/\1/p' "$ready")" < tests/tour/tour.sql
 else
     echo "Skipped, because psql is not installed. The console's Data page can load tests/data/ssim/example_local.ssim."
 fi
-printf '\nThe console shows the schedule as a board: %s\n' "$(sed -n 's/^console: //p' "$ready")"
 if [ -t 0 ]; then
-    read -r -p "The server is running. Try the psql command above in another terminal, or the console. Press Enter to stop. "
+    printf 'The server is still running. Connect from another terminal, or open the console:\n%s\n\n' "$(cat "$ready")"
+fi
+program=$(printf %q "${server_binary#"$caller"/}")
+cat << END
+Try these commands next.
+  Plan four weeks of sample flights in the web console:
+    $program demo
+  Start a cluster, load it with pgbench and kill a node:
+    $program demo --nodes 3 --replicas 1
+  Find the violations in your own SSIM file or spreadsheet:
+    $program check FILE
+END
+if [ -t 0 ]; then
+    read -r -p $'\nPress Enter to stop the server and delete its data. '
 fi

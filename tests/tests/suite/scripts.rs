@@ -10,7 +10,7 @@ use rotabase_tests::tool::{self, ProgramOutput};
 /// The stubs by name. The user is not root, so every privileged command goes to `sudo`, which only records it.
 const STUBS: [(&str, &str); 8] = [
     ("id", "echo 1000"),
-    ("sudo", r#"shift 2; echo "$*" >> "$CALLS""#),
+    ("sudo", r#"shift 2; echo "$*" >> "$CALLS"; [ sudo != "$FAILING" ]"#),
     ("apt-get", "exit 1"),
     ("dpkg-query", r#"case " $ABSENT " in *" $4 "*) exit 1;; esac; printf installed"#),
     (
@@ -58,10 +58,26 @@ fn run(marker: &str, arguments: &str, variables: &[(&str, &str)]) -> (ProgramOut
 }
 
 #[test]
-fn the_run_command_installs_only_missing_packages_and_shows_violations() {
+fn the_run_command_installs_only_missing_packages_and_shows_the_tour() {
     let (printed, calls) = run("run", "", &[("ABSENT", "clang librocksdb-dev")]);
     let output = printed.expect_success();
-    assert!(output.contains("[4 of 4, ") && output.contains("COPY 17"), "{output}");
+    let words = output.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut rest = words.as_str();
+    for expected in [
+        "[4 of 4, ",
+        "example_local.ssim' COPY 17",
+        "but airport DEL requires 02:00:00",
+        "; UPDATE 1",
+        "--- 1 ",
+        "LegRescheduled | 2026-11-03T06:20:00Z",
+        "FOR SYSTEM_TIME AS OF",
+        "--- 2 ",
+        "CALL undo",
+        "--- 2 ",
+        "rotabase demo --nodes 3",
+    ] {
+        (_, rest) = rest.split_once(expected).unwrap_or_else(|| panic!("{expected}: {output}"));
+    }
     assert!(calls.contains("apt-get install -y -q clang librocksdb-dev\ncargo build"), "{calls}");
 }
 
@@ -81,6 +97,27 @@ fn a_rocksdb_that_is_too_old_is_not_installed() {
         run("run", "", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
     printed.expect_success();
     assert!(calls.contains("apt-get install -y -q clang\n"), "{calls}");
+}
+
+#[test]
+fn the_estimate_includes_rocksdb_if_it_could_not_be_installed() {
+    for (major, minor, minutes) in [(6, 11, 35), (7, 8, 10), (10, 2, 10)] {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().to_str().unwrap();
+        let header = format!("#define ROCKSDB_MAJOR {major}\n#define ROCKSDB_MINOR {minor}\n");
+        std::fs::create_dir(directory.path().join("rocksdb")).unwrap();
+        std::fs::write(directory.path().join("rocksdb/version.h"), header).unwrap();
+        let variables = [
+            ("ABSENT", "librocksdb-dev"),
+            ("FAILING", "sudo"),
+            ("ROCKSDB_INCLUDE_DIR", path),
+            // This directory has no server, so the script expects a first build, and fails after it.
+            ("CARGO_TARGET_DIR", path),
+        ];
+        let (printed, _) = run("run", "", &variables);
+        assert!(printed.out.contains(&format!("(up to {minutes} minutes ")), "{printed:?}");
+        assert!(!printed.err.contains("will fail"), "{printed:?}");
+    }
 }
 
 #[test]
