@@ -106,3 +106,8 @@ pub use state::{cluster, definitions, env, replica, roles, scram};
 pub use statement::copy::formats::fuzzing::check_copy_input;
 #[doc(no_inline)]
 pub use uuid::Uuid;
+
+/// Runs the README's Rust example as a documentation test.
+#[cfg(doctest)]
+#[doc = include_str!("../../README.md")]
+struct ReadmeExample;

@@ -110,6 +110,11 @@ fn the_guide_shows_the_output_for_the_sample_in_any_order() {
     let printed = folder.check(&files.join(" "), 1).out;
     let guide = std::fs::read_to_string(in_repository("docs/guide/check.md")).unwrap();
     assert!(guide.contains(&printed), "{printed}");
+    let readme = std::fs::read_to_string(in_repository("README.md")).unwrap();
+    let (_, excerpt) = readme.split_once("\n$ rotabase check ").unwrap();
+    for line in excerpt.lines().skip(1).take_while(|line| *line != "```") {
+        assert!(printed.contains(line.trim_end_matches('…')), "{line}\n{printed}");
+    }
     files.reverse();
     assert_eq!(folder.check(&files.join(" "), 1).out, printed);
 }
