@@ -5,12 +5,14 @@
 use std::fmt::Write as _;
 use std::io::{BufRead as _, BufReader};
 use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde_json::{Value, json};
+use tempfile::TempDir;
 
 use crate::http;
 use crate::server::DEADLINE;
@@ -71,6 +73,8 @@ pub struct Browser {
     driver: Child,
     port: u16,
     session: String,
+    /// The temporary directory of the driver and the browser, which do not delete all their files.
+    _directory: TempDir,
 }
 
 impl Browser {
@@ -81,7 +85,8 @@ impl Browser {
 
     /// Starts a browser with the given viewport size in pixels.
     pub fn start_sized(width: u32, height: u32) -> Self {
-        let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver());
+        let directory = tempfile::tempdir().expect("a temporary directory");
+        let started = (0..DRIVER_STARTS_MAX).find_map(|_| start_driver(directory.path()));
         let (driver, port) = started.expect("chromedriver prints its port");
         let mut arguments: Vec<String> = ARGUMENTS.map(str::to_owned).to_vec();
         arguments.push(NO_PRELOADING.to_owned());
@@ -96,7 +101,7 @@ impl Browser {
             "goog:chromeOptions": { "args": arguments },
             "goog:loggingPrefs": { "browser": "ALL" },
         } } });
-        let mut browser = Self { driver, port, session: String::new() };
+        let mut browser = Self { driver, port, session: String::new(), _directory: directory };
         let session = browser.command("POST", "/session", &wanted);
         browser.session = text(&session["sessionId"]);
         browser.resize(width, height);
@@ -203,7 +208,7 @@ impl Browser {
     }
 
     /// Selects a file in a file input.
-    pub fn choose(&self, selector: &str, path: &std::path::Path) {
+    pub fn choose(&self, selector: &str, path: &Path) {
         let element = self.element(selector);
         self.post(&format!("element/{element}/value"), &json!({ "text": path }));
     }
@@ -332,9 +337,10 @@ impl Drop for Browser {
 }
 
 /// Starts `chromedriver` and returns it with the port that it chose.
-fn start_driver() -> Option<(Child, u16)> {
+fn start_driver(temporary_directory: &Path) -> Option<(Child, u16)> {
     let mut driver = Command::new("chromedriver")
         .arg("--port=0")
+        .env("TMPDIR", temporary_directory)
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::null())
