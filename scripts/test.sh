@@ -1,9 +1,11 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds the server and runs the tests, except the slow ones. Arguments go to
 # `cargo nextest run`, and ROTABASE selects another server binary for the black-box tests.
+# `--slow` as the first argument includes the slow tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
+. scripts/test_selection.sh
 steps=$(($# == 0 ? 5 : 3))
 
 # The version of the test runner that is installed if the host has none.
@@ -73,7 +75,7 @@ export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 
 status=0
 step "Compiling and running the tests"
-cargo nextest run "$@" || status=$?
+run_nextest "$@" || status=$?
 if [ $# = 0 ]; then
     step "Running the documentation's examples"
     cargo test --doc || status=$?

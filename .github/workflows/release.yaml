@@ -30,7 +30,7 @@ jobs:
       - run: apt-get update && apt-get install --yes clang libclang-dev python3-venv
       - run: ROTABASE_COMMIT=$GITHUB_SHA packaging/build-portable
       - name: Run the black-box tests, which open the released fixtures
-        run: scripts/test.sh --ignore-default-filter --filterset 'package(rotabase-tests)'
+        run: scripts/test.sh --slow --filterset 'package(rotabase-tests)'
       - run: .ci/wheel "$ROTABASE" dist
       - name: Make the Debian package from the archive's binary, which has no search path of the build
         run: |

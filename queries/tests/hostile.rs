@@ -120,6 +120,7 @@ fn rotabase_function_oids_are_unique() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn functions_do_not_panic_on_boundary_values() {
     /// The number of calls per function.
     const CALLS: usize = 40;
@@ -159,6 +160,7 @@ fn functions_do_not_panic_on_boundary_values() {
 
 /// A small argument that would produce a huge value is rejected before the value is allocated.
 #[test]
+#[ignore = "slow"]
 fn oversized_values_are_rejected() {
     let catalog = common::catalog();
     for expression in [

@@ -125,6 +125,7 @@ fn optimising_random_queries_does_not_change_their_rows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn tiny_and_varying_memory_budgets_do_not_change_the_rows_of_random_queries() {
     let (catalog, directory) = (common::catalog(), tempfile::tempdir().unwrap());
     let mut compared = 0;

@@ -218,6 +218,7 @@ fn read(file: &str) -> Option<Vec<Vec<String>>> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn schedule_is_read_as_written_or_raises_a_question() {
     let config = Config { cases: CASES, failure_persistence: None, ..Config::default() };
     let mut runner =

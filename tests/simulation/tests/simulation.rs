@@ -80,6 +80,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
 
 /// Replay a failure with `cargo simulate --seed N --contention yes`.
 #[test]
+#[ignore = "slow"]
 fn keys_references_and_row_locks_hold_under_faults() {
     let reports = run_all(CONTENTION_SEEDS, Options { contention: true, ..Options::default() });
     let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
@@ -87,6 +88,7 @@ fn keys_references_and_row_locks_hold_under_faults() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_converge_without_data_loss_under_all_faults() {
     let reports = run_all(SEEDS, Options::default());
     for fault in Fault::ALL.into_iter().chain([Fault::DeposedLeader]) {
@@ -108,6 +110,7 @@ fn nodes_converge_without_data_loss_under_all_faults() {
 
 /// Replay a failure with `cargo simulate --seed N --write-nodes yes`.
 #[test]
+#[ignore = "slow"]
 fn write_nodes_lose_no_data_when_shards_move_or_full_nodes_are_lost() {
     let reports = run_all(WRITE_NODE_SEEDS[0], Options { write_nodes: true, ..Options::default() });
     for fault in Fault::OF_WRITE_NODES {
@@ -120,6 +123,7 @@ fn write_nodes_lose_no_data_when_shards_move_or_full_nodes_are_lost() {
 
 /// Replay a failure with `cargo simulate --seed N --write-nodes yes --contention yes`.
 #[test]
+#[ignore = "slow"]
 fn keys_references_and_row_locks_hold_with_write_nodes() {
     run_all(
         WRITE_NODE_SEEDS[1],
@@ -129,6 +133,7 @@ fn keys_references_and_row_locks_hold_with_write_nodes() {
 
 /// Replay a failure with `cargo simulate --seed N --shrink yes`, and `--contention yes` or `--write-nodes yes`.
 #[test]
+#[ignore = "slow"]
 fn all_checks_hold_with_shrunk_thresholds() {
     let shrunk = Options { thresholds: Thresholds::Shrunk, ..Options::default() };
     let kinds =
@@ -142,6 +147,7 @@ fn all_checks_hold_with_shrunk_thresholds() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn same_seed_reproduces_the_same_run() {
     for seed in [1, 4, 11] {
         let options = Options { seed, ..Options::default() };
@@ -201,6 +207,7 @@ const PLANTED: &[(Bug, u64)] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn planted_bugs_are_detected() {
     let found = for_all(PLANTED, |(bug, hint)| {
         let finds = |seed: &u64| {

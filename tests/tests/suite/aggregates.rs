@@ -70,6 +70,7 @@ fn sorted(output: String) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn columnar_aggregates_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     let columns = "id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \

@@ -47,6 +47,7 @@ fn sorted(text: &str) -> Vec<&str> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planted_violations_are_found_and_no_others() {
     let directory = tempfile::tempdir().unwrap();
     // More than 40,000 legs need a second hub.

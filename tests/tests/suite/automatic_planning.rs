@@ -114,6 +114,7 @@ async fn insert_random_rotations(client: &TestClient, random: &SplitMix) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn assigning_adds_no_violation_and_leaves_only_rotations_that_would() {
     let server = Server::start_sharded();
     let client = TestClient::to(&server).await;

@@ -59,6 +59,7 @@ fn joined_nodes_and_replicas_of_a_restored_database_back_up_to_its_location() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_backup_skips_a_host_that_does_not_respond() {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let server = Server::start();

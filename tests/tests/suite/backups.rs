@@ -157,6 +157,7 @@ fn missing_corrupt_or_foreign_backup_files_are_detected() {
 
 /// A continuous backup is killed repeatedly, and a node once. The final backup has every acknowledged write.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn continuous_backup_survives_being_killed_and_node_kills() {
     let world = World::new();
     let mut cluster = Cluster::start(3);
@@ -193,6 +194,7 @@ async fn continuous_backup_survives_being_killed_and_node_kills() {
 
 /// A recovered database rejects members and replicas with the old cluster ID, and keeps serving.
 #[test]
+#[ignore = "slow"]
 fn recovered_database_rejects_old_members_and_replicas() {
     let world = World::new();
     let mut cluster = Cluster::start(3);

@@ -254,6 +254,7 @@ async fn texts_beyond_the_limits_are_rejected() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn long_statements_within_the_limits_run() {
     let capped = Capped::start().await;
     let count = |condition: String| {
@@ -326,6 +327,7 @@ async fn a_cancel_request_interrupts_parsing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_copy_format_limits_its_records() {
     let capped = Capped::start().await;
     let megabytes = (RECORD_BYTES_MAX >> 20) + 1;
@@ -355,6 +357,7 @@ async fn every_copy_format_limits_its_records() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn large_values_are_limited_in_total() {
     // The statement's own limit applies even if the node's memory does not.
     let capped = Capped::start_with(&["--set", "memory_limit_bytes=17179869184"]).await;
@@ -376,6 +379,7 @@ async fn large_values_are_limited_in_total() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn calls_with_long_arguments_finish_or_can_be_interrupted() {
     let capped = Capped::start().await;
     let numbers = "array(SELECT generate_series(1, 300000))";

@@ -207,6 +207,7 @@ async fn a_change_logs_only_its_own_objects() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_catalog_beyond_the_size_of_an_event_becomes_a_cluster_and_grows() {
     let mut cluster = Cluster::alone();
     TestClient::to(cluster.node(1)).await.run(&long_view("first", 1_100_000)).await;

@@ -59,6 +59,7 @@ fn roles_and_views_are_the_same_on_all_nodes() {
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
     let mut cluster = Cluster::start(3);
     let told = Arc::new(WriteLog::default());

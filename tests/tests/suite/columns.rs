@@ -171,6 +171,7 @@ fn compare_some(server: &Server, selections: &[(&str, &str)], flows: &[&str], ev
 }
 
 #[test]
+#[ignore = "slow"]
 fn columns_and_rows_give_the_same_answers_while_legs_change() {
     let server = load(3_000);
     compare(&server, 1);
@@ -208,6 +209,7 @@ fn only_aggregates_may_leave_an_index_for_columns() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn parallel_column_scans_match_row_execution() {
     let server = load(84_000);
     compare(&server, 4);
@@ -216,6 +218,7 @@ fn parallel_column_scans_match_row_execution() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn queries_beyond_the_memory_limit_fall_back_to_rows() {
     let directory = tempfile::tempdir().expect("a directory");
     let data = directory.path().join("data");

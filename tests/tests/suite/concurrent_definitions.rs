@@ -62,6 +62,7 @@ async fn concurrent_definitions_succeed_on_a_cluster_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn definitions_replicate_and_fail_in_time_without_a_quorum() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     define_concurrently(cluster.node(2), cluster.node(3)).await;

@@ -78,6 +78,7 @@ async fn concurrent_loads_and_delays_succeed_on_a_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn long_loads_in_opposite_orders_do_not_deadlock() {
     const ROWS: usize = 40_000;
     let server = Server::start();

@@ -70,12 +70,14 @@ fn legs_of(server: &Server, round: usize) -> usize {
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_copy_is_atomic() {
     let directory = tempfile::tempdir().unwrap();
     cut_copies_short(&directory.path().join("data"));
 }
 
 #[test]
+#[ignore = "slow"]
 fn interrupted_cross_shard_copy_is_atomic() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");

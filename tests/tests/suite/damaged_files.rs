@@ -46,6 +46,7 @@ fn is_healthy(server: &Server) -> Result<(), String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn corrupt_log_is_repaired_from_other_members() {
     let mut cluster = Cluster::start(3);
     cluster.node(1).run(&schedule::insert_script(20, 20, 4));

@@ -64,14 +64,9 @@ fn fill_up(disk: &SmallDisk, server: &Server) -> usize {
 }
 
 #[test]
+#[ignore = "slow, needs root"]
 fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
-    let disk = match SmallDisk::new(MEGABYTES) {
-        Ok(disk) => disk,
-        Err(error) => {
-            println!("skipped: it needs root and mount namespaces ({error})");
-            return;
-        }
-    };
+    let disk = SmallDisk::new(MEGABYTES).unwrap();
     let mut server = launch(&disk);
     disk.leave(LEFT);
     let mut stored = 0;
@@ -115,6 +110,7 @@ fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn spooling_to_a_full_disk_fails_only_the_statement() {
     // The reserve exceeds any disk, so the disk counts as full from the start.
     let server = Server::start_with(&["--set", "disk_reserve=4611686018427387904"]);

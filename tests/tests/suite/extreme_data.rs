@@ -111,6 +111,7 @@ async fn periods_times_legs_stay_exact_within_the_memory_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn airplanes_times_legs_stay_within_the_memory_limit() {
     let server = Server::start_with(&LIMIT);
     server
@@ -127,6 +128,7 @@ async fn airplanes_times_legs_stay_within_the_memory_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_transaction_stops_adding_violations_at_the_memory_limit() {
     let server = Server::start_with(&["--set", "memory_limit_bytes=67108864"]);
     server

@@ -110,6 +110,7 @@ async fn member_that_is_behind_rejects_no_insert_because_of_its_old_rows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replicas_leave_or_report_an_upstream_that_is_behind() {
     let mut cluster = leader_and_learner(&[]);
     fill_learners_disk(&mut cluster);
@@ -138,6 +139,7 @@ fn lag_grows_without_a_leader_although_nothing_is_written() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn strong_reads_of_a_replica_leave_a_paused_upstream() {
     let cluster = leader_and_learner(&[]);
     let upstreams = format!("{},{}", cluster.node(2).address(), cluster.node(1).address());

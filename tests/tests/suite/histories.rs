@@ -178,6 +178,7 @@ const LEVELS: [(&str, ForbiddenCycles); 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn single_node_histories_satisfy_their_isolation_level() {
     for (begin, forbids) in LEVELS {
         let server = Server::start_sharded();
@@ -189,6 +190,7 @@ async fn single_node_histories_satisfy_their_isolation_level() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn cluster_histories_satisfy_their_isolation_level() {
     for (begin, forbids) in LEVELS {
         let cluster = Cluster::start(3);

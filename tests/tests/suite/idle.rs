@@ -34,6 +34,7 @@ fn spent(server: &Server) -> [f64; 4] {
 }
 
 #[test]
+#[ignore = "slow"]
 fn idle_shards_share_their_heartbeats() {
     let cluster = Cluster::start_with_shards(3, 64);
     let all = || {

@@ -57,6 +57,7 @@ async fn empty_reads_prevent_write_skew() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn empty_reads_prevent_write_skew_across_nodes() {
     let cluster = Cluster::start(3);
     let (one, other) =

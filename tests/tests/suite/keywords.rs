@@ -104,6 +104,7 @@ async fn outcome(client: &Client, sql: &str) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn keywords_are_identifiers_where_postgresql_allows_them() {
     let (server, postgres) = (Server::start(), Postgres::start());
     postgres.run(SCHEMA);

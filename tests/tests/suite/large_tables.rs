@@ -25,6 +25,7 @@ fn ids(server: &Server, script: &str) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_table_scans_return_each_row_once() {
     let server = load();
     let all: BTreeSet<String> = ids(&server, "SELECT id FROM legs").into_iter().collect();
@@ -48,6 +49,7 @@ fn large_table_scans_return_each_row_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn large_table_scans_see_own_uncommitted_writes() {
     let server = load();
     let script = "BEGIN;

@@ -18,6 +18,7 @@ fn lose_disk(cluster: &mut Cluster, node: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     let mut cluster = Cluster::start(3);
     cluster.node(1).run("INSERT INTO airports (code) VALUES ('FRA');");

@@ -98,6 +98,7 @@ async fn chain_of_inlined_self_joins_is_planned_within_the_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn thousands_of_joins_in_nested_views_are_planned_within_the_limit() {
     let server = server_with(600);
     let client = TestClient::to(&server).await;
@@ -164,6 +165,7 @@ async fn an_import_draws_on_the_limit() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_million_legs_load_and_are_counted_within_512_mebibytes() {
     let (server, scripts) = (server_with(512), tempfile::tempdir().unwrap());
     let mut load = Command::new(binary());

@@ -16,16 +16,19 @@ const STEPS: u32 = 250;
 const ROUNDS: u32 = 40;
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_client_matches_the_model_on_one_shard() {
     for_each_seed(0..6, async |seed| sequential::run(SINGLE_NODES[0], seed, STEPS).await).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_client_matches_the_model_on_sixteen_shards() {
     for_each_seed(6..10, async |seed| sequential::run(SINGLE_NODES[1], seed, STEPS).await).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn scenarios_follow_the_plan_and_merge_as_the_model_predicts() {
     let reached = Cell::new([0; 3]);
     let test = async |seed: u64| {
@@ -43,6 +46,7 @@ async fn scenarios_follow_the_plan_and_merge_as_the_model_predicts() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn every_accepted_extreme_value_can_be_applied() {
     for_each_seed(0..2, async |seed| extremes::run(if seed % 2 == 0 { 1 } else { 4 }, seed).await)
         .await;
@@ -64,41 +68,49 @@ async fn leg_ids_stay_unique_on_a_single_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn leg_ids_stay_unique_across_leader_transfers() {
     contend(Workload::Keys, &[Topology::Cluster], ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn references_hold_on_a_single_node() {
     contend(Workload::References, &SINGLE_NODES, ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn references_hold_across_leader_transfers() {
     contend(Workload::References, &[Topology::Cluster], ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn row_locks_neither_lose_updates_nor_hang_on_a_single_node() {
     contend(Workload::RowLocks, &SINGLE_NODES, ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn row_locks_neither_lose_updates_nor_hang_across_leader_transfers() {
     contend(Workload::RowLocks, &[Topology::Cluster], ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn serializable_transactions_track_reads_of_changes() {
     contend(Workload::ChangeGuards, &[SINGLE_NODES[1], Topology::Cluster], ROUNDS / 2).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn arbitrary_serializable_transactions_have_a_serial_order() {
     contend(Workload::Serializable, &[SINGLE_NODES[1], Topology::Cluster], ROUNDS).await;
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
     let test = async |seed| {
         for topology in [SINGLE_NODES[0], SINGLE_NODES[1], Topology::Cluster] {
@@ -111,6 +123,7 @@ async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
 
 /// `MODEL_FAULTS` sets the number of faults for each seed.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+#[ignore = "slow, needs root"]
 async fn answers_are_right_under_faults() {
     let count = std::env::var("MODEL_FAULTS")
         .map_or(10, |text| text.parse().expect("MODEL_FAULTS must be a number"));

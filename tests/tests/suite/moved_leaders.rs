@@ -69,6 +69,7 @@ async fn wait_for_more(copied: &Copied, more: usize) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn no_copy_is_refused_while_leaders_move_and_nodes_are_stopped() {
     let mut cluster = Cluster::start(3);
     let copied = Arc::new(Copied::default());

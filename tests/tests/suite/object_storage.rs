@@ -71,6 +71,7 @@ impl Storage {
 }
 
 #[test]
+#[ignore = "slow"]
 fn backup_and_restore_work_with_s3() {
     let storage = Storage::start();
     let server = Server::start();

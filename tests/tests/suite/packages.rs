@@ -80,13 +80,8 @@ exec chroot "$1/machine" sh -eu -c '
 "#;
 
 #[test]
+#[ignore = "needs root"]
 fn the_debian_package_installs_serves_and_leaves_the_data() {
-    let mut namespaces = Command::new("unshare");
-    namespaces.args(["--mount", "--net", "--pid", "--fork", "--mount-proc", "true"]);
-    if !namespaces.output().is_ok_and(|it| it.status.success()) {
-        println!("skipped: it needs root and namespaces");
-        return;
-    }
     let directory = tempfile::tempdir().unwrap();
     let built =
         tool::run(Command::new(package("debian/build")).arg(binary()).arg(directory.path()), "");

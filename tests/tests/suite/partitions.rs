@@ -308,14 +308,9 @@ fn check(lab: &Lab, record: &Record) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow, needs root"]
 async fn writes_and_reads_stay_consistent_under_partitions_and_kills() {
-    let mut lab = match Lab::start() {
-        Ok(lab) => lab,
-        Err(error) => {
-            println!("skipped: it needs root and network namespaces ({error})");
-            return;
-        }
-    };
+    let mut lab = Lab::start().expect("root can create network namespaces");
     for register in 0..REGISTERS {
         let id = uuid(register);
         let sql = format!("INSERT INTO rotations (id, name) VALUES ('{id}', '{INITIAL}');");

@@ -44,6 +44,7 @@ async fn role_that_a_committing_transaction_grants_cannot_be_dropped() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn commit_fails_after_its_grant_was_discarded() {
     let cluster = Cluster::start(1);
     assert_eq!(delayed_commit(&cluster, wait_for_pending(&cluster, false)).await, "40001");

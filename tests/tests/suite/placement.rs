@@ -14,6 +14,7 @@ fn votes(cluster: &Cluster, asked: usize) -> String {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     let mut cluster = Cluster::start(3);
     assert_eq!(votes(&cluster, 1), "1:16 2:16 3:16");
@@ -104,6 +105,7 @@ fn a_single_shard_is_moved_and_a_drained_node_is_given_shards_again() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn concurrent_removals_leave_a_quorum() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     for from in ["1", "2"] {

@@ -195,6 +195,7 @@ async fn pool_sees_acknowledged_writes_on_a_single_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn pool_sees_acknowledged_writes_in_a_cluster() {
     let cluster = Cluster::start(3);
     Place::new("of three", vec![cluster.node(2).conninfo()], ROUNDS.1).run().await;
@@ -205,6 +206,7 @@ async fn pool_sees_acknowledged_writes_in_a_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn pool_sees_acknowledged_writes_through_pgbouncer() {
     let server = Server::start();
     let pooler = Pooler::start(&server, 4);

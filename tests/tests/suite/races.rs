@@ -131,12 +131,14 @@ async fn no_update_is_lost_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn no_update_is_lost_on_one_node_with_shards() {
     let server = Server::start_sharded();
     nothing_is_lost(&join_all((0..4).map(|_| server.connect())).await).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn no_update_is_lost_on_three_nodes() {
     let cluster = Cluster::start(3);
     nothing_is_lost(&join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await).await;

@@ -87,6 +87,7 @@ fn fill(server: &Server, postgres: &Postgres) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn random_queries_match_postgresql() {
     let (server, postgres) = (Server::start(), Postgres::start());
     fill(&server, &postgres);

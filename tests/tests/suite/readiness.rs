@@ -47,6 +47,7 @@ fn a_node_that_is_cut_off_is_not_ready_until_it_is_back() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_stay_ready_during_leadership_transfers() {
     let cluster = Cluster::start(3);
     eventually("all are ready", || {

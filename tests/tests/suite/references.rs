@@ -131,6 +131,7 @@ async fn single_statements_keep_references(servers: [&Server; 2], writers: &[&st
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn references_hold_on_one_shard() {
     let server = Server::start();
     single_statements_keep_references([&server; 2], &WRITERS).await;
@@ -138,6 +139,7 @@ async fn references_hold_on_one_shard() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn references_hold_on_sixteen_shards() {
     let server = Server::start_with_shards(16);
     single_statements_keep_references([&server; 2], &WRITERS).await;
@@ -145,6 +147,7 @@ async fn references_hold_on_sixteen_shards() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn references_hold_on_a_cluster() {
     let cluster = Cluster::start_with_shards(3, 3);
     let servers = [cluster.node(1), cluster.node(2)];

@@ -291,6 +291,7 @@ async fn restored_directory_of_91ed30c_opens_with_both_timelines() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn single_nodes_of_91ed30c_open() {
     check_single_nodes("91ed30c").await;
 }
@@ -306,6 +307,7 @@ async fn restored_directory_of_47dd4662_opens_with_both_timelines() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn single_nodes_of_47dd4662_open() {
     check_single_nodes("47dd4662").await;
 }
@@ -321,6 +323,7 @@ async fn restored_directory_of_bf880692_opens_with_both_timelines() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn single_nodes_of_bf880692_open() {
     check_single_nodes("bf880692").await;
 }
@@ -332,6 +335,7 @@ async fn backup_of_bf880692_restores_to_its_end_and_to_a_timestamp() {
 
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
+#[ignore = "slow"]
 async fn clusters_of_all_releases_open() {
     check_clusters("91ed30c").await;
     check_clusters("47dd4662").await;

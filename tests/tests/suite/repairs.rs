@@ -145,6 +145,7 @@ fn a_single_node_keeps_writing_after_a_compaction_finds_its_log_corrupt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
     let mut cluster = Cluster::start_with_shards(3, 4);
     retry(cluster.node(1), &insert("loaded", 500).repeat(16));
@@ -169,6 +170,7 @@ fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_member_stays_live_for_its_supervisor_during_a_repair() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     retry(cluster.node(1), &insert("loaded", 1000).repeat(16));

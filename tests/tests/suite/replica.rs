@@ -337,6 +337,7 @@ async fn replica_and_upstream_use_mutual_tls() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     let world = World::new();
     let mut primary = world.primary();

@@ -146,6 +146,7 @@ async fn locking_clients_never_conflict_on_one_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn locking_clients_never_conflict_on_three_nodes() {
     let cluster = Cluster::start(3);
     let clients = join_all([1, 2, 3, 1].map(|node| cluster.node(node).connect())).await;

@@ -8,7 +8,7 @@ use rotabase_tests::server::binary;
 use rotabase_tests::tool::{self, ProgramOutput};
 
 /// The stubs by name. The user is not root, so every privileged command goes to `sudo`, which only records it.
-const STUBS: [(&str, &str); 8] = [
+const STUBS: [(&str, &str); 9] = [
     ("id", "echo 1000"),
     ("sudo", r#"shift 2; echo "$*" >> "$CALLS"; [ sudo != "$FAILING" ]"#),
     ("apt-get", "exit 1"),
@@ -17,7 +17,13 @@ const STUBS: [(&str, &str); 8] = [
         "apt-cache",
         r#"case " $UNAVAILABLE " in *" $2 "*) echo "  Candidate: (none)";; *) echo "  Candidate: $VERSION";; esac"#,
     ),
-    ("cargo", r#"echo "cargo $* [$ROTABASE]" >> "$CALLS"; [ "$*" != "$FAILING" ]"#),
+    // The arguments after `--` name the skipped tests. They are printed, and not recorded.
+    (
+        "cargo",
+        r#"all="$*"; call=${all%% --skip*}; echo "$all"
+        echo "cargo $call [$ROTABASE]" >> "$CALLS"; [ "$1 $2" != "$FAILING" ]"#,
+    ),
+    ("unshare", r#"[ unshare != "$FAILING" ]"#),
     ("cargo-nextest", "exit 1"),
     ("pytest", r#"echo pytest >> "$CALLS"; [ pytest != "$FAILING" ]"#),
 ];
@@ -137,7 +143,7 @@ fn each_failing_suite_fails_the_test_command_and_stops_no_other() {
         let (printed, calls) = run("test", "", &[("FAILING", failing)]);
         assert!(!printed.success, "{printed:?}");
         let expected = "cargo build --bin rotabase []\n\
-            cargo nextest run [TARGET/debug/rotabase]\n\
+            cargo nextest run --run-ignored all -- [TARGET/debug/rotabase]\n\
             cargo test --doc [TARGET/debug/rotabase]\n\
             pytest\n";
         assert_eq!(calls, expected);
@@ -148,7 +154,27 @@ fn each_failing_suite_fails_the_test_command_and_stops_no_other() {
 fn the_test_command_runs_selected_tests_on_another_server() {
     let (printed, calls) = run("test", "--test main undo", &[("ROTABASE", "other")]);
     printed.expect_success();
-    assert!(calls.ends_with("cargo nextest run --test main undo [other]\n"), "{calls}");
+    assert!(
+        calls.ends_with("cargo nextest run --run-ignored all --test main undo -- [other]\n"),
+        "{calls}"
+    );
+}
+
+#[test]
+fn the_test_command_skips_slow_tests_and_those_without_their_prerequisite() {
+    let (slow, root, both) = ("planted_bugs_are", "the_debian_package", "answers_are_right_under");
+    for (arguments, failing, expected) in [
+        ("", "", [true, false, true]),
+        ("", "unshare", [true, true, true]),
+        ("--slow", "", [false, false, false]),
+        ("--slow", "unshare", [false, true, true]),
+    ] {
+        let (printed, _) = run("test", arguments, &[("FAILING", failing)]);
+        let skipped =
+            [slow, root, both].map(|name| printed.out.contains(&format!("--skip {name}")));
+        assert_eq!(skipped, expected, "{printed:?}");
+        assert_eq!(printed.err.contains("needs root"), failing == "unshare", "{printed:?}");
+    }
 }
 
 /// Runs the command of the image's first stage, after `setup`. There, `pack VERSION ARCHITECTURE` archives the

@@ -84,6 +84,7 @@ async fn assert_results(client: &TestClient, expected: &[(String, Vec<String>)])
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn searches_match_row_execution_in_every_snapshot() {
     let (server, client) = filled().await;
     let old = TestClient::to(&server).await;

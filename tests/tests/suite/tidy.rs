@@ -660,6 +660,37 @@ fn manifest_directory_is_read_at_run_time() {
     }
 }
 
+/// `scripts/test_selection.sh` reads the reasons, and skips every test whose name contains that of a skipped test.
+#[test]
+fn ignored_tests_have_a_known_reason_and_a_distinct_name() {
+    let mut found = Vec::new();
+    for name in CRATE_LAYERS.into_iter().chain(["benches", "tests"]) {
+        sources(&root().join(name), &mut found);
+    }
+    let mut tests = Vec::new();
+    for path in found {
+        let (mut is_test, mut reason) = (false, None);
+        for line in std::fs::read_to_string(path).expect("UTF-8").lines().map(str::trim_start) {
+            if let Some(rest) = line.strip_prefix("#[ignore") {
+                reason = Some(rest.split('"').nth(1).unwrap_or_default().to_owned());
+            } else if line == "#[test]" || line.starts_with("#[tokio::test") {
+                is_test = true;
+            } else if is_test && let Some((_, rest)) = line.split_once("fn ") {
+                tests.push((rest.split('(').next().unwrap_or_default().to_owned(), reason.take()));
+                is_test = false;
+            }
+        }
+    }
+    for (name, reason) in &tests {
+        let Some(text) = reason else { continue };
+        let need = text.trim_start_matches("slow, ");
+        let is_known = text == "slow" || need == "needs root" || need.starts_with("needs ../");
+        assert!(is_known, "{name} is ignored for an unknown reason: {text:?}");
+        let other = tests.iter().find(|other| other.1 != *reason && other.0.contains(name));
+        assert_eq!(other, None, "skipping {name} would skip another test");
+    }
+}
+
 #[test]
 fn sources_have_no_todo_markers() {
     for (name, _) in MAY_USE {

@@ -102,6 +102,7 @@ async fn ask_again(client: &Client, remembered: &[Remembered]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn as_of_queries_reproduce_past_results() {
     let runtime = Runtime::new().unwrap();
     let directory = tempfile::tempdir().unwrap();

@@ -87,6 +87,7 @@ async fn every_write_uses_the_zone_that_another_node_has_just_set() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn node_that_cannot_receive_a_change_derives_no_offset() {
     let mut cluster = start(&[]);
     fill_learners_disk(&mut cluster);

@@ -4,6 +4,7 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::schedule::{R1, leg, two_clients};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn retried_transaction_sees_the_conflicting_write() {
     let (server, one, other) = two_clients().await;
     let third = TestClient::to(&server).await;

@@ -86,6 +86,7 @@ async fn concurrent_undos_restore_the_schedule() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn concurrent_undos_restore_the_schedule_on_three_nodes() {
     let cluster = Cluster::start(3);
     let mut talks = Vec::new();

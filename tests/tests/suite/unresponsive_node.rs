@@ -8,6 +8,7 @@ use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::DEADLINE;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn cluster_fails_over_from_an_unresponsive_node() {
     let cluster = Cluster::start(3);
     let told = Arc::new(WriteLog::default());

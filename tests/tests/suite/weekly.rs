@@ -320,6 +320,7 @@ fn fully_deleted_schedule_reloads_in_full() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn weekly_reloads_with_manual_edits_match_the_model() {
     let server = Server::start();
     let directory = tempfile::tempdir().unwrap();

@@ -30,6 +30,7 @@ fn count(server: &Server, rows: &str) -> u32 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scripts_keep_the_schedule_valid_in_all_modes_and_repeated_runs() {
     let (server, directory) = (Server::start_sharded(), tempfile::tempdir().unwrap());
     let scripts = directory.path();

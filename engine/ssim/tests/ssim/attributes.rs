@@ -85,13 +85,21 @@ fn the_samples_come_out_as_they_went_in() {
     assert_eq!(contents(&write(&load(&local))), contents(&local));
     let utc = samples::example("example_utc.ssim");
     assert_eq!(contents(&write(&load(&utc))), contents(&local), "the output is in local time");
-    for name in
-        ["hr_2015_codeshare", "me_2022_netline", "gna_duplicates_crlf", "ssimparser_af_test"]
-    {
-        let Some(file) = samples::sample(name) else { continue };
-        let file: Vec<u8> = file.into_iter().filter(|byte| *byte != b'\r').collect();
-        assert_eq!(contents(&write(&load(&file))), contents(&file), "{name}");
+    for name in ["me_2022_netline", "gna_duplicates_crlf", "ssimparser_af_test"] {
+        assert_contents_are_kept(name, samples::example);
     }
+}
+
+#[test]
+#[ignore = "needs ../shared/data/ssim"]
+fn a_codeshare_sample_keeps_its_contents() {
+    assert_contents_are_kept("hr_2015_codeshare", samples::external);
+}
+
+fn assert_contents_are_kept(name: &str, read: fn(&str) -> Vec<u8>) {
+    let mut file = read(&format!("{name}.ssim"));
+    file.retain(|byte| *byte != b'\r');
+    assert_eq!(contents(&write(&load(&file))), contents(&file), "{name}");
 }
 
 #[test]

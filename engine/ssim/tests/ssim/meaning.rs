@@ -60,19 +60,33 @@ fn a_leg_has_all_values_of_its_record() {
 
 #[test]
 fn samples_load_and_report_their_deviations_in_strict_mode() {
-    let mut refused = String::new();
-    for (name, legs) in [
+    let legs = [
         ("example_local", 17),
         ("example_utc", 17),
-        ("hr_2015_codeshare", 162),
         ("me_2022_netline", 168),
         ("gna_duplicates_crlf", 6),
-        ("schiphol_2018_utc", 22),
         ("ssimparser_af_test", 24),
+    ];
+    assert_legs_and_deviations(&legs, samples::example);
+}
+
+#[test]
+#[ignore = "needs ../shared/data/ssim"]
+fn external_samples_load_and_report_their_deviations() {
+    let legs = [
+        ("hr_2015_codeshare", 162),
+        ("schiphol_2018_utc", 22),
         ("ssim_editor_blank_serials", 310),
         ("oag_ca_open_period_fragment", 1273),
-    ] {
-        let Some(file) = samples::sample(name) else { continue };
+    ];
+    assert_legs_and_deviations(&legs, samples::external);
+}
+
+/// Asserts that each named file has its number of legs, and the errors of [`REFUSED`] in strict mode.
+fn assert_legs_and_deviations(files: &[(&str, usize)], read: fn(&str) -> Vec<u8>) {
+    let mut refused = String::new();
+    for &(name, legs) in files {
+        let file = read(&format!("{name}.ssim"));
         let horizon = DayOfOrigin::from_calendar(2009, 3, 28);
         let options = SsimOptions { horizon, ..SsimOptions::default() };
         let loaded = samples::load_in_pieces(&file, 1000, options);
@@ -85,8 +99,8 @@ fn samples_load_and_report_their_deviations_in_strict_mode() {
             .collect();
         writeln!(refused, "{name}: {}", errors.join(", ")).unwrap();
     }
-    let there = |line: &&str| samples::sample(line.split(':').next().unwrap()).is_some();
-    let expected: Vec<&str> = REFUSED.lines().filter(there).collect();
+    let is_loaded = |line: &&str| files.iter().any(|(name, _)| line.starts_with(name));
+    let expected: Vec<&str> = REFUSED.lines().filter(is_loaded).collect();
     assert_eq!(refused.lines().collect::<Vec<_>>(), expected);
 }
 
@@ -284,8 +298,9 @@ fn flights_of_several_carriers_load_at_any_time_of_day() {
 }
 
 #[test]
+#[ignore = "needs ../shared/tools/make_ssim.py"]
 fn a_generated_schedule_loads() {
-    let Some(tool) = samples::shared("tools/make_ssim.py") else { return };
+    let tool = samples::shared("tools/make_ssim.py");
     for extra in [
         &["--time-mode", "L"][..],
         &["--time-mode", "U"],

@@ -52,10 +52,13 @@ fn the_examples_come_back_in_as_many_records() {
 
 #[test]
 fn the_samples_come_back() {
-    for name in ["hr_2015_codeshare", "me_2022_netline"] {
-        let Some(file) = samples::sample(name) else { continue };
-        assert_round_trip(&samples::load(&file).unwrap());
-    }
+    assert_round_trip(&samples::load(&samples::example("me_2022_netline.ssim")).unwrap());
+}
+
+#[test]
+#[ignore = "needs ../shared/data/ssim"]
+fn a_codeshare_sample_round_trips() {
+    assert_round_trip(&samples::load(&samples::external("hr_2015_codeshare.ssim")).unwrap());
 }
 
 #[test]

@@ -1,6 +1,5 @@
 //! Sample files, and helpers that load and modify them.
 
-use std::io::Write as _;
 use std::path::PathBuf;
 
 use rotabase_engine::schedule::Leg;
@@ -15,29 +14,17 @@ pub(crate) fn example(name: &str) -> Vec<u8> {
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Reads a sample file. Third-party samples live beside the repository, and yield `None` if they are missing.
-pub(crate) fn sample(name: &str) -> Option<Vec<u8>> {
-    let ours = matches!(name, "me_2022_netline" | "gna_duplicates_crlf" | "ssimparser_af_test");
-    let name = format!("{name}.ssim");
-    if ours || name.starts_with("example") {
-        return Some(example(&name));
-    }
-    shared(&format!("data/ssim/{name}")).map(|path| std::fs::read(path).unwrap())
+/// Reads a third-party sample file, which is stored beside the repository.
+pub(crate) fn external(name: &str) -> Vec<u8> {
+    let path = shared("data/ssim").join(name);
+    std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Returns a path in the `shared` directory beside the repository. Reports a skipped check if it is
-/// missing.
-pub(crate) fn shared(path: &str) -> Option<PathBuf> {
-    let path =
-        PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
-            .join("../../../shared")
-            .join(path);
-    if !path.exists() {
-        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
-        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", path.display());
-        return None;
-    }
-    Some(path)
+/// Returns a path in the `shared` directory beside the repository.
+pub(crate) fn shared(path: &str) -> PathBuf {
+    PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
+        .join("../../../shared")
+        .join(path)
 }
 
 pub(crate) fn load(file: &[u8]) -> Result<Vec<Leg>, SsimRefused> {

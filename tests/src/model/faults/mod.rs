@@ -56,13 +56,7 @@ struct Run {
 
 /// Runs `faults` rounds of a seed against a new cluster. It blocks its thread, so the runtime needs a worker thread.
 pub async fn run(seed: u64, faults: u32) -> Result<(), Failure> {
-    let net = match Net::new() {
-        Ok(net) => net,
-        Err(error) => {
-            report(&format!("skipped: it needs root and network namespaces ({error})"));
-            return Ok(());
-        }
-    };
+    let net = Net::new().expect("root can create network namespaces");
     let random = SplitMix::new(seed);
     let [legs, rotations] = [LEG_IDS, ROTATION_IDS].map(|count| {
         let mut ids: Vec<String> = (0..count).map(|_| random.uuid().to_string()).collect();

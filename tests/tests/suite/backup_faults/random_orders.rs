@@ -162,11 +162,13 @@ fn run(seed: u64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_order_of_commands_loses_data() {
     run(std::env::var("BACKUP_ORDER_SEED").map_or(1, |seed| seed.parse().unwrap()));
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_order_of_commands_loses_data_with_a_second_seed() {
     run(2);
 }

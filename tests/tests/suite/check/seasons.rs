@@ -1,7 +1,5 @@
 //! Checks two real seasons, as published and with planted faults. They are in a directory `shared` beside the repository.
 
-use std::io::Write as _;
-
 use rotabase_tests::files::{in_repository, read};
 
 use super::Folder;
@@ -14,25 +12,20 @@ const SCREEN_LINES: usize = 24;
 /// The start of a record, the 1-based position and the new text of a field, and the words that must report the fault.
 type Fault = (&'static str, usize, &'static str, &'static str);
 
-/// Returns the report of a season with `faults`, or `None` if the file is missing.
-fn report(name: &str, faults: &[Fault], status: i32) -> Option<String> {
+/// Returns the report of a season with `faults`.
+fn report(name: &str, faults: &[Fault], status: i32) -> String {
     let path = in_repository("../shared/data/seasons").join(name);
-    if !path.exists() {
-        // Writing to the handle bypasses the test harness, which hides the output of passing tests.
-        let _ = writeln!(std::io::stderr(), "skipped: {} is missing", path.display());
-        return None;
-    }
     let (folder, mut season) = (Folder::new(), read(&path));
     for (record, position, text, _) in faults {
         let start = season.find(record).unwrap() + position - 1;
         season.replace_range(start..start + text.len(), text);
     }
     folder.write(name, &season);
-    Some(folder.check(&format!("{name} --min-ground-time 30"), status).out)
+    folder.check(&format!("{name} --min-ground-time 30"), status).out
 }
 
 fn assert_on_first_screen(name: &str, faults: &[Fault]) {
-    let Some(report) = report(name, faults, 1) else { return };
+    let report = report(name, faults, 1);
     for (.., words) in faults {
         assert!(
             report.lines().take(SCREEN_LINES).any(|it| it.contains(words)),
@@ -42,14 +35,16 @@ fn assert_on_first_screen(name: &str, faults: &[Fault]) {
 }
 
 #[test]
+#[ignore = "needs ../shared/data/seasons"]
 fn the_regional_season_is_valid_and_needs_eight_airplanes() {
-    let Some(report) = report(REGIONAL, &[], 0) else { return };
+    let report = report(REGIONAL, &[], 0);
     assert!(report.contains("Type DH4: 8 airplanes for 4,226 legs\n"), "{report}");
 }
 
 #[test]
+#[ignore = "needs ../shared/data/seasons"]
 fn an_unbalanced_type_has_no_fleet_size() {
-    let Some(report) = report(LONG_HAUL, &[], 0) else { return };
+    let report = report(LONG_HAUL, &[], 0);
     assert!(report.contains("Type 772: unknown"), "{report}");
     assert!(report.contains("CDG has 194 arrivals and 175 departures"), "{report}");
     assert!(report.contains("XX977 RUN-CDG (10 days, 2005-"), "{report}");
@@ -61,6 +56,7 @@ fn an_unbalanced_type_has_no_fleet_size() {
 }
 
 #[test]
+#[ignore = "needs ../shared/data/seasons"]
 fn faults_planted_in_the_regional_season_are_on_the_first_screen() {
     let overlapping_periods = ("3 BQ 19020201", 15, "23MAY26", "Duplicate flight: BQ1902");
     let winter_offset = ("3 BQ 19040201", 48, "+0100", "BQ1904 BZO-BDS has +0100 at BZO");
@@ -72,6 +68,7 @@ fn faults_planted_in_the_regional_season_are_on_the_first_screen() {
 }
 
 #[test]
+#[ignore = "needs ../shared/data/seasons"]
 fn faults_planted_in_the_long_haul_season_are_on_the_first_screen() {
     let faults = [
         ("3 XX  9450102", 40, "06250625", "Short through stop: XX945 RUN-DZA to XX945 DZA-HAH"),

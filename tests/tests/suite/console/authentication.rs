@@ -15,6 +15,7 @@ use serde_json::json;
 use super::{CLOSE, Client, FORM, empty, enter, key, log_in, post};
 
 #[test]
+#[ignore = "slow"]
 fn login_requires_the_key_or_a_password() {
     let server = Server::start();
     server.psql("CREATE ROLE anna LOGIN PASSWORD 'legs and rotations'").expect_success();

@@ -54,6 +54,7 @@ pub(super) fn wait_for_labels(browser: &Browser, texts: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn scrolling_reaches_every_unassigned_leg() {
     let (_server, browser) = board(UNASSIGNED, "from=2026-11-03T00:00");
     browser.wait(&format!("{BOARD}.layout.titles.pool === '60 unassigned'"));
@@ -71,6 +72,7 @@ fn scrolling_reaches_every_unassigned_leg() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn link_click_and_keys_reach_unassigned_legs_in_distant_lanes() {
     let (server, browser) = board(UNASSIGNED, "from=2026-11-03T00:00");
     let [last, above] = [160, 159].map(|number| first_leg(&server, number));
@@ -85,6 +87,7 @@ fn link_click_and_keys_reach_unassigned_legs_in_distant_lanes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filter_applies_to_unassigned_legs() {
     let (server, browser) = board(UNASSIGNED, "from=2026-11-03T00:00");
     browser.press("Filter");
@@ -103,6 +106,7 @@ fn filter_applies_to_unassigned_legs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn surface_transport_is_not_counted_as_unassigned() {
     let (server, browser) = board(UNASSIGNED, "from=2026-11-03T00:00&filter=airport:HAM");
     asked(&server, "UPDATE legs SET service_type = 'U' WHERE flight_number <= 120");
@@ -129,6 +133,7 @@ fn wait_for_marker(browser: &Browser, kind: &str, leg: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn every_violation_is_shown_beside_the_card() {
     let (server, browser) = demo_as("anna");
     browser.resize(1280, 720);
@@ -158,6 +163,7 @@ fn every_violation_is_shown_beside_the_card() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlap_on_the_violations_page_leads_to_its_day() {
     let (server, browser) = demo_as("anna");
     // The earlier rotation of D-RBBF starts two days before the overlap.
@@ -173,6 +179,7 @@ fn overlap_on_the_violations_page_leads_to_its_day() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn month_marks_only_the_day_of_a_violation() {
     let (_server, browser) = board(ROTATION, "from=2026-11-03T00:00");
     browser.press("Month");
@@ -190,6 +197,7 @@ fn month_marks_only_the_day_of_a_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn day_and_week_have_labels_and_an_active_button() {
     let (_server, browser) = board(ROTATION, "from=2026-11-03T00:00&hour=20");
     let active = |name: &str| {
@@ -213,6 +221,7 @@ fn day_and_week_have_labels_and_an_active_button() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn type_mismatch_is_a_warning_and_not_a_violation() {
     let (server, browser) = board(ROTATION, "from=2026-11-03T00:00");
     let mismatch = asked(&server, "SELECT id FROM type_mismatches");
@@ -245,6 +254,7 @@ fn browser_print_command_prints_the_view() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn printed_week_lists_stations_and_times() {
     let overnight = "UPDATE legs SET arrival_time = '2026-11-04 01:00Z' WHERE flight_number = 703;
         INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin')";
@@ -274,6 +284,7 @@ fn printed_week_lists_stations_and_times() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn card_offers_three_commands_and_a_menu_within_the_privileges() {
     let roles = "CREATE ROLE viewer LOGIN PASSWORD 'secret'; CREATE ROLE timer LOGIN PASSWORD 'secret';
         GRANT SELECT ON ALL TABLES IN SCHEMA public TO viewer, timer; GRANT UPDATE ON legs TO timer";
@@ -310,6 +321,7 @@ fn card_offers_three_commands_and_a_menu_within_the_privileges() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn card_names_the_period_of_each_maintenance_conflict() {
     let periods = "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at, description) VALUES
         ('D-RBCA', NULL, '2026-11-03 03:00Z', '2026-11-03 04:30Z', 'airplane wash'),
@@ -322,6 +334,7 @@ fn card_names_the_period_of_each_maintenance_conflict() {
 
 /// Checks the two rules of WAI-ARIA that custom controls break most easily.
 #[test]
+#[ignore = "slow"]
 fn controls_have_names_and_valid_roles() {
     let (server, browser) = board(&format!("{ROTATION}; {UNASSIGNED}"), "from=2026-11-03T00:00");
     browser.click_at(bar(&browser, &first_leg(&server, 703)).middle());
@@ -346,6 +359,7 @@ fn controls_have_names_and_valid_roles() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn preload_list_equals_the_modules_that_the_browser_imports() {
     let (server, browser) = board(ROTATION, "from=2026-11-03T00:00");
     let page = browser.run(
@@ -370,6 +384,7 @@ fn preload_list_equals_the_modules_that_the_browser_imports() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn printed_week_marks_a_violation_that_starts_before_it() {
     let later =
         "UPDATE legs SET day_of_origin = '2026-11-17', departure_time = '2026-11-17 18:00Z',
@@ -386,6 +401,7 @@ fn printed_week_marks_a_violation_that_starts_before_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn build_preview_starts_with_the_rotations_without_aircraft() {
     let (_server, browser) = board(UNASSIGNED, "from=2026-11-03T00:00");
     browser.wait_for_text("Build rotations");

@@ -65,6 +65,7 @@ fn demo_cluster() -> Cluster {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_planners_do_their_jobs_while_a_leader_is_killed() {
     let mut cluster = demo_cluster();
     let leader: usize = cluster.shards(1)[0].0.parse().unwrap();

@@ -24,6 +24,7 @@ fn lift(browser: &Browser, Bar { x, y, width, height }: Bar, minutes: f64) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_planners_drag_the_same_leg() {
     let (server, anna) = demo_as("anna");
     let ben = enter_as(&server, "ben", "");
@@ -51,6 +52,7 @@ fn two_planners_drag_the_same_leg() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn guests_cannot_move_legs() {
     let (server, browser) = demo_as("guest");
     look(&server, &browser, VIEW);
@@ -63,6 +65,7 @@ fn guests_cannot_move_legs() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_change_waits_for_a_server_that_does_not_answer() {
     let (mut server, browser) = demo_as("anna");
     look(&server, &browser, VIEW);
@@ -84,6 +87,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn replica_shows_the_board_and_names_its_primary() {
     let primary = Server::demo(super::DAY, &[]);
     let replica = Server::start_with(&["--replica-of", &primary.address()]);
@@ -117,6 +121,7 @@ fn empty_schedule_suggests_an_import() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_schedule_that_was_just_loaded_is_seen_at_once() {
     let server = Server::start();
     let legs = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)

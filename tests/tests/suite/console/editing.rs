@@ -56,6 +56,7 @@ pub(super) fn flight(server: &Server, number: u32) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn first_leg_is_created_on_an_empty_board() {
     let server = Server::start();
     let browser = enter(&server);
@@ -80,6 +81,7 @@ fn first_leg_is_created_on_an_empty_board() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn new_series_keeps_its_local_time_across_a_clock_change() {
     let (server, browser) = small_schedule();
     let (x, y) = bar(&browser, &first_leg(&server, 301)).middle();
@@ -106,6 +108,7 @@ fn new_series_keeps_its_local_time_across_a_clock_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn editing_writes_only_the_changed_fields() {
     let (server, browser) = small_schedule();
     look(&server, &browser, &format!("{VIEW}&times=local"));
@@ -133,6 +136,7 @@ fn editing_writes_only_the_changed_fields() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn legs_and_series_are_copied_and_cancelled() {
     let (server, browser) = small_schedule();
     look(&server, &browser, &format!("{VIEW}&times=local"));
@@ -166,6 +170,7 @@ fn legs_and_series_are_copied_and_cancelled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ferry_flight_resolves_a_station_mismatch() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 301);
@@ -183,6 +188,7 @@ fn ferry_flight_resolves_a_station_mismatch() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn ferry_flight_that_does_not_fit_offers_to_delay_the_next_leg() {
     let (server, browser) = small_schedule();
     let earlier = "UPDATE legs SET departure_time = '2026-10-19 08:00Z' WHERE flight_number = 301";
@@ -196,6 +202,7 @@ fn ferry_flight_that_does_not_fit_offers_to_delay_the_next_leg() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rotation_is_assigned_by_dragging_and_from_a_list() {
     let (server, browser) = small_schedule();
     let aircraft =

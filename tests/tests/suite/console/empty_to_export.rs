@@ -73,6 +73,7 @@ pub(super) fn download(browser: &Browser, directory: &Path, name: &str) -> Vec<u
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_goes_from_an_empty_database_to_a_valid_export() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());

@@ -122,6 +122,7 @@ pub(super) fn replace(file: &Path, old: &str, new: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn full_workbook_imports_again_as_one_change() {
     let (source, client) = filled();
     for time_mode in ["utc", "local"] {

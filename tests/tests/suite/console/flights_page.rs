@@ -117,6 +117,7 @@ fn flights_page_preloads_the_modules_that_its_scripts_import() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edit_from_the_flights_page_keeps_the_change_of_a_colleague() {
     const STATE: &str = "SELECT departure_time::time, service_type, count(*) FROM legs WHERE flight_number = 100 GROUP BY 1, 2";
     const RETIME: &str = "UPDATE legs SET departure_time = departure_time - interval '20 minutes' WHERE flight_number = 100";

@@ -81,6 +81,7 @@ fn questions_are_shown_as_choices_whose_answers_can_be_changed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn import_is_disabled_until_each_question_has_an_answer() {
     let (server, browser, directory) = data_page();
     browser.resize(1366, 800);
@@ -255,6 +256,7 @@ fn one_press_registers_all_airports_with_their_zones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn airports_are_registered_with_and_without_access_to_the_known_ones() {
     let (server, client) = empty();
     let file = b"Flight,Date,From,To,STD (UTC),STA (UTC)\nRB1,2026-11-02,FRA,XXA,08:00,09:00\n";

@@ -50,6 +50,7 @@ fn series(browser: &Browser) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());

@@ -37,6 +37,7 @@ fn wait_for_flight(browser: &Browser, number: u16) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn marks_follow_changes_of_other_rotations() {
     let (server, browser) = board();
     asked(&server, "UPDATE legs SET departure_time = '2026-11-03 07:10Z' WHERE flight_number = 2");
@@ -50,6 +51,7 @@ fn marks_follow_changes_of_other_rotations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn marks_and_their_number_follow_the_minimum_of_an_airport() {
     let (server, browser) = board();
     let link =
@@ -63,6 +65,7 @@ fn marks_and_their_number_follow_the_minimum_of_an_airport() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lines_follow_their_rotations() {
     let (server, browser) = board();
     let lines = format!("{BOARD}.lines.map(it => it.rotations[0].name).join(' ')");
@@ -94,6 +97,7 @@ fn stale_response_does_not_hide_a_newer_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn changes_before_the_websocket_connects_are_shown() {
     let (server, browser) = board();
     let source = "const Socket = WebSocket;

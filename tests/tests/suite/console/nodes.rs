@@ -39,6 +39,7 @@ fn until_successful(name: &str, mut command: impl FnMut() -> tool::ProgramOutput
 }
 
 #[test]
+#[ignore = "slow"]
 fn cluster_page_reports_every_node_and_the_header_shows_one_that_is_down() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.add_with(&["--node-type", "write"]);

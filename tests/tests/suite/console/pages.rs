@@ -16,6 +16,7 @@ fn role(browser: &Browser) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_previews_loads_and_undoes_an_ssim_file() {
     let (server, browser) = demo_as("anna");
     load_schedule(&server, &browser);
@@ -67,6 +68,7 @@ pub(super) fn load_schedule(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn import_rejects_invalid_files_and_accepts_spreadsheet_csv() {
     let server = Server::start();
     let browser = enter(&server);
@@ -120,6 +122,7 @@ fn pages_report_errors() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_prints_a_week_of_one_fleet() {
     let (server, browser) = demo_as("anna");
     print_week(&server, &browser);
@@ -149,6 +152,7 @@ pub(super) fn print_week(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn search_selects_a_leg_and_updates_the_url() {
     let (server, browser) = demo_as("anna");
     look(&server, &browser, "from=2026-10-20T00:00");
@@ -192,6 +196,7 @@ fn sql_page_is_read_only_by_default() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cluster_page_shows_a_down_node_and_cancels_a_statement() {
     let mut cluster = Cluster::start(3);
     let browser = enter(cluster.node(1));
@@ -216,6 +221,7 @@ fn cluster_page_shows_a_down_node_and_cancels_a_statement() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lines_are_requested_once() {
     let (server, browser) = demo_as("anna");
     for view in ["from=2026-11-03T00:00", "from=2026-11-03T00:00&filter=type:359&sort=hours"] {
@@ -226,6 +232,7 @@ fn lines_are_requested_once() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn names_are_html_escaped_on_every_page() {
     const NAME: &str = "<img id=markup>";
     let (server, browser) = demo_as("anna");
@@ -248,6 +255,7 @@ fn names_are_html_escaped_on_every_page() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_browser_stores_no_password_of_a_statement() {
     let server = Server::start();
     let browser = enter(&server);

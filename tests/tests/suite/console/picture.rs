@@ -65,6 +65,7 @@ fn two_airplanes() -> Server {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_readme_shows_the_board() {
     let server = Server::demo(DAY, &[]);
     let leg = asked(&server, LEG);
@@ -79,6 +80,7 @@ fn the_readme_shows_the_board() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_console_guide_shows_a_series_being_retimed() {
     let server = Server::demo(DAY, &[]);
     let leg = leg(&server, "flight_number = 230 AND day_of_origin = '2026-11-03'");
@@ -97,6 +99,7 @@ fn the_console_guide_shows_a_series_being_retimed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_routing_guide_shows_the_fixes_for_a_tyre_change() {
     let server = two_airplanes();
     run_examples(&server, "docs/guide/routing.md", &["INSERT INTO maintenance_periods"]);
@@ -110,6 +113,7 @@ fn the_routing_guide_shows_the_fixes_for_a_tyre_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_scenario_guide_shows_the_review() {
     let server = two_airplanes();
     run_examples(&server, "docs/guide/scenarios.md", &["CALL create_scenario", "SET", "UPDATE"]);
@@ -121,6 +125,7 @@ fn the_scenario_guide_shows_the_review() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_sheet_guide_shows_the_preview_of_its_timetable() {
     let server = Server::start();
     run_examples(&server, "docs/guide/sheets.md", &["INSERT INTO airports"]);
@@ -138,6 +143,7 @@ fn the_sheet_guide_shows_the_preview_of_its_timetable() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_cluster_guide_shows_three_nodes() {
     let cluster = Cluster::start(3);
     let browser = framed(enter(cluster.node(1)), 640);

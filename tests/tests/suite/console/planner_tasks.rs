@@ -10,6 +10,7 @@ const SHORT: &str =
     "flight_number = 145 AND departure_airport = 'DEL' AND day_of_origin = '2026-11-03'";
 
 #[test]
+#[ignore = "slow"]
 fn planner_reviews_violations_and_recent_changes() {
     let (server, browser) = demo_as("anna");
     let violations = asked(&server, "SELECT count(*) FROM schedule_violations");
@@ -93,6 +94,7 @@ pub(super) fn fix_short_turn(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_retimes_a_flight_on_weekdays() {
     let (server, browser) = demo_as("anna");
     follow_slot(&server, &browser);
@@ -131,6 +133,7 @@ pub(super) fn follow_slot(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_swaps_two_airplanes() {
     let (server, browser) = demo_as("anna");
     swap_airplanes(&server, &browser);
@@ -169,6 +172,7 @@ pub(super) fn swap_airplanes(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_assigns_open_legs() {
     let (server, browser) = demo_as("anna");
     place_open_legs(&server, &browser);
@@ -205,6 +209,7 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_undoes_a_change_from_leg_history() {
     let (server, browser) = demo_as("anna");
     undo_from_history(&server, &browser);
@@ -228,6 +233,7 @@ pub(super) fn undo_from_history(server: &Server, browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn legs_can_be_edited_by_keyboard() {
     let (server, browser) = demo_as("anna");
     let leg = leg(&server, "flight_number = 870 AND day_of_origin = '2026-11-03'");
@@ -259,6 +265,7 @@ fn legs_can_be_edited_by_keyboard() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_drop_is_refused_and_reverted() {
     let (server, browser) = demo_as("anna");
     let legs = "SELECT id FROM airplane_legs WHERE registration = 'D-RBCA' AND departure_time >= '2026-11-03' ORDER BY departure_time LIMIT 2";
@@ -280,6 +287,7 @@ fn overlapping_drop_is_refused_and_reverted() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn overlapping_rotations_are_drawn_apart() {
     let (server, browser) = demo_as("anna");
     let legs = "SELECT id FROM airplane_legs WHERE registration = 'D-RBBC' AND departure_time::date = '2026-11-02' ORDER BY departure_time";
@@ -305,6 +313,7 @@ fn overlapping_rotations_are_drawn_apart() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_visible_line_shows_whether_a_dragged_leg_fits() {
     let (server, browser) = demo_as("anna");
     // The neighbours of a Friday leg extend into the next week, which is not in view.

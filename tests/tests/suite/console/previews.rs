@@ -147,6 +147,7 @@ pub(super) fn tone(browser: &Browser) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn swap_previews_the_legs_of_later_rotations() {
     let (server, browser) = demo_as("anna");
     let [one, two] = ["D-RBCA", "D-RBCC"].map(|airplane| {
@@ -168,6 +169,7 @@ fn swap_previews_the_legs_of_later_rotations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retiming_previews_series_and_propagated_delays() {
     let (server, browser) = small_schedule();
     look(&server, &browser, &format!("{VIEW}&times=local"));
@@ -186,6 +188,7 @@ fn retiming_previews_series_and_propagated_delays() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn moving_to_another_type_warns_without_a_violation() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 154);
@@ -206,6 +209,7 @@ fn moving_to_another_type_warns_without_a_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn building_rotations_previews_and_explains_its_result() {
     let (server, browser) = small_schedule();
     let unassign = "UPDATE legs SET rotation_id = NULL; DELETE FROM rotations;
@@ -229,6 +233,7 @@ fn building_rotations_previews_and_explains_its_result() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn undo_from_history_asks_first_and_ctrl_z_reverts_it() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 200);
@@ -252,6 +257,7 @@ fn undo_from_history_asks_first_and_ctrl_z_reverts_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn undo_asks_first_after_a_change_outside_the_board() {
     let (server, browser) = small_schedule();
     let original = State::of(&server);
@@ -271,6 +277,7 @@ fn undo_asks_first_after_a_change_outside_the_board() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn change_that_no_longer_matches_its_preview_is_not_saved() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 154);
@@ -287,6 +294,7 @@ fn change_that_no_longer_matches_its_preview_is_not_saved() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn measured_effects_equal_the_outcome_of_any_statement() {
     let server = Server::demo(DAY, &[]);
     let client = Client::with_key(&server, "rotabase");
@@ -343,6 +351,7 @@ fn resent_change_is_reported_as_saved_although_its_preview_is_outdated() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_change_of_locked_rows_names_the_lock() {
     let server = Server::start_sharded();
     server.psql(SCHEDULE).expect_success();
@@ -358,6 +367,7 @@ async fn a_change_of_locked_rows_names_the_lock() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_form_draws_its_change_beside_it_and_stays_until_it_is_saved() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 154);
@@ -385,6 +395,7 @@ async fn a_form_draws_its_change_beside_it_and_stays_until_it_is_saved() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_preview_does_not_refill_a_time_that_is_being_replaced() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 154);

@@ -69,6 +69,7 @@ fn headers_from_an_untrusted_address_are_ignored() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_idle_websocket_receives_repeated_pings() {
     const EMPTY_PING_FRAME: [u8; 2] = [0x89, 0];
     let server = Server::start();

@@ -46,6 +46,7 @@ fn rows_fill_the_window_and_bars_show_their_stations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn week_of_fifteen_aircraft_shows_destinations() {
     let (_server, browser) = board_with(
         "INSERT INTO airplanes (registration) SELECT 'D-X' || n FROM generate_series(1, 14) n;
@@ -62,6 +63,7 @@ fn week_of_fifteen_aircraft_shows_destinations() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn week_starts_on_the_monday_of_the_first_legs_in_the_month() {
     let (_server, browser) =
         board_with("DELETE FROM legs WHERE day_of_origin < '2026-11-11'", "from=2026-11-11T00:00");
@@ -76,6 +78,7 @@ fn week_starts_on_the_monday_of_the_first_legs_in_the_month() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_drag_warns_of_an_idle_aircraft_at_another_station() {
     let (server, browser) = board_with(
         "UPDATE airplanes SET aircraft_type = '320'; INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-CCCC', '320');
@@ -101,6 +104,7 @@ fn a_drag_warns_of_an_idle_aircraft_at_another_station() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_schedule_of_three_hours_counts_as_one_day() {
     let (_server, browser) =
         board_with("DELETE FROM legs WHERE day_of_origin > '2026-11-02'", "from=2026-11-02T00:00");

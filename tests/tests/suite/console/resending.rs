@@ -17,6 +17,7 @@ fn departure(server: &Server) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_season_is_retimed_once_though_the_answer_is_lost() {
     let (server, browser) = demo_as("anna");
     let leg = asked(&server, &format!("SELECT id {FLIGHT}"));

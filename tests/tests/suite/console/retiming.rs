@@ -9,6 +9,7 @@ const FOLLOWING: &str = "dialog[open] .body > label.tick:nth-last-of-type(2)";
 const PROPAGATE: &str = "dialog[open] .body > label.tick:last-of-type";
 
 #[test]
+#[ignore = "slow"]
 fn retiming_shows_a_new_preview_after_a_concurrent_move() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 154);

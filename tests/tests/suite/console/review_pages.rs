@@ -160,6 +160,7 @@ fn the_fix_of_one_day_can_resolve_later_days() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_large_change_is_described_and_none_of_its_violations_is_hidden() {
     let (server, client) = shuttle();
     asked(

@@ -197,6 +197,7 @@ fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn rotations_get_aircraft_before_legs_are_fitted_on_local_days() {
     let (server, browser) = board_with(
         "DELETE FROM airplane_rotations; UPDATE airports SET time_zone = 'Europe/Berlin';

@@ -66,6 +66,7 @@ fn save_with_times(server: &Server, browser: &Browser, condition: &str, times: &
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_destination_and_a_new_weekday_are_stored_at_the_previewed_local_times() {
     const DEPARTED: &str = "SELECT id, revision FROM legs WHERE departure_time < now() ORDER BY id";
     let (server, browser) = imported();
@@ -112,6 +113,7 @@ fn a_new_destination_and_a_new_weekday_are_stored_at_the_previewed_local_times()
 }
 
 #[test]
+#[ignore = "slow"]
 fn forms_ask_for_an_unknown_zone_and_offsets_follow_a_new_date_or_airport() {
     const NEW_LEG: &str = "flight_number = 8";
     let (server, browser) = imported();

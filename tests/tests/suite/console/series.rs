@@ -37,6 +37,7 @@ fn select_trip(server: &Server, browser: &Browser, flight: u32) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_series_has_only_the_legs_with_the_same_timing() {
     let (server, browser) = board_with(
         "UPDATE legs SET departure_time = departure_time + '7:15', arrival_time = arrival_time + '7:15'
@@ -57,6 +58,7 @@ fn a_series_has_only_the_legs_with_the_same_timing() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_series_keeps_the_legs_that_a_colleague_retimes_while_the_form_is_open() {
     let (server, browser) = board_with("");
     select(&server, &browser, 101);
@@ -80,6 +82,7 @@ fn a_series_keeps_the_legs_that_a_colleague_retimes_while_the_form_is_open() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edit_stores_the_sta_of_its_form_after_a_colleague_has_moved_the_std() {
     let (server, browser) = board_with("");
     select(&server, &browser, 101);
@@ -97,6 +100,7 @@ fn an_edit_stores_the_sta_of_its_form_after_a_colleague_has_moved_the_std() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edit_warns_of_gaps_on_a_new_weekday_and_of_contradicting_offsets() {
     let (server, browser) = board_with(
         "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
@@ -118,6 +122,7 @@ fn an_edit_warns_of_gaps_on_a_new_weekday_and_of_contradicting_offsets() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_preview_is_repeated_while_the_database_is_unavailable() {
     let (server, browser) = board_with("");
     select(&server, &browser, 101);
@@ -135,6 +140,7 @@ fn a_preview_is_repeated_while_the_database_is_unavailable() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_board_offers_to_assign_aircraft_although_no_leg_is_unassigned() {
     let (server, browser) = board_with("DELETE FROM airplane_rotations");
     browser.wait("document.querySelector('.pool-actions .main')?.checkVisibility()");
@@ -146,6 +152,7 @@ fn the_board_offers_to_assign_aircraft_although_no_leg_is_unassigned() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_destination_or_date_keeps_the_block_time() {
     const BLOCK: &str = "SELECT DISTINCT arrival_time - departure_time FROM legs";
     let (server, browser) =
@@ -175,6 +182,7 @@ fn a_new_destination_or_date_keeps_the_block_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_retime_in_a_scenario_warns_that_it_replaces_a_change_in_conflict() {
     const WARNING: &str = "edit replaces the scenario's earlier changes to 1 row";
     let shift = |minutes: u32| {
@@ -256,6 +264,7 @@ fn a_round_trip_is_retimed_assigned_unassigned_copied_and_cancelled_for_a_period
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_series_retime_lists_all_overlaps_and_offers_three_ways_to_make_room() {
     let (server, browser) = board_with(
         "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
@@ -298,6 +307,7 @@ fn a_series_retime_lists_all_overlaps_and_offers_three_ways_to_make_room() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_return_flight_follows_its_leg_after_the_minimum_ground_time() {
     let (server, browser) = board_with("DELETE FROM legs WHERE flight_number = 101");
     select(&server, &browser, 100);
@@ -314,6 +324,7 @@ fn a_return_flight_follows_its_leg_after_the_minimum_ground_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edit_extends_a_series_and_a_swap_ends_on_its_last_day() {
     let (server, browser) = board_with(
         "INSERT INTO rotations (name) VALUES ('Late'); INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
@@ -343,6 +354,7 @@ fn an_edit_extends_a_series_and_a_swap_ends_on_its_last_day() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn times_keep_their_meaning_across_midnight_clock_changes_and_new_zones() {
     let (server, browser) = small_schedule();
     select(&server, &browser, 401);
@@ -375,6 +387,7 @@ fn times_keep_their_meaning_across_midnight_clock_changes_and_new_zones() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_edited_series_has_exactly_the_days_and_the_period_of_its_form() {
     const DAYS: &str = "SELECT string_agg(to_char(day_of_origin, 'DD') || service_type, ' ' ORDER BY day_of_origin)
         FROM legs GROUP BY leg_sequence ORDER BY leg_sequence";
@@ -414,6 +427,7 @@ fn an_edited_series_has_exactly_the_days_and_the_period_of_its_form() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_new_std_moves_all_legs_equally_across_a_clock_change() {
     const STDS: &str = "SELECT to_char(departure_time, 'HH24:MI'), count(*) FROM legs WHERE flight_number = 154 GROUP BY 1 ORDER BY 1";
     let (server, browser) = small_schedule();
@@ -445,6 +459,7 @@ fn a_new_std_moves_all_legs_equally_across_a_clock_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_reason_applies_to_one_change() {
     let (server, browser) = board_with("");
     browser.fill(".reason", "slot");
@@ -458,6 +473,7 @@ fn a_reason_applies_to_one_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_series_has_the_same_local_std_and_the_same_sta_or_block_time() {
     let (server, client) = shuttle();
     let changes = [

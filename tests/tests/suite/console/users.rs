@@ -236,6 +236,7 @@ fn websocket_of_a_dropped_role_receives_no_later_change() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn board_needs_only_select_on_legs_and_closes_when_its_user_is_removed() {
     let (server, admin) = shuttle();
     asked(&server, "CREATE ROLE dashboard LOGIN; GRANT SELECT ON legs TO dashboard");

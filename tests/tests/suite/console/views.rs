@@ -20,6 +20,7 @@ fn board_uses_utc_days_regardless_of_role_settings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lines_are_sorted_by_their_first_departure_in_view() {
     let (server, browser) = demo_as("anna");
     look(&server, &browser, "from=2026-11-04T00:00&sort=departure");
@@ -30,6 +31,7 @@ fn lines_are_sorted_by_their_first_departure_in_view() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn times_with_seconds_are_kept() {
     let (server, browser) = demo_as("anna");
     let flight = "flight_number = 870 AND day_of_origin = '2026-11-03'";
@@ -44,6 +46,7 @@ fn times_with_seconds_are_kept() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn filters_of_one_kind_are_combined_with_or() {
     let (server, browser) = demo_as("anna");
     let shown = |filter: &str| {
@@ -63,6 +66,7 @@ fn filters_of_one_kind_are_combined_with_or() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn more_open_legs_than_a_browser_holds_are_counted() {
     let server = Server::start();
     let legs = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)

@@ -19,6 +19,7 @@ fn open_leg(number: u64, flight: u64) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn former_holder_of_a_designator_counts_after_thousands_of_changes() {
     let server = Server::start();
     let session = TestClient::to(&server).await;

@@ -37,6 +37,7 @@ async fn causes_for_an_airplane_with_thousands_of_rotations() {
 
 /// The limit is small enough that every step works in several batches.
 #[tokio::test]
+#[ignore = "slow"]
 async fn effects_of_a_large_delete() {
     let server = Server::start_with(&["--set", "work_bytes=16777216"]);
     let session = TestClient::to(&server).await;

@@ -163,11 +163,9 @@ async fn run_client(client: usize, conninfos: [String; 3], progress: Arc<Progres
 }
 
 #[test]
+#[ignore = "slow, needs root"]
 fn each_change_applies_once_under_leader_kills_and_partitions() {
-    let mut nodes = match Net::new() {
-        Ok(net) => Nodes::start(net),
-        Err(error) => return println!("skipped: it needs root and network namespaces ({error})"),
-    };
+    let mut nodes = Nodes::start(Net::new().expect("root can create network namespaces"));
     nodes.query(&format!(
         "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
          departure_time, arrival_time) SELECT ('00000000-0000-4000-8000-' || lpad(n::text, 12, '0'))::uuid, 'XX', n + 1, \

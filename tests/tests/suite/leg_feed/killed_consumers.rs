@@ -102,6 +102,7 @@ async fn consume(
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn killed_consumers_end_with_exactly_the_legs_of_the_database() {
     let directory = tempfile::tempdir().unwrap();
     let primary = start_with_16_shards(&directory.path().join("primary"));

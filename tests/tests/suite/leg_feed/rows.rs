@@ -89,6 +89,7 @@ async fn rows_have_all_columns_and_a_position_within_a_move_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn transactions_of_several_chunks_have_one_row_per_leg() {
     let directory = tempfile::tempdir().unwrap();
     let server = start_with_16_shards(&directory.path().join("data"));

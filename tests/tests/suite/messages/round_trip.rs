@@ -194,6 +194,7 @@ fn seeds(default: u64) -> std::ops::Range<u64> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn receiver_of_many_exports_under_concurrent_writes_does_not_drift() {
     seeds(2).for_each(check_successive_exports);
 }
@@ -210,6 +211,7 @@ fn differences(sent: &str, received: &str) -> String {
 
 /// Set `MESSAGE_SEEDS` to run more seeds.
 #[test]
+#[ignore = "slow"]
 fn an_export_plus_the_messages_since_equals_the_schedule() {
     seeds(4).for_each(check_round_trip);
 }

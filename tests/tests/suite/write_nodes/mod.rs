@@ -121,6 +121,7 @@ fn write_nodes_accept_inserts_and_refuse_reads() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn write_nodes_keep_the_data_through_repair_and_the_loss_of_all_full_nodes() {
     let mut cluster = start_full_node();
     operations::load(cluster.node(QUERY));

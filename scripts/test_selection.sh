@@ -1,0 +1,45 @@
+# Selects tests by the reasons in their `#[ignore]` attributes, which cargo-nextest cannot read. This file is sourced
+# from the repository root.
+# shellcheck shell=bash
+
+# Prints the name and the reason of each ignored test, one test per line.
+ignored_tests() {
+    grep -rhE --include='*.rs' --exclude-dir=target --after-context=3 '^ *#\[ignore = ' . | awk '
+        /#\[ignore = / { split($0, parts, "\""); reason = parts[2] }
+        reason && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3), reason; reason = "" }'
+}
+
+# Prints a filterset that matches the slow tests.
+slow_tests() {
+    echo "test(/$(ignored_tests | awk '$2 ~ /^slow/ { print $1 }' | paste -sd '|')/)"
+}
+
+# Succeeds if this host has a prerequisite, which is `root` or a path.
+has_prerequisite() {
+    if [ "$1" = root ]; then
+        # In a container, root may lack the privileges to create namespaces and network devices.
+        unshare --mount --net --pid --fork --mount-proc ip link add probe type bridge 2> /dev/null
+    else
+        [ -e "$1" ]
+    fi
+}
+
+# Runs `cargo nextest run` with the arguments. Skips the tests whose prerequisite is missing, and also the slow tests
+# unless the first argument is `--slow`.
+run_nextest() {
+    local includes_slow=false name reason skipped=()
+    if [ "${1:-}" = --slow ]; then
+        includes_slow=true
+        shift
+    fi
+    while read -r name reason; do
+        if [[ $reason = slow* ]] && ! $includes_slow; then
+            skipped+=(--skip "$name")
+        elif [[ $reason = *needs* ]] && ! has_prerequisite "${reason#*needs }"; then
+            echo "skipped: $name needs ${reason#*needs }" >&2
+            skipped+=(--skip "$name")
+        fi
+    done < <(ignored_tests)
+    [[ " $* " = *" -- "* ]] || set -- "$@" --
+    cargo nextest run --run-ignored all "$@" "${skipped[@]}"
+}
