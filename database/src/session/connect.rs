@@ -11,7 +11,7 @@ use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::Identity;
 use crate::state::node::{DATABASE_NAME, Database, is_database_name};
-use crate::state::roles::{Objects, PUBLIC_ROLE};
+use crate::state::roles::{Objects, PUBLIC_ROLE, Privilege};
 use crate::state::scram::ScramVerifier;
 use crate::state::session::api::{Backend, Login, SessionStart, Severity, Statements};
 use crate::state::session::catalog::SessionCatalog;
@@ -110,6 +110,7 @@ impl Session {
         let mut names =
             SessionCatalog::new(database.clone(), authenticated.clone(), start.may_follow);
         names.act_as(&authenticated, &authenticated);
+        names.objects().check_database(&authenticated, Privilege::Connect, DATABASE_NAME)?;
         let mut notices = Notices::default();
         let stored = stored_defaults(&names, &mut notices);
         let own = stored.iter().chain(&start.settings).map(|(name, _)| name);

@@ -58,14 +58,18 @@ impl Pending {
         apply(&self.views, &mut objects.views);
     }
 
-    /// Returns whether this change drops or renames an object that a definition in `other` may refer to.
+    /// Returns whether this change drops or renames an object that a definition in `other` may refer to, or changes one
+    /// of its grantors.
     fn may_invalidate(&self, other: &Self) -> bool {
         let drops_role = |name: &String| self.roles.get(name).is_some_and(Option::is_none);
         // Only binding a query would show which views it reads.
         let drops_view = self.views.values().any(Option::is_none);
         other.views().any(|view| drops_view || drops_role(&view.owner))
             || other.roles.values().flatten().any(|role| {
-                (drops_view && !role.grants.is_empty()) || role.member_of.keys().any(drops_role)
+                let mut grantors = role.acl.iter().filter_map(|it| it.grantor.as_ref());
+                (drops_view && !(role.grants.is_empty() && role.acl.is_empty()))
+                    || grantors.any(|it| self.roles.contains_key(it))
+                    || role.member_of.keys().any(drops_role)
             })
     }
 

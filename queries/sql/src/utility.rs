@@ -311,6 +311,26 @@ pub enum Privilege {
     Execute,
 }
 
+impl Privilege {
+    /// Returns the privilege's SQL keyword.
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Select => "SELECT",
+            Self::Insert => "INSERT",
+            Self::Update => "UPDATE",
+            Self::Delete => "DELETE",
+            Self::Truncate => "TRUNCATE",
+            Self::References => "REFERENCES",
+            Self::Trigger => "TRIGGER",
+            Self::Usage => "USAGE",
+            Self::Create => "CREATE",
+            Self::Connect => "CONNECT",
+            Self::Temporary => "TEMPORARY",
+            Self::Execute => "EXECUTE",
+        }
+    }
+}
+
 /// The objects of a `GRANT` or `REVOKE`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum GrantObjects {

@@ -11,7 +11,7 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::as_of::PastSnapshots;
 use rotabase_queries::catalog::{
-    Catalog, GrantRow, RoleRow, SessionRow, ShardRow, System, SystemState, View,
+    Catalog, GrantRow, GrantTarget, RoleRow, SessionRow, ShardRow, System, SystemState, View,
     with_system_relations,
 };
 use rotabase_queries::error::{Result, SqlError};
@@ -79,12 +79,20 @@ impl SystemState for State {
         vec![role("planner", false), role("rotabase", true)]
     }
     fn grants(&self) -> Vec<GrantRow> {
-        let grant = |privilege| GrantRow {
-            role: "planner".to_owned(),
-            table: "legs".to_owned(),
+        let grant = |role: &str, privilege, target| GrantRow {
+            role: role.to_owned(),
+            target,
             privilege,
+            ..GrantRow::default()
         };
-        vec![grant("UPDATE"), grant("SELECT")]
+        let legs = || GrantTarget::Relation("legs".to_owned());
+        vec![
+            grant("public", "CONNECT", GrantTarget::Database),
+            grant("public", "TEMPORARY", GrantTarget::Database),
+            grant("public", "USAGE", GrantTarget::Schema),
+            grant("planner", "UPDATE", legs()),
+            grant("planner", "SELECT", legs()),
+        ]
     }
     fn sessions(&self) -> Vec<SessionRow> {
         vec![SessionRow {

@@ -32,6 +32,8 @@ pub enum Feature {
     VoteReports,
     /// The [required positions](crate::cluster::control::ClusterState::required) in the cluster state.
     RequiredPositions,
+    /// Grant options, and grants on the schema and the database.
+    AccessLists,
 }
 
 impl Feature {
@@ -45,7 +47,10 @@ impl Feature {
             | Self::TruncatePrivilege
             | Self::Routing
             | Self::Scenarios => 7,
-            Self::CatalogAmendments | Self::VoteReports | Self::RequiredPositions => 8,
+            Self::CatalogAmendments
+            | Self::VoteReports
+            | Self::RequiredPositions
+            | Self::AccessLists => 8,
         }
     }
 }

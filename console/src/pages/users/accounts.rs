@@ -154,7 +154,7 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
             let groups = User::find(session, name).await?.groups;
             let mut statements = vec![
                 format!("ALTER ROLE {role} NOSUPERUSER NOCREATEROLE NOREPLICATION INHERIT"),
-                format!("REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {role}"),
+                format!("REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {role} CASCADE"),
             ];
             statements
                 .extend(groups.iter().map(|it| format!("REVOKE {} FROM {role}", quote_ident(it))));

@@ -65,7 +65,7 @@ pub(super) async fn submit(
     }
 }
 
-/// Fails unless the role is a superuser, since no other role can grant privileges.
+/// Fails unless the role is a superuser, since no other role can grant all privileges.
 fn require_administrator(visit: &AuthenticatedRequest) -> Result<()> {
     let refusal = || HttpError::forbidden("Only administrators can manage users.");
     visit.is_administrator().then_some(()).ok_or_else(refusal)

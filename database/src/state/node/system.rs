@@ -180,17 +180,7 @@ impl SystemState for RunningSystem {
     }
 
     fn grants(&self) -> Vec<GrantRow> {
-        let mut rows = Vec::new();
-        for (name, role) in &self.objects().roles {
-            for (table, privileges) in &role.grants {
-                rows.extend(privileges.iter().map(|privilege| GrantRow {
-                    role: name.clone(),
-                    table: table.clone(),
-                    privilege: privilege.keyword(),
-                }));
-            }
-        }
-        rows
+        self.objects().grant_rows()
     }
 
     fn sessions(&self) -> Vec<SessionRow> {

@@ -13,7 +13,7 @@ pub const PUBLIC_ROLE: &str = "public";
 impl Objects {
     /// Returns the role and all roles of which it is a direct or indirect member. With `inherited`, the memberships of
     /// NOINHERIT roles are not followed.
-    fn with_memberships(&self, name: &str, inherited: bool) -> BTreeSet<&str> {
+    pub(crate) fn with_memberships(&self, name: &str, inherited: bool) -> BTreeSet<&str> {
         let mut found = BTreeSet::new();
         let mut waiting: Vec<&str> =
             self.roles.get_key_value(name).map(|it| it.0.as_str()).into_iter().collect();
@@ -32,7 +32,7 @@ impl Objects {
     }
 
     /// Whether a role has the privileges of another role without SET ROLE, or is that role.
-    pub(super) fn has_privileges_of(&self, name: &str, of: &str) -> bool {
+    pub(crate) fn has_privileges_of(&self, name: &str, of: &str) -> bool {
         self.with_memberships(name, true).contains(of)
     }
 
@@ -93,7 +93,7 @@ impl Objects {
         self.roles.remove(name).is_some()
     }
 
-    /// Renames a role, and updates the memberships and view owners that refer to it.
+    /// Renames a role, and updates the memberships, grantors and view owners that refer to it.
     pub(crate) fn rename_role(&mut self, name: &str, new: &str) -> Result<()> {
         if self.roles.contains_key(new) {
             bail!(DUPLICATE_OBJECT, "role \"{new}\" already exists");
@@ -104,6 +104,11 @@ impl Objects {
             if let Some(membership) = role.member_of.remove(name) {
                 role.member_of.insert(new.to_owned(), membership);
             }
+            role.edit_acl(|entry| {
+                if entry.grantor.as_deref() == Some(name) {
+                    entry.grantor = Some(new.to_owned());
+                }
+            });
         }
         for view in self.views.values_mut().filter(|view| view.owner == name) {
             new.clone_into(&mut view.owner);

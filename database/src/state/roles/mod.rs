@@ -6,6 +6,7 @@
 
 mod amendment;
 mod effects;
+mod grants;
 mod membership;
 mod privileges;
 mod role;
@@ -22,7 +23,7 @@ pub(crate) use amendment::Amendment;
 pub(crate) use effects::Effects;
 pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
-pub use role::{Attribute, Membership, Privilege, Role};
+pub use role::{AclEntry, AclObject, Attribute, Membership, Privilege, Role};
 use rotabase_engine::db::OpenDirectory;
 use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
@@ -152,8 +153,13 @@ impl Objects {
     /// Returns whether `user` has `privilege` on a table in schema `public`, directly, by inheritance or as a
     /// superuser.
     pub fn allows(&self, user: &str, privilege: Privilege, table: &str) -> bool {
-        let granted =
-            |role: &Role| role.grants.get(table).is_some_and(|it| it.contains(&privilege));
+        let granted = |role: &Role| {
+            role.grants.get(table).is_some_and(|it| it.contains(&privilege))
+                || role
+                    .acl
+                    .iter()
+                    .any(|it| it.privilege == privilege && it.object.is_relation(table))
+        };
         self.is_superuser(user) || self.privileged_as(user).any(granted)
     }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_queries::catalog::{KNOWN_AIRPORTS, View, is_read_with_legs};
+use rotabase_queries::catalog::{KNOWN_AIRPORTS, PUBLIC, View, is_read_with_legs};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, RequiredPrivileges, Requirement};
@@ -21,6 +21,13 @@ impl Objects {
         required: &RequiredPrivileges,
         in_scenario: bool,
     ) -> Result<()> {
+        let is_in_schema = |requirement: &Requirement| match requirement {
+            Requirement::View(view) => view.schema == PUBLIC,
+            _ => true,
+        };
+        if required.of_caller().iter().any(is_in_schema) {
+            self.check_schema(role, Privilege::Usage)?;
+        }
         let mut check =
             StatementCheck { objects: self, required, in_scenario, checked: BTreeMap::new() };
         check.requirements(role, required.of_caller())
@@ -28,6 +35,12 @@ impl Objects {
 
     /// Returns 42501 unless `role` has a privilege on a built-in relation of schema `public`.
     pub(crate) fn check_table(&self, role: &str, privilege: Privilege, table: &str) -> Result<()> {
+        self.check_schema(role, Privilege::Usage)?;
+        self.check_granted(role, privilege, table)
+    }
+
+    /// Like [`Self::check_table`], but without USAGE on the schema, which the owner of a view does not need.
+    fn check_granted(&self, role: &str, privilege: Privilege, table: &str) -> Result<()> {
         let follows_legs = privilege == Privilege::Select && is_read_with_legs(table);
         if self.allows(role, privilege, table)
             || (follows_legs && self.allows(role, privilege, "legs"))
@@ -47,16 +60,9 @@ impl Objects {
         table: Target,
     ) -> Result<()> {
         if table == Target::AirplaneRotations && self.allows(role, Privilege::Update, "airplanes") {
-            return Ok(());
+            return self.check_schema(role, Privilege::Usage);
         }
         self.check_table(role, privilege, table.table())
-    }
-
-    /// Removes all grants on a view. Grants are stored by name and would otherwise apply to the next view of that name.
-    pub(crate) fn remove_grants(&mut self, view: &str) {
-        for role in self.roles.values_mut() {
-            role.grants.remove(view);
-        }
     }
 }
 
@@ -69,6 +75,10 @@ impl Privilege {
             sql::Privilege::Update => Some(Self::Update),
             sql::Privilege::Delete => Some(Self::Delete),
             sql::Privilege::Truncate => Some(Self::Truncate),
+            sql::Privilege::Usage => Some(Self::Usage),
+            sql::Privilege::Create => Some(Self::Create),
+            sql::Privilege::Connect => Some(Self::Connect),
+            sql::Privilege::Temporary => Some(Self::Temporary),
             _ => None,
         }
     }
@@ -92,11 +102,11 @@ impl<'a> StatementCheck<'a> {
             }
             Requirement::Relation(privilege, schema) => self.relation(role, *privilege, schema),
             Requirement::View(view) if view.built_in.is_some() => {
-                self.objects.check_table(role, Privilege::Select, &view.name)
+                self.objects.check_granted(role, Privilege::Select, &view.name)
             }
             Requirement::View(view) => self.view(role, view),
             Requirement::Function("scenario_changes") => {
-                self.objects.check_table(role, Privilege::Select, "scenarios")
+                self.objects.check_granted(role, Privilege::Select, "scenarios")
             }
             Requirement::Function(_) if self.objects.allows(role, Privilege::Select, "legs") => {
                 Ok(())
@@ -121,7 +131,7 @@ impl<'a> StatementCheck<'a> {
         if read_as.is_some_and(|table| self.objects.allows(role, privilege, table)) {
             return Ok(());
         }
-        self.objects.check_table(role, privilege, schema.name)
+        self.objects.check_granted(role, privilege, schema.name)
     }
 
     fn view(&mut self, role: &'a str, view: &'a View) -> Result<()> {

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// A privilege on a table or view.
+/// A privilege on a relation, the schema or the database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 #[allow(missing_docs, reason = "the names match the SQL keywords")]
@@ -14,6 +14,10 @@ pub enum Privilege {
     Update,
     Delete,
     Truncate,
+    Usage,
+    Create,
+    Connect,
+    Temporary,
 }
 
 impl Privilege {
@@ -25,8 +29,49 @@ impl Privilege {
             Self::Update => "UPDATE",
             Self::Delete => "DELETE",
             Self::Truncate => "TRUNCATE",
+            Self::Usage => "USAGE",
+            Self::Create => "CREATE",
+            Self::Connect => "CONNECT",
+            Self::Temporary => "TEMPORARY",
         }
     }
+
+    /// Returns whether a role with this privilege also has `other`.
+    pub(crate) fn includes(self, other: Self) -> bool {
+        self == other || (self, other) == (Self::Delete, Self::Truncate)
+    }
+}
+
+/// An object on which privileges are granted.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+#[non_exhaustive]
+pub enum AclObject {
+    /// The server's only database.
+    Database,
+    /// Schema `public`.
+    Schema,
+    /// A table or view of schema `public`.
+    Relation(String),
+}
+
+impl AclObject {
+    pub(crate) fn is_relation(&self, name: &str) -> bool {
+        matches!(self, Self::Relation(it) if it == name)
+    }
+}
+
+/// A privilege or a grant option that a role has from one grantor.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct AclEntry {
+    pub(crate) object: AclObject,
+    pub(crate) privilege: Privilege,
+    /// `None` for the object's owner, in whose name superusers also grant.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) grantor: Option<String>,
+    /// Whether the entry is the grant option. The role then also has the privilege from the same grantor.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_option: bool,
 }
 
 /// A role attribute other than LOGIN and SUPERUSER.
@@ -68,9 +113,15 @@ pub struct Role {
     /// The maximum number of concurrent sessions, or `None` for no limit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connection_limit: Option<u32>,
-    /// The privileges granted to the role, by table or view name.
+    /// The privileges that owners and superusers have granted to the role, by table or view name.
     #[serde(default)]
     pub grants: BTreeMap<String, BTreeSet<Privilege>>,
+    /// The role's other privileges, and its grant options.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub acl: BTreeSet<AclEntry>,
+    /// For `public`, the revoked ones of its default privileges CONNECT, TEMPORARY and USAGE.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub revoked_defaults: BTreeSet<Privilege>,
     /// The roles of which this role is a direct member.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub member_of: BTreeMap<String, Membership>,
@@ -83,6 +134,14 @@ impl Role {
     /// Returns whether the role has `attribute`.
     pub fn has(&self, attribute: Attribute) -> bool {
         self.attributes.contains(&attribute)
+    }
+
+    /// Applies `edit` to each entry of the role's `acl`.
+    pub(crate) fn edit_acl(&mut self, edit: impl Fn(&mut AclEntry)) {
+        for mut entry in std::mem::take(&mut self.acl) {
+            edit(&mut entry);
+            self.acl.insert(entry);
+        }
     }
 
     /// Sets or clears an attribute.

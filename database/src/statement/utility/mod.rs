@@ -1,6 +1,7 @@
 //! Utility statements that change or show settings, roles, grants and views.
 
 mod defaults;
+mod grants;
 mod memberships;
 mod roles;
 pub(crate) mod settings;
@@ -39,7 +40,7 @@ pub(crate) async fn define(
         Utility::DropRole { roles, if_exists } => {
             roles::drop_roles(access, roles, *if_exists, statement).await?;
         }
-        Utility::Grant(grant) => roles::grant(access, grant, statement).await?,
+        Utility::Grant(grant) => grants::grant(access, grant, statement).await?,
         Utility::GrantRole(grant) => memberships::grant_role(access, grant, statement).await?,
         Utility::AlterView { view, change, .. } => {
             views::alter_view(access, view, change, statement).await?;

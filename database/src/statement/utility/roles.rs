@@ -1,15 +1,13 @@
-//! CREATE, ALTER and DROP ROLE, GRANT and REVOKE on tables, and CREATE VIEW.
+//! CREATE, ALTER and DROP ROLE, and CREATE VIEW.
 
-use std::collections::BTreeSet;
-
-use rotabase_queries::catalog::{Entry, PUBLIC};
+use rotabase_queries::catalog::Entry;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
-use rotabase_queries::sql::{CreateView, Grant, GrantObjects, RoleName, RoleOptions, pgbench_hint};
+use rotabase_queries::sql::{CreateView, RoleName, RoleOptions};
 use rotabase_queries::types::{Datum, PgType, text};
-use rotabase_raft::{Feature, offload};
+use rotabase_raft::offload;
 
 use crate::state::roles;
-use crate::state::roles::{Attribute, Objects, Privilege, Role, StoredView};
+use crate::state::roles::{Attribute, Objects, Role, StoredView};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
 use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
@@ -185,7 +183,7 @@ pub(super) async fn drop_roles(
                 return Err(roles::no_role(name));
             }
         }
-        Ok(())
+        names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
     access.define(statement, change).await
 }
@@ -201,6 +199,16 @@ fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
     Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
         .with_detail(lines.join("\n"))
         .with_hint("Drop the views and create them again as another role."))
+}
+
+/// Fails with 2BP01 if a grant names `role` as its grantor.
+fn check_is_no_grantor(objects: &Objects, role: &str) -> Result<()> {
+    let granted = objects.acl_entries().find(|(_, it)| it.grantor.as_deref() == Some(role));
+    let Some((grantee, _)) = granted else { return Ok(()) };
+    let message = format!("role \"{role}\" cannot be dropped because some objects depend on it");
+    Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
+        .with_detail(format!("It has granted privileges to \"{grantee}\"."))
+        .with_hint("Revoke the role's own privileges with CASCADE first."))
 }
 
 fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
@@ -265,92 +273,6 @@ fn connection_limit(limit: i32) -> Result<Option<u32>> {
         .map_err(|_| error!(INVALID_PARAMETER_VALUE, "invalid connection limit: {limit}"))
 }
 
-pub(super) async fn grant(
-    access: &mut Access,
-    grant: &Grant,
-    statement: &running::Statement,
-) -> Result<()> {
-    access.names.require_superuser("grant privileges")?;
-    let (GrantObjects::Tables(_) | GrantObjects::AllTablesInSchemas(_)) = &grant.objects else {
-        // Grants on schemas and on the database have no effect, because every role that can connect may use them.
-        return Ok(());
-    };
-    let tables = granted_tables(access, &grant.objects)?;
-    let privileges = granted_privileges(grant);
-    let names: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
-    let grants = grant.grant;
-    if privileges.contains(&Privilege::Truncate) {
-        check_truncate(access, grants, &privileges, (&names, &tables))?;
-    }
-    let change = move |objects: &mut Objects| {
-        for name in &names {
-            if name == "public" {
-                objects.roles.entry(name.clone()).or_default();
-            }
-            let role = objects.role_mut(name)?;
-            for table in &tables {
-                let held = role.grants.entry(table.clone()).or_default();
-                if grants {
-                    held.extend(&privileges);
-                } else {
-                    held.retain(|privilege| !privileges.contains(privilege));
-                }
-            }
-            role.grants.retain(|_, held| !held.is_empty());
-        }
-        Ok(())
-    };
-    access.define(statement, change).await
-}
-
-/// Refuses a grant of TRUNCATE that older nodes could not read, and warns about a REVOKE that leaves it in effect.
-fn check_truncate(
-    access: &mut Access,
-    grants: bool,
-    privileges: &BTreeSet<Privilege>,
-    (roles, tables): (&[String], &[String]),
-) -> Result<()> {
-    if grants {
-        return access.require(Feature::TruncatePrivilege, "GRANT TRUNCATE");
-    }
-    let objects = access.names.objects();
-    let may_delete =
-        |role: &String| tables.iter().any(|it| objects.allows(role, Privilege::Delete, it));
-    if !privileges.contains(&Privilege::Delete) && roles.iter().any(may_delete) {
-        let message = "TRUNCATE remains allowed, because the DELETE privilege includes it";
-        access.notices.warn(SqlState::WARNING, message);
-    }
-    Ok(())
-}
-
-/// The names of the relations in a `GRANT`. Grants are stored by name, so relations outside schema `public` are omitted:
-/// every role can read them, and a grant on `rotabase.sessions` must not apply to a view named `sessions`.
-fn granted_tables(access: &Access, objects: &GrantObjects) -> Result<Vec<String>> {
-    let (catalog, _) = access.names.catalog();
-    let settings = access.settings.shared();
-    let find = |(schema, name): &(Option<String>, String)| {
-        catalog.find(schema.as_deref(), name, &settings.search_path).ok_or_else(|| {
-            let message = format!("relation \"{name}\" does not exist");
-            SqlError {
-                hint: pgbench_hint(name),
-                ..SqlError::new(SqlState::UNDEFINED_TABLE, message)
-            }
-        })
-    };
-    let entries: Vec<&Entry> = match objects {
-        GrantObjects::Tables(tables) => tables.iter().map(find).collect::<Result<_>>()?,
-        GrantObjects::AllTablesInSchemas(schemas) => {
-            schemas.iter().flat_map(|schema| catalog.entries(schema)).collect()
-        }
-        GrantObjects::Schemas(_) | GrantObjects::Databases(_) => Vec::new(),
-    };
-    let is_restricted = |entry: &&Entry| match entry {
-        Entry::Relation(relation) if relation.schema().read_as.is_some() => true,
-        _ => entry.schema() == PUBLIC,
-    };
-    Ok(entries.into_iter().filter(is_restricted).map(|entry| entry.name().to_owned()).collect())
-}
-
 pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
     match name {
         RoleName::Name(name) => name.clone(),
@@ -388,13 +310,4 @@ impl GivenOptions {
             role.verifier.clone_from(verifier);
         }
     }
-}
-
-fn granted_privileges(grant: &Grant) -> BTreeSet<Privilege> {
-    let all = [Privilege::Select, Privilege::Insert, Privilege::Update, Privilege::Delete];
-    let Some(named) = &grant.privileges else {
-        // DELETE implies TRUNCATE, so only REVOKE ALL must name it.
-        return all.into_iter().chain((!grant.grant).then_some(Privilege::Truncate)).collect();
-    };
-    named.iter().copied().filter_map(Privilege::from_sql).collect()
 }

@@ -113,12 +113,7 @@ fn rename(catalog: &Catalog, objects: &mut Objects, old: &str, new: &str) -> Res
     }
     new.clone_into(&mut view.name);
     objects.views.insert(new.to_owned(), view);
-    objects.remove_grants(new);
-    for role in objects.roles.values_mut() {
-        if let Some(privileges) = role.grants.remove(old) {
-            role.grants.insert(new.to_owned(), privileges);
-        }
-    }
+    objects.rename_grants(old, new);
     Ok(())
 }
 

@@ -7,6 +7,7 @@
 //! current catalog and a [`SystemState`], through which the server supplies its sessions, shards and nodes as plain
 //! rows.
 
+mod acl_items;
 mod advisory;
 mod built_in;
 mod cell;
@@ -43,9 +44,9 @@ pub use procedures::{ProcedureDefinition, ProcedureId, Upgrade};
 pub use rotabase_executor::names::quote;
 pub use rotabase_executor::relation::PUBLIC;
 pub use state::{
-    ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, NoState, NodeRow, PreparedRow,
-    ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow, SettingRow,
-    ShardRow, Stop, StorageRow, SystemState, role_oid,
+    ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, GrantTarget, NoState, NodeRow,
+    PreparedRow, ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow,
+    SettingRow, ShardRow, Stop, StorageRow, SystemState, role_oid,
 };
 pub use system::System;
 pub(crate) use system_columns::{SystemColumn, XMIN};

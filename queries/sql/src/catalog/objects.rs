@@ -12,7 +12,7 @@ use rotabase_values::context::Settings;
 use rotabase_values::error::{Result, SqlError};
 use rustc_hash::FxHashMap;
 
-use super::state::{GrantRow, role_oid};
+use super::state::{GrantRow, GrantTarget, role_oid};
 use super::table::Table;
 use super::{Catalog, Entry, PG_CATALOG, PUBLIC, View, shapes, state};
 
@@ -266,6 +266,14 @@ impl Objects {
     /// use.
     pub(crate) fn table(&self, place: usize, make: impl FnOnce() -> Table) -> Arc<Table> {
         Arc::clone(self.tables[place].get_or_init(|| Arc::new(make())))
+    }
+
+    /// Returns the grants on a relation.
+    pub(crate) fn grants_on(&self, class: &Class) -> impl Iterator<Item = &GrantRow> {
+        let grants = if class.schema == PUBLIC { &self.grants[..] } else { &[] };
+        grants
+            .iter()
+            .filter(|it| matches!(&it.target, GrantTarget::Relation(name) if *name == class.name))
     }
 
     /// Whether the schema exists.

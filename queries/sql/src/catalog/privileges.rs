@@ -94,10 +94,7 @@ pub(crate) fn allows(
 
 /// Whether `privilege` on a relation was granted directly to `user` or to PUBLIC.
 pub(crate) fn granted(objects: &Objects, class: &Class, user: &str, privilege: &str) -> bool {
-    objects.grants.iter().any(|grant| {
-        class.schema == PUBLIC
-            && grant.table == class.name
-            && (grant.role == user || grant.role == "public")
-            && grant.privilege == privilege
-    })
+    objects
+        .grants_on(class)
+        .any(|grant| (grant.role == user || grant.role == "public") && grant.privilege == privilege)
 }

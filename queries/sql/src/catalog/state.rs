@@ -37,15 +37,31 @@ pub struct RoleRow {
     pub settings: Vec<String>,
 }
 
-/// A privilege granted to a role on a table of the `public` schema.
+/// A privilege granted to a role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GrantRow {
     /// The grantee. `public` means every role.
     pub role: String,
-    /// The table's name.
-    pub table: String,
-    /// `SELECT`, `INSERT`, `UPDATE` or `DELETE`.
+    /// The object of the privilege.
+    pub target: GrantTarget,
+    /// The privilege's keyword, such as `SELECT`.
     pub privilege: &'static str,
+    /// The grantor, or `None` for the object's owner.
+    pub grantor: Option<String>,
+    /// Whether the grantee has the grant option.
+    pub is_grantable: bool,
+}
+
+/// The object of a granted privilege.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum GrantTarget {
+    /// The server's only database.
+    #[default]
+    Database,
+    /// Schema `public`.
+    Schema,
+    /// A table or view of schema `public`.
+    Relation(String),
 }
 
 /// Counters over all sessions since the server started.
@@ -302,7 +318,7 @@ pub trait SystemState: Debug + Send + Sync {
     fn session_defaults(&self) -> Vec<String> {
         Vec::new()
     }
-    /// Returns all table privileges granted to roles.
+    /// Returns all granted privileges, including the default ones of PUBLIC.
     fn grants(&self) -> Vec<GrantRow> {
         Vec::new()
     }

@@ -322,15 +322,16 @@ fn objects(cursor: &mut TokenCursor<'_>) -> Result<GrantObjects> {
     if cursor.take_all(&["all", "tables", "in", "schema"]) {
         return Ok(GrantObjects::AllTablesInSchemas(cursor.list(TokenCursor::name)?));
     }
+    let has_name = matches!(cursor.peek_nth(1), Some(Token::Word(_)));
     match (cursor.word(), cursor.word_nth(1)) {
         (Some("all"), _) => {
             Err(cursor.unsupported("privileges on these objects are not supported"))
         }
-        (Some("schema"), Some(_)) => {
+        (Some("schema"), _) if has_name => {
             cursor.advance();
             Ok(GrantObjects::Schemas(cursor.list(TokenCursor::name)?))
         }
-        (Some("database"), Some(_)) => {
+        (Some("database"), _) if has_name => {
             cursor.advance();
             Ok(GrantObjects::Databases(cursor.list(TokenCursor::name)?))
         }

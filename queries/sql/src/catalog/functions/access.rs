@@ -11,7 +11,7 @@ use rotabase_values::functions::define::{Implementation, f};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
 use super::context::{objects, relation, system};
-use crate::catalog::privileges;
+use crate::catalog::{GrantRow, GrantTarget, PUBLIC, privileges, role_oid};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -122,6 +122,8 @@ struct Request<'a> {
     user: String,
     object: &'a [Datum],
     privileges: Vec<String>,
+    /// The privileges for which the grant option is requested.
+    options: Vec<String>,
 }
 
 /// Parses the arguments. The last is the privilege list, the `objects` arguments before it identify the object, and any
@@ -138,17 +140,26 @@ fn request<'a>(
         None => context.settings.user.clone(),
         Some(role) => role_name(context, role)?,
     };
-    let privileges = std::slice::from_ref(last).text(0)?.split(',');
-    let privileges = privileges.map(|word| privilege(word, known)).collect::<Result<_>>()?;
-    Ok(Request { user, object: &rest[place..], privileges })
+    let (mut privileges, mut options) = (Vec::new(), Vec::new());
+    for word in std::slice::from_ref(last).text(0)?.split(',') {
+        match privilege(word, known)? {
+            (keyword, true) => options.push(keyword),
+            (keyword, false) => privileges.push(keyword),
+        }
+    }
+    Ok(Request { user, object: &rest[place..], privileges, options })
 }
 
-/// Validates a privilege name against `known`, and strips `WITH GRANT OPTION`.
-fn privilege(word: &str, known: &[&str]) -> Result<String> {
+/// Validates a privilege name against `known`. Also returns whether it has `WITH GRANT OPTION`, or for a role
+/// `WITH ADMIN OPTION`.
+fn privilege(word: &str, known: &[&str]) -> Result<(String, bool)> {
     let upper = word.trim().to_uppercase();
-    let bare = upper.strip_suffix(" WITH GRANT OPTION").unwrap_or(&upper);
+    let of_admin = upper.strip_suffix(" WITH ADMIN OPTION").filter(|_| known == ON_ROLES);
+    let of_option = upper.strip_suffix(" WITH GRANT OPTION").or(of_admin);
+    let bare = of_option.unwrap_or(&upper);
     if known.contains(&bare) {
-        return Ok(bare.to_owned());
+        let keyword = if bare == "TEMP" { "TEMPORARY" } else { bare };
+        return Ok((keyword.to_owned(), of_option.is_some()));
     }
     Err(error!(INVALID_PARAMETER_VALUE, "unrecognized privilege type: \"{}\"", word.trim()))
 }
@@ -165,6 +176,7 @@ fn role_name(context: &EvalContext, role: &Datum) -> Result<String> {
     }
 }
 
+const ON_ROLES: &[&str] = &["MEMBER", "USAGE"];
 const ON_TABLES: &[&str] =
     &["SELECT", "INSERT", "UPDATE", "DELETE", "TRUNCATE", "REFERENCES", "TRIGGER"];
 
@@ -202,7 +214,36 @@ fn on_table(context: &EvalContext, request: &Request<'_>) -> Result<Datum> {
     }
     let (state, user) = (system(context).state(), &request.user);
     let allowed = |privilege: &String| privileges::allows(state, &objects, user, class, privilege);
-    Ok(Datum::Bool(request.privileges.iter().any(allowed)))
+    let has_option = !request.options.is_empty()
+        && (privileges::effective_roles(state, user, false)
+            .iter()
+            .any(|it| role_oid(it) == class.owner)
+            || is_granted(context, request, objects.grants_on(class)));
+    Ok(Datum::Bool(has_option || request.privileges.iter().any(allowed)))
+}
+
+/// Whether the requested role is a superuser, or one of `grants` gives it a requested privilege or grant option.
+fn is_granted<'a>(
+    context: &EvalContext,
+    request: &Request<'_>,
+    grants: impl Iterator<Item = &'a GrantRow>,
+) -> bool {
+    let state = system(context).state();
+    let roles = privileges::effective_roles(state, &request.user, false);
+    let is_requested = |grant: &GrantRow| {
+        let options = request.options.iter().filter(|_| grant.is_grantable);
+        let mut requested = request.privileges.iter().chain(options);
+        requested
+            .any(|it| it == grant.privilege || (it == "TRUNCATE" && grant.privilege == "DELETE"))
+    };
+    privileges::is_superuser(state, &request.user)
+        || grants.filter(|it| it.role == "public" || roles.contains(&it.role)).any(is_requested)
+}
+
+fn on_target(context: &EvalContext, request: &Request<'_>, target: &GrantTarget) -> Datum {
+    let objects = objects(context);
+    let grants = objects.grants.iter().filter(|it| it.target == *target);
+    Datum::Bool(is_granted(context, request, grants))
 }
 
 /// Whether the requested role is a superuser, or one of the requested privileges is in `everyone`, which lists the
@@ -220,7 +261,7 @@ fn database(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     {
         bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
-    Ok(everyone_may(context, &request, &["CONNECT"]))
+    Ok(on_target(context, &request, &GrantTarget::Database))
 }
 
 fn schema(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
@@ -232,6 +273,12 @@ fn schema(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
         }
         Datum::Oid(oid) if !objects.namespaces.iter().any(|schema| schema.oid == *oid) => {
             Ok(Datum::Null)
+        }
+        Datum::Text(name) if name == PUBLIC => {
+            Ok(on_target(context, &request, &GrantTarget::Schema))
+        }
+        Datum::Oid(oid) if *oid == objects.namespace_oid(PUBLIC) => {
+            Ok(on_target(context, &request, &GrantTarget::Schema))
         }
         _ => Ok(everyone_may(context, &request, &["USAGE"])),
     }
@@ -264,12 +311,17 @@ fn nothing(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 /// Implements `pg_has_role`. `MEMBER` tests whether `SET ROLE` is allowed, and `USAGE` whether the privileges are
 /// inherited. A superuser is a member of every role.
 fn member(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
-    let request = request(context, a, 1, &["MEMBER", "USAGE"])?;
+    let request = request(context, a, 1, ON_ROLES)?;
     let role = role_name(context, &request.object[0])?;
     let state = system(context).state();
     let has = |privilege: &String| {
         privileges::effective_roles(state, &request.user, privilege == "MEMBER").contains(&role)
     };
     let superuser = privileges::is_superuser(state, &request.user);
-    Ok(Datum::Bool(superuser || request.privileges.iter().any(has)))
+    let is_admin = !request.options.is_empty() && {
+        let held = privileges::effective_roles(state, &request.user, true);
+        let membership = (role.clone(), true);
+        state.roles().iter().any(|it| held.contains(&it.name) && it.member_of.contains(&membership))
+    };
+    Ok(Datum::Bool(superuser || is_admin || request.privileges.iter().any(has)))
 }

@@ -8,6 +8,7 @@ use rotabase_values::functions::define::f;
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
 use super::context::system;
+use crate::catalog::acl_items::{PRIVILEGES, parts, quoted};
 use crate::catalog::cell::array;
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
@@ -19,28 +20,9 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(1037, "aclcontains", &[AclItemArray, AclItem], Bool, |_, a| contains(a)),
 ];
 
-/// The ACL letter of each privilege, in the order used within an `aclitem`.
-const PRIVILEGES: &[(u8, &str)] = &[
-    (b'a', "INSERT"),
-    (b'r', "SELECT"),
-    (b'w', "UPDATE"),
-    (b'd', "DELETE"),
-    (b'D', "TRUNCATE"),
-    (b'x', "REFERENCES"),
-    (b't', "TRIGGER"),
-    (b'X', "EXECUTE"),
-    (b'U', "USAGE"),
-    (b'C', "CREATE"),
-    (b'T', "TEMPORARY"),
-    (b'T', "TEMP"),
-    (b'c', "CONNECT"),
-    (b's', "SET"),
-    (b'A', "ALTER SYSTEM"),
-];
-
 /// Returns a grantor's name, or its OID if the role no longer exists.
 fn grantor(context: &EvalContext, oid: u32) -> String {
-    system(context).role_name(oid).unwrap_or_else(|| oid.to_string())
+    system(context).role_name(oid).map_or_else(|| oid.to_string(), |name| quoted(&name))
 }
 
 /// Returns a grantee's name. PUBLIC (OID 0) is the empty string.
@@ -98,17 +80,12 @@ fn item(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
 
 /// Whether an ACL has an item with the same grantee and grantor as the given item, and at least its privileges.
 fn contains(a: &[Datum]) -> Result<Datum> {
-    let parts = |item: &str| {
-        let (grantee, rest) = item.split_once('=')?;
-        let (letters, grantor) = rest.split_once('/')?;
-        Some((grantee.to_owned(), grantor.to_owned(), letters.to_owned()))
-    };
-    let Some((grantee, grantor, letters)) = parts(a.text(1)?) else {
+    let Some((grantee, letters, grantor)) = parts(a.text(1)?) else {
         return Ok(Datum::Bool(false));
     };
     let has = |item: &Datum| {
         let Datum::Text(item) = item else { return false };
-        parts(item).is_some_and(|(to, by, has)| {
+        parts(item).is_some_and(|(to, has, by)| {
             to == grantee && by == grantor && letters.chars().all(|letter| has.contains(letter))
         })
     };

@@ -7,6 +7,7 @@ use rotabase_values::error::Result;
 use rotabase_values::functions::define::{RowIterator, rows};
 use rotabase_values::functions::{Arguments, FunctionTable, SetFunction};
 
+use crate::catalog::acl_items;
 use crate::catalog::pg::time_zones;
 use crate::catalog::{cell, role_oid};
 
@@ -80,8 +81,7 @@ fn acl(a: &[Datum]) -> Result<RowIterator> {
     let mut found = Vec::new();
     for item in &a.array(0)?.elements {
         let Datum::Text(item) = item else { continue };
-        let Some((grantee, rest)) = item.split_once('=') else { continue };
-        let (letters, grantor) = rest.split_once('/').unwrap_or((rest, ""));
+        let Some((grantee, letters, grantor)) = acl_items::parts(item) else { continue };
         let role = |name: &str| Datum::Oid(if name.is_empty() { 0 } else { role_oid(name) });
         for (place, letter) in letters.char_indices().filter(|(_, letter)| *letter != '*') {
             let grantable = letters[place + 1..].starts_with('*');
@@ -100,8 +100,8 @@ fn acl(a: &[Datum]) -> Result<RowIterator> {
                 _ => "TEMPORARY",
             };
             found.push(Ok(vec![
-                role(grantor),
-                role(grantee),
+                role(&grantor),
+                role(&grantee),
                 Datum::text(privilege),
                 Datum::Bool(grantable),
             ]));

@@ -103,44 +103,47 @@ const COLUMN_PRIVILEGE: &[&str] = &[
     "is_grantable",
 ];
 
-/// Returns the (grantee, privilege, grantable) entries on a relation that the current user may see. The owner has every
+/// Returns the (grantor, grantee, privilege, grantable) entries on a relation that the current user may see. The owner has every
 /// applicable privilege. Grants to PUBLIC are included only if `everyone` is true.
 fn privileges_on(
     scope: &Scope<'_>,
     class: &Class,
     everyone: bool,
-) -> Vec<(String, &'static str, bool)> {
+) -> Vec<(String, String, &'static str, bool)> {
     let mut found = Vec::new();
     let roles = scope.state.roles();
     let owner = roles.iter().find(|role| crate::catalog::role_oid(&role.name) == class.owner);
     let owner = owner.map_or(BOOTSTRAP_ROLE.0, |role| &role.name);
     for privilege in TABLE_PRIVILEGES {
         if privilege == "SELECT" || class.is_writable() {
-            found.push((owner.to_owned(), privilege, true));
+            found.push((owner.to_owned(), owner.to_owned(), privilege, true));
         }
     }
     if everyone && class.is_system() {
-        found.push(("PUBLIC".to_owned(), "SELECT", false));
+        found.push((owner.to_owned(), "PUBLIC".to_owned(), "SELECT", false));
     }
-    for grant in &scope.objects.grants {
+    for grant in scope.objects.grants_on(class) {
         let to_everyone = grant.role == "public";
-        if grant.table == class.name && !class.is_system() && (everyone || !to_everyone) {
+        if everyone || !to_everyone {
             let grantee = if to_everyone { "PUBLIC" } else { &grant.role };
-            found.push((grantee.to_owned(), grant.privilege, false));
+            let grantor = grant.grantor.as_deref().unwrap_or(owner).to_owned();
+            found.push((grantor, grantee.to_owned(), grant.privilege, grant.is_grantable));
         }
     }
     let user = &scope.settings.user;
     let superuser = privileges::is_superuser(scope.state, user);
     let held = privileges::effective_roles(scope.state, user, true);
-    found.retain(|(grantee, _, _)| superuser || held.contains(grantee) || grantee == "PUBLIC");
+    found.retain(|(grantor, grantee, _, _)| {
+        superuser || held.contains(grantor) || held.contains(grantee) || grantee == "PUBLIC"
+    });
     found
 }
 
 fn grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
-        for (grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
+        for (grantor, grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
             rows.push([
-                text(BOOTSTRAP_ROLE.0),
+                text(&grantor),
                 text(grantee),
                 database(scope),
                 text(&class.schema),
@@ -155,13 +158,13 @@ fn grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
 
 fn column_grants(scope: &Scope<'_>, rows: &mut TableBuilder<'_>, everyone: bool) {
     for class in visible(scope) {
-        for (grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
+        for (grantor, grantee, privilege, grantable) in privileges_on(scope, class, everyone) {
             if matches!(privilege, "DELETE" | "TRUNCATE") {
                 continue;
             }
             for column in scope.objects.attributes(class) {
                 let row: [Datum; 8] = [
-                    text(BOOTSTRAP_ROLE.0),
+                    text(&grantor),
                     text(&grantee),
                     database(scope),
                     text(&class.schema),

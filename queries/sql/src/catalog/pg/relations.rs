@@ -1,19 +1,18 @@
 //! Relations and their columns: `pg_class`, `pg_attribute` and related catalogs.
 
-use rotabase_engine::sort::SharedSort as _;
-use rotabase_values::{Datum, PgType};
+use rotabase_values::Datum;
 
-use crate::catalog::cell::{array, bool, int2, int4, letter, oid, text};
+use crate::catalog::cell::{bool, int2, int4, letter, oid, text};
 use crate::catalog::functions::sizes::sizes;
 use crate::catalog::generator::{RowGenerator, Scope};
 use crate::catalog::objects::{Attribute, Class, Objects};
-use crate::catalog::procedures;
-use crate::catalog::state::{BOOTSTRAP_ROLE, GrantRow};
+use crate::catalog::state::BOOTSTRAP_ROLE;
 use crate::catalog::system_columns::{SYSTEM_COLUMNS, SystemColumn};
 use crate::catalog::table::TableBuilder;
+use crate::catalog::{acl_items, procedures};
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
-    RowGenerator::of_names("pg_namespace", &["oid", "nspname", "nspowner"], namespaces),
+    RowGenerator::of_names("pg_namespace", &["oid", "nspname", "nspowner", "nspacl"], namespaces),
     RowGenerator::live("pg_class", CLASS, classes),
     RowGenerator::of_names("pg_attribute", ATTRIBUTE, attributes),
     RowGenerator::of_names("pg_attrdef", &["oid", "adrelid", "adnum", "adbin"], defaults),
@@ -31,7 +30,9 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
 
 fn namespaces(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for schema in &objects.namespaces {
-        rows.push([oid(schema.oid), text(&schema.name), oid(BOOTSTRAP_ROLE.1)]);
+        let is_public = schema.name == crate::catalog::PUBLIC;
+        let acl = if is_public { acl_items::of_schema(objects) } else { Datum::Null };
+        rows.push([oid(schema.oid), text(&schema.name), oid(BOOTSTRAP_ROLE.1), acl]);
     }
 }
 
@@ -92,7 +93,7 @@ fn classes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             bool(!class.foreign_keys().is_empty() || is_referenced(objects, class)),
             bool(true),
             letter(if table && !class.is_system() { b'd' } else { b'n' }),
-            acl(&objects.grants, class),
+            acl_items::of_class(objects, class),
             oid(class.row_type()),
         ]);
         for index in class.indexes() {
@@ -137,38 +138,6 @@ fn tuples(class: &Class) -> Datum {
 fn is_referenced(objects: &Objects, class: &Class) -> bool {
     let to_it = |other: &Class| other.foreign_keys().iter().any(|key| key.table == class.name);
     class.schema == crate::catalog::PUBLIC && objects.classes.iter().any(to_it)
-}
-
-/// Returns a relation's `relacl`, which is null if nothing has been granted on it.
-fn acl(grants: &[GrantRow], class: &Class) -> Datum {
-    let mut roles: Vec<(&str, Vec<u8>)> = Vec::new();
-    let on_it =
-        |grant: &&GrantRow| class.schema == crate::catalog::PUBLIC && grant.table == class.name;
-    for grant in grants.iter().filter(on_it) {
-        let letter = match grant.privilege {
-            "INSERT" => b'a',
-            "SELECT" => b'r',
-            "UPDATE" => b'w',
-            _ => b'd',
-        };
-        match roles.iter_mut().find(|(role, _)| *role == grant.role) {
-            Some((_, letters)) => letters.push(letter),
-            None => roles.push((&grant.role, vec![letter])),
-        }
-    }
-    if roles.is_empty() {
-        return Datum::Null;
-    }
-    let owner = BOOTSTRAP_ROLE.0;
-    let mut items = vec![text(format!("{owner}=arwdDxt/{owner}"))];
-    for (role, mut letters) in roles {
-        letters.sort_shared_by_key(|letter| b"arwd".iter().position(|it| it == letter));
-        letters.dedup();
-        let letters = String::from_utf8_lossy(&letters).into_owned();
-        let role = if role == "public" { "" } else { role };
-        items.push(text(format!("{role}={letters}/{owner}")));
-    }
-    array(PgType::AclItem, items)
 }
 
 const ATTRIBUTE: &[&str] = &[

@@ -4,9 +4,9 @@ use rotabase_values::{Datum, PgType};
 
 use crate::catalog::cell::{array, bool, int4, letter, oid, text, text_or_null, time};
 use crate::catalog::generator::{RowGenerator, Scope};
-use crate::catalog::privileges;
 use crate::catalog::state::{BOOTSTRAP_ROLE, RoleRow, role_oid};
 use crate::catalog::table::TableBuilder;
+use crate::catalog::{acl_items, privileges};
 
 pub(super) static GENERATORS: &[RowGenerator] = &[
     RowGenerator::live("pg_roles", ROLE_WITH_SETTINGS, |scope, rows| {
@@ -163,6 +163,7 @@ const DATABASE: &[&str] = &[
     "dattablespace",
     "datcollate",
     "datctype",
+    "datacl",
 ];
 
 /// Lists the node's only database, under the name that the client connected to.
@@ -178,5 +179,6 @@ fn databases(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
         oid(1663),
         text("C"),
         text("C.UTF-8"),
+        acl_items::of_database(scope.objects),
     ]);
 }

@@ -1,0 +1,116 @@
+//! GRANT and REVOKE of privileges.
+//!
+//! A part of a statement that cannot take effect causes a warning, and the remainder is applied. That includes some
+//! mistakes for which PostgreSQL raises an error, because released scripts contain them.
+
+mod change;
+mod resolve;
+
+use change::{Action, GrantChange, object_name};
+use rotabase_queries::catalog::is_read_with_legs;
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::sql::{Grant, GrantObjects};
+
+use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege};
+use crate::state::session::api::Severity;
+use crate::state::session::running;
+use crate::transaction::Access;
+
+/// Executes GRANT or REVOKE.
+pub(super) async fn grant(
+    access: &mut Access,
+    grant: &Grant,
+    statement: &running::Statement,
+) -> Result<()> {
+    let (change, mut warnings) = resolve::resolve(access, grant)?;
+    let before = access.names.objects();
+    warnings.extend(
+        change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
+    );
+    let stored = change.clone();
+    access.define(statement, move |objects| stored.apply(objects)).await?;
+    if matches!(change.action, Action::Revoke { only_option: false, .. }) {
+        warnings.extend(remaining_privileges(access, grant, &change));
+    }
+    for warning in warnings {
+        access.notices.add(Severity::Warning, warning);
+    }
+    Ok(())
+}
+
+/// Returns PostgreSQL's warning for the privileges on `target` for which the user lacks the grant option.
+fn missing_options(
+    objects: &Objects,
+    grant: &Grant,
+    change: &GrantChange,
+    target: &AclObject,
+) -> Option<SqlError> {
+    let allowed = change.grantor(objects, target).privileges;
+    if allowed == change.privileges || (grant.privileges.is_none() && !allowed.is_empty()) {
+        return None;
+    }
+    let amount = if allowed.is_empty() { "no" } else { "not all" };
+    let verb = if grant.grant { "were granted" } else { "could be revoked" };
+    let message = format!("{amount} privileges {verb} for \"{}\"", object_name(target));
+    Some(SqlError::new(resolve::warning_state(grant), message))
+}
+
+/// Returns at most one warning per grantee of a REVOKE, about a privilege that the role unexpectedly keeps.
+fn remaining_privileges(access: &Access, grant: &Grant, change: &GrantChange) -> Vec<SqlError> {
+    let objects = access.names.objects();
+    let of_role = |role: &String| {
+        change.targets.iter().find_map(|target| {
+            change.privileges.iter().find_map(|&privilege| {
+                let reason = reason_to_remain(access, grant, role, privilege, target)?;
+                let (privilege, name) = (privilege.keyword(), object_name(target));
+                let message = format!("{privilege} remains allowed, because {reason}");
+                let detail = format!("Role \"{role}\" keeps {privilege} on \"{name}\".");
+                Some(SqlError::new(SqlState::WARNING, message).with_detail(detail))
+            })
+        })
+    };
+    change.grantees.iter().filter(|it| !objects.is_superuser(it)).filter_map(of_role).collect()
+}
+
+fn reason_to_remain(
+    access: &Access,
+    grant: &Grant,
+    role: &str,
+    privilege: Privilege,
+    target: &AclObject,
+) -> Option<String> {
+    let objects = access.names.objects();
+    let follows_legs = |name: &str| {
+        let relation = access.database.shared().relation(name);
+        is_read_with_legs(name) || relation.is_ok_and(|it| it.schema().read_as == Some("legs"))
+    };
+    let entries = objects.roles.get(role)?.acl.iter();
+    let mut entries = entries.filter(|it| it.privilege == privilege && it.object == *target);
+    if let Some(grantor) = entries.find_map(|it| it.grantor.as_ref()) {
+        return Some(format!("role \"{grantor}\" has granted it"));
+    }
+    let is_named = grant.privileges.is_some();
+    let reason = match (target, privilege) {
+        (AclObject::Relation(_), Privilege::Select) if objects.view_owner(target) == Some(role) => {
+            "the role owns the view"
+        }
+        (AclObject::Relation(name), Privilege::Select)
+            if matches!(grant.objects, GrantObjects::Tables(_))
+                && objects.view_owner(target).is_none()
+                && follows_legs(name)
+                && objects.allows(role, privilege, "legs") =>
+        {
+            "SELECT on legs includes it"
+        }
+        (_, Privilege::Truncate) if is_named && objects.holds(role, Privilege::Delete, target) => {
+            "the DELETE privilege includes it"
+        }
+        (AclObject::Database | AclObject::Schema, _)
+            if objects.holds(PUBLIC_ROLE, privilege, target) =>
+        {
+            "PUBLIC has it"
+        }
+        _ => return None,
+    };
+    Some(reason.to_owned())
+}

@@ -1,0 +1,210 @@
+//! Resolves the names in a GRANT or REVOKE, and turns the parts that cannot take effect into warnings.
+
+use std::collections::BTreeSet;
+
+use rotabase_queries::catalog::{Entry, KNOWN_AIRPORTS, PUBLIC};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
+use rotabase_raft::Feature;
+
+use super::change::{Action, GrantChange};
+use crate::state::node::{DATABASE_NAME, is_database_name};
+use crate::state::roles::Privilege::{
+    Connect, Create, Delete, Insert, Select, Temporary, Truncate, Update, Usage,
+};
+use crate::state::roles::{AclObject, PUBLIC_ROLE, Privilege};
+use crate::statement::utility::roles::role_name;
+use crate::transaction::Access;
+
+const PRIVILEGE_NOT_REVOKED: SqlState = SqlState("01006");
+const PRIVILEGE_NOT_GRANTED: SqlState = SqlState("01007");
+
+/// Returns the SQLSTATE of a warning about a part of `grant` that has no effect.
+pub(super) fn warning_state(grant: &Grant) -> SqlState {
+    if grant.grant { PRIVILEGE_NOT_GRANTED } else { PRIVILEGE_NOT_REVOKED }
+}
+
+/// Returns the change that a statement makes, and its warnings.
+pub(super) fn resolve(access: &Access, grant: &Grant) -> Result<(GrantChange, Vec<SqlError>)> {
+    let mut resolver = Resolver { access, grant, warnings: Vec::new() };
+    let (targets, privileges) = (resolver.targets()?, resolver.privileges());
+    if grant.grant && privileges.contains(&Truncate) {
+        access.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
+    }
+    let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
+    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if access.database.shared().relation(name).is_ok());
+    let change = GrantChange {
+        action: resolver.action(&grantees),
+        user: access.names.user().to_owned(),
+        built_in: targets.iter().filter(is_built_in).cloned().collect(),
+        targets,
+        privileges,
+        grantees,
+    };
+    Ok((change, resolver.warnings))
+}
+
+struct Resolver<'a> {
+    access: &'a Access,
+    grant: &'a Grant,
+    warnings: Vec<SqlError>,
+}
+
+impl Resolver<'_> {
+    fn verb(&self) -> &'static str {
+        if self.grant.grant { "GRANT" } else { "REVOKE" }
+    }
+
+    /// Warns that a valid `part` of the statement has no effect.
+    fn warn(&mut self, part: &str, reason: &str) {
+        let message = format!("{} {part} has no effect", self.verb());
+        self.warnings.push(SqlError::new(warning_state(self.grant), message).with_detail(reason));
+    }
+
+    /// Reports as a warning the `error` for which a part of the statement is skipped.
+    fn skip(&mut self, error: SqlError) {
+        let detail = format!("This part of the {} has no effect.", self.verb());
+        self.warnings.push(error.with_detail(detail));
+    }
+
+    /// Returns whether all nodes can store `part`, and warns otherwise.
+    fn is_storable(&mut self, part: &str) -> bool {
+        let required =
+            self.access.require(Feature::AccessLists, &format!("{} {part}", self.verb()));
+        required.map_err(|error| self.skip(error)).is_ok()
+    }
+
+    fn action(&mut self, grantees: &[String]) -> Action {
+        let Grant { grant, grant_option, cascade, .. } = *self.grant;
+        if !grant {
+            return Action::Revoke { only_option: grant_option, cascade };
+        }
+        if grant_option && grantees.iter().any(|it| it == PUBLIC_ROLE) {
+            let error =
+                error!(INVALID_GRANT_OPERATION, "grant options can only be granted to roles");
+            self.warnings.push(error.with_detail("PUBLIC gets the privileges without the option."));
+        }
+        Action::Grant { with_option: grant_option && self.is_storable("WITH GRANT OPTION") }
+    }
+
+    fn privileges(&mut self) -> BTreeSet<Privilege> {
+        let (kind, valid): (_, &[Privilege]) = match self.grant.objects {
+            GrantObjects::Databases(_) => ("database", &[Create, Connect, Temporary]),
+            GrantObjects::Schemas(_) => ("schema", &[Create, Usage]),
+            _ => ("table", &[Select, Insert, Update, Delete, Truncate]),
+        };
+        let Some(named) = &self.grant.privileges else {
+            // DELETE implies TRUNCATE, so only REVOKE ALL must name it.
+            return valid
+                .iter()
+                .copied()
+                .filter(|it| *it != Truncate || !self.grant.grant)
+                .collect();
+        };
+        let mut privileges = BTreeSet::new();
+        for privilege in named {
+            let keyword = privilege.keyword();
+            let is_unused =
+                matches!(privilege, sql::Privilege::References | sql::Privilege::Trigger);
+            match Privilege::from_sql(*privilege).filter(|it| valid.contains(it)) {
+                Some(privilege) => _ = privileges.insert(privilege),
+                None if is_unused && valid.contains(&Select) => {
+                    self.warn(keyword, "No role can create foreign keys or triggers.");
+                }
+                None => self.skip(error!(
+                    INVALID_GRANT_OPERATION,
+                    "invalid privilege type {keyword} for {kind}"
+                )),
+            }
+        }
+        let is_database = matches!(self.grant.objects, GrantObjects::Databases(_));
+        if self.grant.grant && is_database && privileges.contains(&Create) {
+            let reason = "No role can create schemas. CREATE VIEW needs CREATE on schema public.";
+            self.warn("CREATE ON DATABASE", reason);
+        }
+        privileges
+    }
+
+    fn targets(&mut self) -> Result<BTreeSet<AclObject>> {
+        let mut targets = BTreeSet::new();
+        match &self.grant.objects {
+            GrantObjects::Tables(tables) => {
+                for (schema, name) in tables {
+                    targets.extend(self.relation(schema.as_deref(), name)?);
+                }
+            }
+            GrantObjects::AllTablesInSchemas(schemas) => {
+                let (catalog, _) = self.access.names.catalog();
+                for schema in schemas {
+                    self.is_public_schema(schema, "on the system relations of");
+                    targets.extend(catalog.entries(schema).filter_map(restricted));
+                }
+            }
+            GrantObjects::Schemas(schemas) => {
+                for schema in schemas {
+                    if self.is_public_schema(schema, "on") && self.is_storable("ON SCHEMA") {
+                        targets.insert(AclObject::Schema);
+                    }
+                }
+            }
+            GrantObjects::Databases(names) => {
+                for name in names {
+                    if self.is_the_database(name) && self.is_storable("ON DATABASE") {
+                        targets.insert(AclObject::Database);
+                    }
+                }
+            }
+        }
+        Ok(targets)
+    }
+
+    fn relation(&mut self, schema: Option<&str>, name: &str) -> Result<Option<AclObject>> {
+        let (catalog, _) = self.access.names.catalog();
+        let settings = self.access.settings.shared();
+        let entry = catalog.find(schema, name, &settings.search_path).ok_or_else(|| SqlError {
+            hint: pgbench_hint(name),
+            ..error!(UNDEFINED_TABLE, "relation \"{name}\" does not exist")
+        })?;
+        let (target, part) = (restricted(entry), format!("on \"{name}\""));
+        if target.is_none() {
+            self.warn(&part, "The privileges on relations outside schema public are fixed.");
+        } else if !self.grant.grant && name == KNOWN_AIRPORTS && matches!(entry, Entry::Relation(_))
+        {
+            self.warn(&part, "Every role can read this relation.");
+        }
+        Ok(target)
+    }
+
+    /// Returns whether `name` is the only schema that has grants, and warns otherwise.
+    fn is_public_schema(&mut self, name: &str, preposition: &str) -> bool {
+        if !self.access.names.catalog().0.has_schema(name) {
+            let error = error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist");
+            self.skip(error.with_hint("The schedule and all views are in schema public."));
+        } else if name != PUBLIC {
+            let reason = "Every role can read the system schemas, and no role can change them.";
+            self.warn(&format!("{preposition} schema \"{name}\""), reason);
+        }
+        name == PUBLIC
+    }
+
+    /// Returns whether `name` is the database's own name, and warns otherwise. Scripts for PostgreSQL revoke CONNECT on
+    /// its maintenance databases, whose names are aliases here. That must not lock every role out.
+    fn is_the_database(&mut self, name: &str) -> bool {
+        let fact = format!("This server has one database: \"{DATABASE_NAME}\".");
+        if !is_database_name(name) {
+            let error = error!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
+            self.skip(error.with_hint(fact));
+        } else if name != DATABASE_NAME {
+            self.warn(&format!("on the alias \"{name}\""), &fact);
+        }
+        name == DATABASE_NAME
+    }
+}
+
+/// Returns the object that has a relation's grants. Grants are stored by name, so most relations outside schema `public`
+/// have none: a grant on `rotabase.sessions` must not apply to a view named `sessions`.
+fn restricted(entry: &Entry) -> Option<AclObject> {
+    let shows_schedule = matches!(entry, Entry::Relation(it) if it.schema().read_as.is_some());
+    (shows_schedule || entry.schema() == PUBLIC)
+        .then(|| AclObject::Relation(entry.name().to_owned()))
+}
