@@ -70,6 +70,7 @@ mod tenfold;
 mod transactions;
 mod usage;
 mod verdict;
+mod view_feed;
 mod what_if;
 
 use std::ops::Range;
@@ -350,6 +351,7 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("feed", &mut report) {
         leg_feed::run(options, &mut report);
+        view_feed::run(options, &mut report);
     }
     if options.begin("latency", &mut report) {
         latency::run(options, &mut report);

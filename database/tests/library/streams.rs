@@ -83,3 +83,19 @@ async fn copy_schedule_reads_a_workbook() {
     assert_eq!(conn.copy_in(copy, workbook).await.unwrap(), 3);
     assert_eq!(airports(&conn).await, ["XXA"]);
 }
+
+#[tokio::test]
+async fn subscription_to_a_view_ends_when_its_stream_is_dropped() {
+    let db = Database::temporary().await.unwrap();
+    let (mut conn, writer) = (db.connect().unwrap(), db.connect().unwrap());
+    conn.batch_execute("CREATE VIEW codes AS SELECT code FROM airports").await.unwrap();
+    let mut rows = conn.copy_out("COPY (SUBSCRIBE TO codes) TO STDOUT (FORMAT csv)").await.unwrap();
+    writer.execute(ADD_AIRPORT, &[&"FRA"]).await.unwrap();
+    let mut text = String::new();
+    while !text.contains("commit") {
+        text += std::str::from_utf8(&rows.next().await.unwrap().unwrap()).unwrap();
+    }
+    assert_eq!(text.replace("heartbeat,\n", ""), "insert,FRA\ncommit,\n");
+    drop(rows);
+    assert_eq!(airports(&conn).await, ["FRA"]);
+}

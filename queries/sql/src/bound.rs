@@ -12,7 +12,7 @@ use rotabase_values::error::SqlError;
 
 use super::bind::query::row_locking::RowLocking;
 use super::copy_options::CopyOptions;
-use super::statement::Statement;
+use super::statement::{Statement, SubscribeNode};
 use super::utility::Utility;
 use crate::catalog::View;
 
@@ -279,6 +279,19 @@ pub enum Followed {
     },
     /// Raw log entries (`rotabase.entries`), for read replicas.
     Entries,
+    /// The rows that enter and leave a view.
+    View(FollowedView),
+}
+
+/// A view that a subscription follows by name. The view can be replaced meanwhile, so the subscription
+/// [binds its query](Self::bind_query) itself.
+#[derive(Clone, Debug)]
+pub struct FollowedView {
+    /// The view's name, without its schema.
+    pub name: String,
+    /// Whether the current rows precede the changes.
+    pub with_snapshot: bool,
+    pub(crate) node: Arc<SubscribeNode>,
 }
 
 /// `SUBSCRIBE TO relation [AFTER 'position' | WITH SNAPSHOT] [WHERE ..]`.
@@ -288,7 +301,7 @@ pub struct Subscribe {
     pub followed: Followed,
     /// The unparsed position token of the `AFTER` clause.
     pub after: Option<String>,
-    /// The `WHERE` condition, over the columns of `events` or `legs`.
+    /// The `WHERE` condition, over the columns of `events` or `legs`. A view's condition is part of its query.
     pub predicate: Option<Expr>,
     /// The output columns.
     pub columns: Arc<[OutputColumn]>,

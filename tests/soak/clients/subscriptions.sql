@@ -5,6 +5,9 @@ SHOW rotabase.barrier \gset
 COPY (SUBSCRIBE TO events AFTER '{rotabase.barrier}') TO STDOUT;
 --: covers Followed::LegChanges
 COPY (SUBSCRIBE TO leg_changes WITH SNAPSHOT) TO STDOUT (FORMAT csv);
+--: covers Followed::View
+COPY (SUBSCRIBE TO schedule_violations WITH SNAPSHOT) TO STDOUT (FORMAT binary);
+COPY (SUBSCRIBE TO open_legs WHERE flight_number > 0) TO STDOUT (FORMAT csv);
 --: covers Followed::Entries
 COPY (SUBSCRIBE TO rotabase.entries AFTER '{rotabase.barrier}') TO STDOUT (FORMAT binary);
 -- A subscription exists only inside COPY.

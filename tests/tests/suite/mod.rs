@@ -125,6 +125,7 @@ mod undo;
 mod unique_leg_ids;
 mod unresponsive_node;
 mod verdicts;
+mod view_feed;
 mod waiting_functions;
 mod weekly;
 mod workload;

@@ -87,6 +87,13 @@ impl SessionCatalog {
         &self.user
     }
 
+    /// Returns a view of the committed catalog with the same role, for a stream that cannot borrow its session.
+    pub(crate) fn for_stream(&self) -> Self {
+        let mut names = Self::new(self.database.clone(), self.authenticated.clone(), false);
+        names.act_as(&self.user, &self.session_user);
+        names
+    }
+
     /// Returns the session user, which RESET ROLE restores.
     pub(crate) fn session_user(&self) -> &str {
         &self.session_user

@@ -219,6 +219,12 @@ impl Statement {
         }
     }
 
+    /// Resets the memory that is attributed to this statement to `bytes`. A statement that runs its query repeatedly
+    /// would otherwise count as ever larger.
+    pub(crate) fn reset_growth(&self, bytes: usize) {
+        self.stop.grown.store(u64::try_from(bytes).unwrap_or(u64::MAX), Ordering::Relaxed);
+    }
+
     /// Returns the statement's timeout, if it has one.
     pub(crate) fn timeout(&self) -> Option<Duration> {
         self.timeout

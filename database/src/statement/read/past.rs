@@ -12,14 +12,29 @@ use rotabase_queries::exec::ExecContext;
 use rotabase_queries::projection::{PastError, Snapshot};
 
 use crate::state::blocking::{blocking, permit};
-use crate::state::node::Consistency;
+use crate::state::node::{Consistency, Database};
 use crate::state::session::running;
+use crate::state::session::visibility::Visibility;
 use crate::transaction::Access;
 
 /// The maximum time between a leader's decision of a command and its commit. A more recent point in time may have
 /// changes that are not applied yet. A command that is still uncommitted after its client's timeout is usually lost
 /// with its leader.
 const IN_FLIGHT_MICROSECONDS: i64 = 60_000_000;
+
+/// The state of a session or a subscription that reading the past needs.
+pub(crate) struct PastReader<'a> {
+    pub(crate) database: &'a Database,
+    pub(crate) visibility: &'a Visibility,
+    pub(crate) consistency: Consistency,
+}
+
+impl<'a> PastReader<'a> {
+    fn of(access: &'a Access) -> Self {
+        let consistency = access.settings.consistency();
+        Self { database: &access.database, visibility: &access.visibility, consistency }
+    }
+}
 
 /// Adds a snapshot to `context` for each AS OF clause of a plan.
 pub(crate) async fn load_past_snapshots(
@@ -31,12 +46,14 @@ pub(crate) async fn load_past_snapshots(
     if instants.is_empty() {
         return Ok(());
     }
-    context.past = Box::pin(snapshots_at(access, instants, context, statement)).await?;
+    context.past =
+        Box::pin(snapshots_at(&PastReader::of(access), instants, context, statement)).await?;
     Ok(())
 }
 
-async fn snapshots_at(
-    access: &Access,
+/// Returns a snapshot for each AS OF clause of a plan.
+pub(crate) async fn snapshots_at(
+    reader: &PastReader<'_>,
     instants: &[Arc<Instant>],
     context: &ExecContext,
     statement: &running::Statement,
@@ -53,7 +70,7 @@ async fn snapshots_at(
                 return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
             }
             None => {
-                let snapshot = snapshot_as_of(access, at, statement).await?;
+                let snapshot = snapshot_at(reader, at, statement).await?;
                 known.push((at, snapshot.clone()));
                 snapshot
             }
@@ -69,12 +86,20 @@ pub(crate) async fn snapshot_as_of(
     at: Timestamp,
     statement: &running::Statement,
 ) -> Result<Snapshot> {
-    if access.settings.consistency() != Consistency::Eventual && !is_complete(access, at) {
+    snapshot_at(&PastReader::of(access), at, statement).await
+}
+
+async fn snapshot_at(
+    reader: &PastReader<'_>,
+    at: Timestamp,
+    statement: &running::Statement,
+) -> Result<Snapshot> {
+    if reader.consistency != Consistency::Eventual && !is_complete(reader.database, at) {
         // Some changes decided before `at` may not be committed yet, or may not have reached this node.
-        let positions = statement.wait(access.database.instant_barrier(at)).await??;
-        access.visibility.wait_for(&positions, statement).await?;
+        let positions = statement.wait(reader.database.instant_barrier(at)).await??;
+        reader.visibility.wait_for(&positions, statement).await?;
     }
-    let shared = access.database.shared();
+    let shared = reader.database.shared();
     let permit = permit(&shared.queries, statement).await?;
     let projections = Arc::clone(&shared.projections);
     let cancel = statement.cancel();
@@ -86,12 +111,13 @@ pub(crate) async fn snapshot_as_of(
 }
 
 /// Returns whether the projections were current so long after `at` that they have every change decided before it.
-fn is_complete(access: &Access, at: Timestamp) -> bool {
-    let Some(current_at) = access.database.shared().current_at() else { return false };
+fn is_complete(database: &Database, at: Timestamp) -> bool {
+    let Some(current_at) = database.shared().current_at() else { return false };
     // Allow for the maximum clock skew of a leader.
-    let offset = access.database.shared().config.clock_offset_max.as_micros();
+    let offset = database.shared().config.clock_offset_max.as_micros();
     let age = IN_FLIGHT_MICROSECONDS.saturating_add(i64::try_from(offset).unwrap_or(i64::MAX));
-    at < Timestamp::from_microseconds(current_at.min(access.now()).saturating_sub(age))
+    let now = database.shared().config.clock.now_microseconds();
+    at < Timestamp::from_microseconds(current_at.min(now).saturating_sub(age))
 }
 
 pub(super) fn past_error(error: PastError) -> SqlError {

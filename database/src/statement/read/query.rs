@@ -81,7 +81,7 @@ fn complete(access: &Access, columns: Arc<[OutputColumn]>, batch: Batch) -> Resu
 }
 
 /// Waits for a permit to run a plan, if it `needs` one.
-async fn permit_if(
+pub(crate) async fn permit_if(
     needs: bool,
     permits: &Arc<Semaphore>,
     statement: &running::Statement,

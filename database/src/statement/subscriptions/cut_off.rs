@@ -62,5 +62,5 @@ fn cut_off(database: &Database) -> SqlError {
     };
     error!(CANNOT_CONNECT_NOW, "subscription ended: node receives no changes")
         .with_detail(format!("{cause} for {} seconds.", CUT_OFF_MAX.as_secs()))
-        .with_hint("Resume after the last position on another node, or retry later.")
+        .with_hint("Resume the subscription on another node, or retry later.")
 }

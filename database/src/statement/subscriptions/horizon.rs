@@ -1,4 +1,4 @@
-//! Chooses the horizon up to which the leg feed may read.
+//! Chooses the horizon up to which a [round](super::rounds) may read.
 //!
 //! The projections must have applied the horizon. They should also contain every change that was committed before it, in
 //! any shard: a leg that is deleted in one shard can be inserted again in another, and nothing in the logs links the two

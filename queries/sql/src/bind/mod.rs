@@ -19,6 +19,7 @@ pub(crate) mod query;
 mod scope;
 pub(crate) mod slots;
 mod subscribe;
+mod subscribe_view;
 mod system_column;
 mod text;
 mod truncate;

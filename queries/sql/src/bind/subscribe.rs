@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_executor::plan::references::{columns, has_subquery, is_repeatable};
 use rotabase_executor::plan::{Expr, OutputColumn};
-use rotabase_executor::relation::Relation;
+use rotabase_executor::relation::{Relation, RelationKind};
 use rotabase_executor::subscription::LEG_CHANGES_COLUMNS;
 use rotabase_executor::tables::legs;
 use rotabase_values::PgType;
@@ -25,30 +25,41 @@ impl Binder<'_> {
         if matches!(name.as_slice(), ["leg_changes"] | [PUBLIC, "leg_changes"]) {
             return self.bind_leg_changes(node);
         }
-        if node.with_snapshot {
-            return Err(unsupported(format!("SUBSCRIBE TO {} WITH SNAPSHOT", node.relation))
-                .with_hint("Only leg_changes can start with a snapshot.")
-                .at(self.text.at_name(&node.relation)));
-        }
         let after = node.after.clone();
         if name == ["rotabase", "entries"] {
+            self.reject_snapshot(node)?;
             if node.predicate.is_some() {
                 return Err(unsupported("a condition on rotabase.entries"));
             }
             let columns = output_columns(&ENTRIES_COLUMNS);
             return Ok(Subscribe { followed: Followed::Entries, after, predicate: None, columns });
         }
-        let Entry::Relation(relation) = self.find_entry(&node.relation)? else {
-            return Err(unsupported("SUBSCRIBE TO a view").at(self.text.at_name(&node.relation)));
+        let relation = match self.find_entry(&node.relation)? {
+            Entry::Relation(relation) => relation,
+            Entry::View(view) => return self.bind_view_subscription(node, &view.name),
         };
-        if relation.schema().schema != PUBLIC || relation.schema().name != "events" {
-            return Err(unsupported(format!("SUBSCRIBE TO \"{}\"", relation.schema().name))
-                .with_hint("Subscribe to events or leg_changes.")
+        let schema = relation.schema();
+        if schema.kind != RelationKind::View {
+            return Err(unsupported(format!("SUBSCRIBE TO table \"{}\"", schema.name))
+                .with_hint("Subscribe to events, to leg_changes, or to a view of the table.")
                 .at(self.text.at_name(&node.relation)));
         }
+        if schema.schema != PUBLIC || schema.name != "events" {
+            return self.bind_view_subscription(node, schema.name);
+        }
+        self.reject_snapshot(node)?;
         let columns = super::query::from::scan(&relation).0.columns;
         let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
         Ok(Subscribe { followed: Followed::Events(relation), after, predicate, columns })
+    }
+
+    fn reject_snapshot(&self, node: &SubscribeNode) -> Result<()> {
+        if !node.with_snapshot {
+            return Ok(());
+        }
+        Err(unsupported(format!("SUBSCRIBE TO {} WITH SNAPSHOT", node.relation))
+            .with_hint("Only leg_changes and views can start with a snapshot.")
+            .at(self.text.at_name(&node.relation)))
     }
 
     fn bind_leg_changes(&mut self, node: &SubscribeNode) -> Result<Subscribe> {

@@ -60,11 +60,11 @@ impl Subscription {
     }
 }
 
-/// Opens the leg feed and an event subscription on each server, and waits until they have caught up.
+/// Opens the leg feed and subscriptions to events and to a view on each server, and waits until they have caught up.
 async fn subscribe(servers: &[&Server]) -> Vec<Subscription> {
     let mut subscriptions = Vec::new();
     for server in servers {
-        for relation in ["leg_changes", "events"] {
+        for relation in ["leg_changes", "events", "open_legs"] {
             let mut subscription = Subscription::open(server, relation).await;
             subscription.wait_for_heartbeat().await;
             subscriptions.push(subscription);

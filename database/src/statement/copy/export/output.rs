@@ -21,6 +21,7 @@ use crate::statement::read::{Stream, reading};
 use crate::statement::subscriptions::entries::copy_entries;
 use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
+use crate::statement::subscriptions::view::copy_view_changes;
 use crate::transaction::Access;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
@@ -51,6 +52,9 @@ pub(crate) async fn copy_to(
                     let start =
                         copy_leg_changes(access, copy, subscribe, *with_snapshot, statement);
                     Box::pin(start).await
+                }
+                Followed::View(view) => {
+                    Box::pin(copy_view_changes(access, copy, subscribe, view, statement)).await
                 }
                 Followed::Entries => copy_entries(access, copy, subscribe, statement),
             };

@@ -85,6 +85,34 @@ impl Encoder {
         Ok(next)
     }
 
+    /// Appends a row without its first column to `out.bytes`. [`Self::row_with_tail`] completes the row.
+    pub(crate) fn tail(&mut self, values: &[Datum], out: &mut CopyRows) -> Result<()> {
+        if self.options.format == CopyFormat::Binary {
+            return self.binary_fields(1, values, out);
+        }
+        let start = out.bytes.len();
+        self.text_fields(1, values, out);
+        self.end_line(start, out)
+    }
+
+    /// Writes a row that consists of `first`, whose text must be ASCII, and a result of [`Self::tail`].
+    pub(crate) fn row_with_tail(
+        &mut self,
+        first: Datum,
+        tail: &[u8],
+        out: &mut CopyRows,
+    ) -> Result<()> {
+        if self.options.format == CopyFormat::Binary {
+            self.begin_binary_row(self.columns.len(), out)?;
+            self.binary_fields(0, &[first], out)?;
+        } else {
+            self.text_fields(0, &[first], out);
+        }
+        out.bytes.extend_from_slice(tail);
+        out.ends.push(out.bytes.len());
+        Ok(())
+    }
+
     pub(crate) fn trailer(&mut self, out: &mut CopyRows) {
         if self.options.format == CopyFormat::Binary {
             self.sign(out);
@@ -101,11 +129,21 @@ impl Encoder {
     }
 
     fn binary_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
+        self.begin_binary_row(row.len(), out)?;
+        self.binary_fields(0, row, out)
+    }
+
+    fn begin_binary_row(&mut self, width: usize, out: &mut CopyRows) -> Result<()> {
         self.sign(out);
-        let count = i16::try_from(row.len())
-            .map_err(|_| SqlError::internal("too many columns for COPY"))?;
+        let count =
+            i16::try_from(width).map_err(|_| SqlError::internal("too many columns for COPY"))?;
         out.bytes.extend_from_slice(&count.to_be_bytes());
-        for (value, column) in row.iter().zip(self.columns.iter()) {
+        Ok(())
+    }
+
+    /// Appends the `values` of the columns from index `first`.
+    fn binary_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) -> Result<()> {
+        for (value, column) in values.iter().zip(&self.columns[first..]) {
             if value.is_null() {
                 out.bytes.extend_from_slice(&(-1_i32).to_be_bytes());
                 continue;
@@ -125,8 +163,13 @@ impl Encoder {
 
     fn text_row(&mut self, row: &[Datum], out: &mut CopyRows) -> Result<()> {
         let start = out.bytes.len();
-        let columns = Arc::clone(&self.columns);
-        for (at, (value, column)) in row.iter().zip(columns.iter()).enumerate() {
+        self.text_fields(0, row, out);
+        self.end_line(start, out)
+    }
+
+    /// Appends the `values` of the columns from index `first`.
+    fn text_fields(&mut self, first: usize, values: &[Datum], out: &mut CopyRows) {
+        for (at, (value, column)) in (first..).zip(values.iter().zip(&self.columns[first..])) {
             self.separate(at, out);
             if value.is_null() {
                 out.bytes.extend_from_slice(self.options.null.as_bytes());
@@ -136,7 +179,6 @@ impl Encoder {
             text::write(value, column.ty, &self.settings, &mut self.field);
             self.escaped(self.force_quote(at), out);
         }
-        self.end_line(start, out)
     }
 
     /// Terminates the line that begins at offset `start`, and transcodes it to the output encoding.

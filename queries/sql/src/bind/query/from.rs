@@ -267,7 +267,7 @@ impl Binder<'_> {
     }
 
     /// Binds a table, a view or a common table expression by its name.
-    fn bind_table(
+    pub(crate) fn bind_table(
         &mut self,
         name: &ast::ObjectName,
         instant: Option<&Arc<Instant>>,

@@ -129,7 +129,7 @@ fn ctes_defined(plan: &Plan) -> BTreeSet<usize> {
     defined
 }
 
-fn count_markers(plan: &Plan) -> usize {
+pub(crate) fn count_markers(plan: &Plan) -> usize {
     let mut count = 0;
     walk::each_plan(plan, &mut |plan| count += usize::from(Marker::of(plan).is_some()));
     count
