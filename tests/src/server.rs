@@ -149,6 +149,11 @@ impl Server {
         Ok(Self { child, port, http, host, more, data, directory_kept: None, printed, log })
     }
 
+    /// Returns the standard output so far.
+    pub fn printed(&self) -> String {
+        self.printed.lock().expect("a text").clone()
+    }
+
     /// Waits for the server to print its console URL. Returns the URL, including the key, and its port.
     pub fn console(&self) -> (String, u16) {
         let begun = std::time::Instant::now();

@@ -27,6 +27,7 @@ mod copy;
 mod crash;
 mod crash_transactions;
 mod damaged_files;
+mod demo_cluster;
 mod disk_full;
 mod diverged_histories;
 mod drivers;

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 /// How clients on this host reach a server. The fields are the keys of `rotabase start --json`.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Deserialize, Serialize)]
 pub(crate) struct Endpoints {
     /// An IP address, or the directory of the Unix socket if the server has no TCP port.
     pub(super) host: String,
@@ -16,6 +16,13 @@ pub(crate) struct Endpoints {
 }
 
 impl Endpoints {
+    /// Returns the libpq connection string.
+    pub(super) fn conninfo(&self) -> String {
+        let Self { host, port, .. } = self;
+        let quote = if host.contains(' ') { "'" } else { "" };
+        format!("host={quote}{host}{quote} port={port} user=rotabase dbname=rotabase")
+    }
+
     pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).expect("the fields are plain values")
     }
@@ -24,10 +31,8 @@ impl Endpoints {
 /// Formats a psql command, and the console's URL on a second line.
 impl fmt::Display for Endpoints {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { host, port, metrics_url, console_url } = self;
-        let quote = if host.contains(' ') { "'" } else { "" };
-        let conninfo =
-            format!("host={quote}{host}{quote} port={port} user=rotabase dbname=rotabase");
+        let Self { metrics_url, console_url, .. } = self;
+        let conninfo = self.conninfo();
         write!(f, "psql \"{conninfo}\"  # metrics: {metrics_url}")?;
         console_url.iter().try_for_each(|url| write!(f, "\nconsole: {url}"))
     }

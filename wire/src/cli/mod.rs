@@ -59,7 +59,7 @@ enum Command {
     Init(InitArguments),
     /// Start the server, creating the data directory if it does not exist.
     Start(StartArguments),
-    /// Start a temporary server with a sample schedule. Its data is deleted on exit.
+    /// Start a temporary server or cluster with a sample schedule. Its data is deleted on exit.
     Demo(demo::DemoArguments),
     /// Check schedule files for violations, without a server.
     ///

@@ -28,7 +28,7 @@ use crate::protocol::{
 };
 
 /// The file in the data directory to which the server writes its HTTP port.
-const HTTP_PORT_FILE: &str = "http.port";
+pub(super) const HTTP_PORT_FILE: &str = "http.port";
 
 /// How long shutdown waits for in-flight HTTP responses.
 const HTTP_GRACE: Duration = Duration::from_secs(2);
@@ -357,7 +357,7 @@ pub(super) fn console_options(config: &Config) -> ConsoleOptions {
 
 /// Returns the address at which a local client reaches a listener: loopback for a wildcard address, and otherwise
 /// `address` itself.
-fn reachable(address: IpAddr) -> IpAddr {
+pub(super) fn reachable(address: IpAddr) -> IpAddr {
     match address {
         IpAddr::V4(address) if address.is_unspecified() => IpAddr::V4(Ipv4Addr::LOCALHOST),
         IpAddr::V6(address) if address.is_unspecified() => IpAddr::V6(Ipv6Addr::LOCALHOST),

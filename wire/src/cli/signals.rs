@@ -11,6 +11,11 @@ pub(super) fn hangups() -> Result<Signal, CliError> {
     signal(SignalKind::hangup()).map_err(|error| CliError::io("listen for signals", error))
 }
 
+/// Installs the handler of SIGUSR1, on which a demo cluster restarts its stopped servers. Returns the stream of signals.
+pub(super) fn restart_requests() -> Result<Signal, CliError> {
+    signal(SignalKind::user_defined1()).map_err(|error| CliError::io("listen for signals", error))
+}
+
 /// Installs the SIGTERM and SIGINT handlers immediately. The returned future yields the name of the first signal
 /// received.
 pub(super) fn stop_signal() -> Result<impl Future<Output = &'static str>, CliError> {

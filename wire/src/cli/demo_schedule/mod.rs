@@ -48,6 +48,14 @@ pub(crate) fn steps(today: i64) -> Vec<DemoStep> {
     steps
 }
 
+/// Returns a pgbench script that reads and changes the legs of the schedule centred on `today`.
+pub(crate) fn pgbench_script(today: i64) -> String {
+    let schedule = Schedule::demo(today);
+    include_str!("pgbench.sql")
+        .replace("{legs}", &schedule.legs.len().to_string())
+        .replace("{leg_prefix}", &schedule.ids.leg_prefix())
+}
+
 fn run(role: &'static str, sql: String) -> DemoStep {
     DemoStep { role, sql, rows: None }
 }

@@ -62,15 +62,20 @@ pub(super) fn commands(directory: &Path, conninfo: &str) -> String {
     let conninfo = shell_word(conninfo);
     let (mut text, mut mix) = ("Run one script:\n".to_owned(), String::new());
     for (name, _, weight) in SCRIPTS {
-        let path = directory.join(name).display().to_string();
-        // pgbench takes the text after the last `@` as the weight.
-        let single = if path.contains('@') { format!("{path}@1") } else { path.clone() };
-        let _ = writeln!(text, "{PGBENCH} -f {} {conninfo}", shell_word(&single));
+        let path = directory.join(name);
+        let _ = writeln!(text, "{PGBENCH} -f {} {conninfo}", script_argument(&path));
         if weight > 0 {
-            let _ = write!(mix, " -f {}", shell_word(&format!("{path}@{weight}")));
+            let _ = write!(mix, " -f {}", shell_word(&format!("{}@{weight}", path.display())));
         }
     }
     format!("{text}Or mix them by weight:\n{PGBENCH}{mix} {conninfo}")
+}
+
+/// Formats the path of a script for pgbench's option `-f` in a shell.
+pub(in crate::cli) fn script_argument(path: &Path) -> String {
+    let path = path.display().to_string();
+    // pgbench takes the text after the last `@` as the weight.
+    shell_word(&if path.contains('@') { format!("{path}@1") } else { path })
 }
 
 /// Quotes `text` for a POSIX shell if necessary.

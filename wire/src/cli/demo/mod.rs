@@ -1,4 +1,8 @@
-//! `rotabase demo`: runs a server on a temporary directory, with a sample schedule that contains violations.
+//! `rotabase demo`: runs a server or a cluster on a temporary directory, with a sample schedule that contains
+//! violations.
+
+mod child;
+mod cluster;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -6,8 +10,10 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::Args;
+use clap::builder::RangedU64ValueParser;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::datetime::calendar;
+use rotabase_raft::cluster::control::MEMBERS_MAX;
 use tracing::instrument::WithSubscriber as _;
 use tracing::subscriber::NoSubscriber;
 
@@ -18,7 +24,7 @@ use super::serve::{Serving, free_port, listen};
 use super::signals::stop_signal_or_hangup;
 use super::start::database_config;
 use super::{ServerArguments, demo_schedule, directory, logging, print, runtime};
-use crate::database::Database;
+use crate::database::{Database, DatabaseConfig};
 use crate::descriptors::DescriptorBudget;
 use crate::env::SystemRandom;
 use crate::session::Session;
@@ -34,9 +40,15 @@ Open the console's address in a browser, or try these statements in psql:
   SELECT changed_by, legs, note FROM changes ORDER BY changed_at DESC LIMIT 10;
   UPDATE legs SET departure_time = departure_time + interval '30 minutes',
                   arrival_time = arrival_time + interval '30 minutes'
-    WHERE id = (SELECT next_leg_id FROM ground_time_violations LIMIT 1);
+    WHERE id = (SELECT next_leg_id FROM ground_time_violations LIMIT 1);";
+
+/// The last lines that the demo prints at its start.
+const ROLES_AND_EXIT: &str = "\
 The roles anna and ben can edit the schedule. The role guest is read-only.
 Ctrl-C ends the demo and removes its data.";
+
+/// The maximum number of read replicas.
+const REPLICAS_MAX: usize = 8;
 
 /// The arguments of `rotabase demo`.
 #[derive(Args, Debug)]
@@ -44,8 +56,18 @@ pub(super) struct DemoArguments {
     /// The date on which the sample schedule is centred [default: today].
     #[arg(long, value_name = "YYYY-MM-DD", value_parser = parse_day)]
     day: Option<i64>,
+    /// The number of cluster nodes. With more than one node, or with replicas, each server is a child process.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = count_parser(1, MEMBERS_MAX))]
+    nodes: usize,
+    /// The number of read replicas.
+    #[arg(long, value_name = "N", default_value_t = 0, value_parser = count_parser(0, REPLICAS_MAX))]
+    replicas: usize,
     #[command(flatten)]
     server: ServerArguments,
+}
+
+fn count_parser(minimum: u64, maximum: usize) -> RangedU64ValueParser<usize> {
+    RangedU64ValueParser::new().range(minimum..=u64::try_from(maximum).unwrap_or(u64::MAX))
 }
 
 /// Parses `YYYY-MM-DD` into days since 2000-01-01.
@@ -67,8 +89,8 @@ fn today() -> i64 {
 }
 
 /// Starts the demo and serves until a signal stops it.
-pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
-    let DemoArguments { day, server: arguments } = arguments;
+pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
+    let DemoArguments { day, nodes, replicas, server: arguments } = demo;
     let day = day.unwrap_or_else(today);
     let random = Arc::new(SystemRandom::new());
     let directory = TemporaryDirectory::new("demo", random.as_ref())?;
@@ -86,19 +108,28 @@ pub(super) fn run(arguments: &DemoArguments) -> Result<(), CliError> {
         config.http = free_port(config.http);
     }
     logging::start(&config)?;
+    if nodes + replicas > 1 {
+        return runtime::new()?.block_on(cluster::run(demo, data, &config, day, &random));
+    }
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
     runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_hangup()?;
-        let database = Database::open_for_server(database_config(data, &config, &random)).await?;
-        // Role creation is logged at every log level. Suppress that noise for the demo's roles.
-        load(&database, day).with_subscriber(NoSubscriber::new()).await?;
+        let database = open_with_schedule(database_config(data, &config, &random), day).await?;
         let listeners = listen(&config).await?;
         let serving = Serving::start(database, listeners, &config, &source, random).await?;
         print(&serving.endpoints().to_string())?;
-        print(SUGGESTIONS)?;
+        print(&format!("{SUGGESTIONS}\n{ROLES_AND_EXIT}"))?;
         serving.run(asked_to_stop, None).await
     })
+}
+
+/// Creates a database with the sample schedule.
+async fn open_with_schedule(config: DatabaseConfig, day: i64) -> Result<Database, CliError> {
+    let database = Database::open_for_server(config).await?;
+    // Role creation is logged at every log level. Suppress that noise for the demo's roles.
+    load(&database, day).with_subscriber(NoSubscriber::new()).await?;
+    Ok(database)
 }
 
 /// Loads the sample schedule through ordinary sessions, one for each role that authors changes.

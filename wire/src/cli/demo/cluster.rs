@@ -1,0 +1,284 @@
+//! Runs the demo as a cluster of child processes, and restarts the stopped ones on request.
+
+use std::ffi::OsString;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use rotabase_queries::error::SqlError;
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask};
+use tokio::signal::unix::Signal;
+use tokio::time::{Instant, sleep};
+
+use super::child::{ChildServer, ClientAddresses, Transition, data_directory};
+use super::{DemoArguments, ROLES_AND_EXIT, open_with_schedule};
+use crate::backup::Client;
+use crate::cli::error::CliError;
+use crate::cli::serve::{free_port, reachable};
+use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
+use crate::cli::start::database_config;
+use crate::cli::workload::script_argument;
+use crate::cli::{demo_schedule, directory, notify, print};
+use crate::config::Config;
+use crate::database::{DatabaseConfig, SHARDS_OF_CLUSTER};
+use crate::env::SystemRandom;
+
+/// The address that selects a free port on loopback.
+const ANY_PORT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
+const ANY_PORTS: ClientAddresses = ClientAddresses { listen: ANY_PORT, http: ANY_PORT };
+
+/// The interval at which the children are polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+
+/// The timeout of each step of the start.
+const STEP_TIMEOUT: Duration = Duration::from_mins(2);
+
+/// The number of voters with which a shard survives the loss of one.
+const FAILOVER_VOTERS: usize = 3;
+
+/// Starts the cluster in the directory `root`, and runs it until a signal stops the demo.
+pub(super) async fn run(
+    arguments: &DemoArguments,
+    root: &Path,
+    config: &Config,
+    day: i64,
+    random: &Arc<SystemRandom>,
+) -> Result<(), CliError> {
+    check_settings(config)?;
+    let (asked_to_stop, restarts) = (stop_signal_or_hangup()?, restart_requests()?);
+    // The first node starts with the schedule, and the others copy it when they join.
+    let data = data_directory(root, &node_name(1));
+    directory::prepare(&data, Some(config))?;
+    let first = DatabaseConfig {
+        shards: Some(SHARDS_OF_CLUSTER),
+        ..database_config(&data, config, random)
+    };
+    open_with_schedule(first, day).await?.close().await;
+    let mut cluster = DemoCluster { arguments, root, config, servers: Vec::new() };
+    let running = async {
+        cluster.start_nodes().await?;
+        cluster.start_replicas().await?;
+        cluster.wait_for_schedule().await?;
+        cluster.print_instructions(day)?;
+        notify::ready();
+        cluster.supervise(restarts).await
+    };
+    tokio::select! {
+        biased;
+        _ = asked_to_stop => Ok(()),
+        result = running => result,
+    }
+}
+
+/// Rejects the settings that the temporary servers cannot share.
+fn check_settings(config: &Config) -> Result<(), CliError> {
+    let settings = [
+        ("peer", config.peer.is_some()),
+        ("node_type", config.node_type.is_some()),
+        ("log_archive", config.log_archive.is_some()),
+    ];
+    let Some((name, _)) = settings.into_iter().find(|(_, is_set)| *is_set) else { return Ok(()) };
+    Err(CliError::Usage(format!(
+        "setting {name} cannot be used in a demo cluster\nhint: Remove it, or run each node with `rotabase start`."
+    )))
+}
+
+fn node_name(number: usize) -> String {
+    format!("node {number}")
+}
+
+/// Returns a free address on loopback. A node must know its peer port before it starts.
+fn free_peer_address() -> Result<String, CliError> {
+    let address = TcpListener::bind(ANY_PORT).and_then(|listener| listener.local_addr());
+    Ok(address.map_err(|error| CliError::io("find a free port", error))?.to_string())
+}
+
+struct DemoCluster<'a> {
+    arguments: &'a DemoArguments,
+    root: &'a Path,
+    config: &'a Config,
+    /// The nodes, followed by the read replicas.
+    servers: Vec<ChildServer>,
+}
+
+impl DemoCluster<'_> {
+    /// Starts the nodes one at a time, so that the cluster gives them the numbers in their names.
+    async fn start_nodes(&mut self) -> Result<(), CliError> {
+        let flags = &self.arguments.server;
+        // Another program may have taken a default port during the load.
+        let available =
+            |address, is_explicit| if is_explicit { address } else { free_port(address) };
+        let addresses = ClientAddresses {
+            listen: available(self.config.listen, flags.listen.is_some()),
+            http: available(self.config.http, flags.http.is_some()),
+        };
+        let seed = free_peer_address()?;
+        self.add(node_name(1), addresses, &["--peer", &seed]).await?;
+        for number in 2..=self.arguments.nodes {
+            let peer = free_peer_address()?;
+            self.add(node_name(number), ANY_PORTS, &["--peer", &peer, "--join", &seed]).await?;
+        }
+        self.wait_for_voters(&seed).await
+    }
+
+    async fn start_replicas(&mut self) -> Result<(), CliError> {
+        let upstreams = self.list_nodes(|address| address.to_string());
+        for number in 1..=self.arguments.replicas {
+            self.add(format!("replica {number}"), ANY_PORTS, &["--replica-of", &upstreams]).await?;
+        }
+        Ok(())
+    }
+
+    /// Starts a server with the demo's settings and its own flags, and waits until it accepts connections.
+    async fn add(
+        &mut self,
+        name: String,
+        addresses: ClientAddresses,
+        flags: &[&str],
+    ) -> Result<(), CliError> {
+        let mut arguments: Vec<OsString> = flags.iter().map(OsString::from).collect();
+        if let Some(file) = &self.arguments.server.config {
+            arguments.extend(["--config".into(), file.into()]);
+        }
+        // The server's own --listen and --http take precedence over these.
+        for (setting, value) in self.arguments.server.settings() {
+            arguments.push(format!("--set={setting}={value}").into());
+        }
+        let mut server = ChildServer::new(self.root, name, addresses, arguments);
+        server.start()?;
+        let (index, begun) = (self.servers.len(), Instant::now());
+        self.servers.push(server);
+        while self.servers[index].endpoints().is_none() {
+            self.pause(begun, index, "accept connections").await?;
+        }
+        Ok(())
+    }
+
+    /// Waits until every shard has its voters. Before that, killing the first node would stop the cluster.
+    async fn wait_for_voters(&mut self, seed: &str) -> Result<(), CliError> {
+        let voters = if self.arguments.nodes < FAILOVER_VOTERS { 1 } else { FAILOVER_VOTERS };
+        let (security, begun) = (self.config.node_security()?, Instant::now());
+        loop {
+            if let Ok(Ok(AdminResponse::Status(status))) =
+                ask(seed, &*security, &AdminRequest::Status).await
+                && status.is_settled()
+                && status.shards.iter().chain(&status.system).all(|it| it.voters.len() >= voters)
+            {
+                return Ok(());
+            }
+            self.pause(begun, 0, "replicate its shards").await?;
+        }
+    }
+
+    /// Waits until every server shows the whole schedule.
+    async fn wait_for_schedule(&mut self) -> Result<(), CliError> {
+        for index in 0..self.servers.len() {
+            let Some(endpoints) = self.servers[index].endpoints() else { continue };
+            let (conninfo, begun) = (endpoints.conninfo(), Instant::now());
+            while let Err(error) = strong_read(&conninfo).await {
+                self.pause(begun, index, &format!("run a query ({error})")).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Pauses a step of the start, which waits for the server at `index` to perform `action`. Fails if the step has
+    /// timed out, or any server has exited.
+    async fn pause(&mut self, begun: Instant, index: usize, action: &str) -> Result<(), CliError> {
+        let failure = |server: &ChildServer, cause: String| {
+            Err(CliError::Cluster(format!("{} {cause}\n{}", server.name, server.log_excerpt())))
+        };
+        if begun.elapsed() > STEP_TIMEOUT {
+            let seconds = STEP_TIMEOUT.as_secs();
+            return failure(
+                &self.servers[index],
+                format!("did not {action} within {seconds} seconds"),
+            );
+        }
+        sleep(POLL_INTERVAL).await;
+        for server in &mut self.servers {
+            if let Some(Transition::Exited(status)) = server.poll()? {
+                return failure(server, format!("stopped during the start ({status})"));
+            }
+        }
+        Ok(())
+    }
+
+    /// Formats the nodes' PostgreSQL addresses as a comma-separated list.
+    fn list_nodes(&self, format: fn(SocketAddr) -> String) -> String {
+        let nodes = self.servers.iter().take(self.arguments.nodes).map(|it| it.addresses.listen);
+        let items = nodes.map(|it| format(SocketAddr::new(reachable(it.ip()), it.port())));
+        items.collect::<Vec<_>>().join(",")
+    }
+
+    fn print_instructions(&self, day: i64) -> Result<(), CliError> {
+        let mut lines: Vec<String> =
+            self.servers.iter().filter_map(ChildServer::description).collect();
+        lines.push(format!(
+            "\nRun reads and writes from another terminal:\n  {}",
+            self.prepare_pgbench(day)?
+        ));
+        let nodes = self.arguments.nodes;
+        lines.push(match self.servers[nodes - 1].pid().filter(|_| nodes >= FAILOVER_VOTERS) {
+            Some(pid) => format!(
+                "To watch a failover, open the first console's Cluster page and kill the last node:\n  kill -9 {pid}"
+            ),
+            None => format!("A failover needs --nodes {FAILOVER_VOTERS} or more."),
+        });
+        lines.push("When a server stops, the demo prints the command that restarts it.".to_owned());
+        lines.push(format!("The servers' logs are in {}.\n{ROLES_AND_EXIT}", self.root.display()));
+        print(&lines.join("\n"))
+    }
+
+    /// Writes the pgbench script, and returns the command that runs it on the first reachable node.
+    fn prepare_pgbench(&self, day: i64) -> Result<String, CliError> {
+        let path = self.root.join("pgbench.sql");
+        std::fs::write(&path, demo_schedule::pgbench_script(day))
+            .map_err(|error| CliError::io(format!("write \"{}\"", path.display()), error))?;
+        let hosts = self.list_nodes(|address| address.ip().to_string());
+        let ports = self.list_nodes(|address| address.port().to_string());
+        Ok(format!(
+            "pgbench -n -M prepared -c 4 -R 20 -T 30 -P 1 -f {} \"host={hosts} port={ports} user=rotabase dbname=rotabase\"",
+            script_argument(&path)
+        ))
+    }
+
+    /// Reports each server that stops or becomes ready, and restarts the stopped ones on each signal. Returns only
+    /// after an error.
+    async fn supervise(&mut self, mut restarts: Signal) -> Result<(), CliError> {
+        loop {
+            let is_restart = tokio::time::timeout(POLL_INTERVAL, restarts.recv()).await.is_ok();
+            for server in &mut self.servers {
+                match server.poll()? {
+                    Some(Transition::Ready) => report(&server.description().unwrap_or_default()),
+                    Some(Transition::Exited(status)) => {
+                        if status.code().is_some_and(|code| code != 0) {
+                            report(&server.log_excerpt());
+                        }
+                        let (name, demo) = (&server.name, std::process::id());
+                        report(&format!(
+                            "{name} stopped ({status}). Restart it with: kill -USR1 {demo}"
+                        ));
+                    }
+                    None => {}
+                }
+                if is_restart && let Err(error) = server.start() {
+                    report(&error.to_string());
+                }
+            }
+        }
+    }
+}
+
+/// Prints an event. The cluster keeps running if a script has read the addresses and closed the pipe.
+fn report(event: &str) {
+    let _ = print(event);
+}
+
+/// Runs a query that waits for all committed writes.
+async fn strong_read(conninfo: &str) -> Result<(), SqlError> {
+    let client = Client::connect(conninfo, "rotabase demo", |_| None).await?;
+    client.execute("SET rotabase.consistency = 'strong'").await?;
+    client.execute("SELECT count(*) FROM legs").await
+}
