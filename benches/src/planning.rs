@@ -12,11 +12,15 @@ use crate::season::Season;
 const PROBLEMS: &str = "SELECT (SELECT count(*) FROM open_legs) + (SELECT count(*) FROM schedule_violations)
     + (SELECT count(*) FROM rotations WHERE id NOT IN (SELECT rotation_id FROM airplane_rotations))";
 
+/// A report that reads the filing of every leg. Its target is 2 seconds per 500,000 legs.
+const SEATS_PER_ROUTE: &str = "SELECT departure_airport, arrival_airport, sum(seats)
+    FROM legs JOIN leg_details ON leg_id = id GROUP BY 1, 2;";
+
 /// Plans a season from files and with the procedures, each time on a new server.
 pub(crate) fn run(options: &Options, report: &mut Report) {
     let season = Season::with_weekly_rotations(options.large_legs());
     report.note("legs of the season to plan", &options.large_legs().to_string());
-    let mut runs: [Vec<f64>; 5] = Default::default();
+    let mut runs: [Vec<f64>; 6] = Default::default();
     for _ in 0..options.rounds {
         let server = with_open_legs(&season);
         runs[0].push(timed(&server, &season.copy_commands(&["leg_rotations"])));
@@ -29,6 +33,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         runs[3].push(timed(&server, "CALL chain_open_legs();"));
         runs[4].push(timed(&server, "CALL assign_open_rotations();"));
         assert_planned(&server);
+        runs[5].push(timed(&server, SEATS_PER_ROUTE));
     }
     let labels = [
         "COPY leg_rotations, weekly rotations",
@@ -36,6 +41,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
         "COPY airplane_rotations, the same",
         "chain_open_legs",
         "assign_open_rotations, chained rotations",
+        "seats per route from leg_details",
     ];
     for (label, seconds) in labels.into_iter().zip(runs) {
         report.cost(label, "s", seconds, None);

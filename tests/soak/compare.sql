@@ -11,6 +11,7 @@ TABLE maintenance_periods;
 TABLE ground_time_rules;
 --: maybe-empty
 TABLE filed_legs;
+TABLE leg_details;
 --: maybe-empty
 TABLE unregistered_airports;
 --: maybe-empty

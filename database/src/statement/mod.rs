@@ -6,6 +6,7 @@ pub(crate) mod check;
 pub(crate) mod copy;
 pub(crate) mod flight_series;
 mod known_airports;
+mod leg_details;
 pub(crate) mod procedures;
 pub(crate) mod read;
 pub(crate) mod scope;

@@ -98,6 +98,13 @@ impl SsimAttributes {
         Self::new(stored.into())
     }
 
+    /// Returns the passenger departure and arrival, in minutes after the aircraft times. A blank time is `None`.
+    pub(super) fn passenger_times(&self) -> [Option<i16>; 2] {
+        let parts = self.parts();
+        [(DEPARTURE_BLANK, parts.departure), (ARRIVAL_BLANK, parts.arrival)]
+            .map(|(blank, minutes)| (parts.marks & blank == 0).then_some(minutes))
+    }
+
     /// Returns the attributes with other passenger times, in minutes after the aircraft times.
     pub(super) fn with_passenger_times(&self, departure: i32, arrival: i32) -> Self {
         let parts = self.parts();

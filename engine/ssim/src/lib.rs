@@ -54,6 +54,7 @@ mod attributes;
 mod carrier_record;
 mod chain;
 mod codeshare;
+mod details;
 mod error;
 mod expansion;
 mod findings;
@@ -76,6 +77,7 @@ mod writer;
 
 pub use attributes::{NoSsimAttributes, SsimAttributes};
 pub use carrier_record::SsimCarrier;
+pub use details::SsimDetails;
 pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
 pub use grouping::{FlightSeries, flight_series};

@@ -12,6 +12,19 @@ pub(super) const EQUIPMENT_VARIES: &str = "EQV";
 /// configuration.
 pub(super) const DEFAULT_CLASSES: &str = "Y";
 
+/// The first byte and the width of a field of the leg record.
+pub(super) type Field = (usize, usize);
+
+pub(super) const CLASSES: Field = (76, 20);
+pub(super) const MODIFIERS: Field = (96, 5);
+pub(super) const CONFIGURATION: Field = (173, 20);
+
+/// The passenger terminals of the departure and the arrival.
+pub(super) const TERMINAL_FIELDS: [Field; 2] = [(53, 2), (71, 2)];
+
+/// The value of a field whose content is too long for it, and is in the segment data instead.
+pub(super) const OVERFLOW: &str = "XX";
+
 /// A record: 200 bytes of printable ASCII without lower case letters in coded fields.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Record<'a> {

@@ -10,6 +10,9 @@ use super::row::{Fields, LegRow, corrupted};
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
 
+/// Returns the flight that a leg id encodes, if any.
+type FlightOfId = fn(LegId) -> Option<FlightId>;
+
 impl Snapshot {
     /// Returns the values that the latest SSIM import gave for a flight's legs, or an empty filing.
     pub fn filing(&self, flight: FlightId) -> Result<Filing> {
@@ -37,6 +40,25 @@ impl Snapshot {
             visit(flight, &filing);
             Ok(ControlFlow::Continue(()))
         })
+    }
+
+    /// Returns at least the flights whose filing has a leg with an id that does not encode the flight, in ascending
+    /// order. The stored filings are searched once per store snapshot, so all callers must pass the same `decode`.
+    #[doc(hidden)]
+    pub fn flights_with_foreign_ids(&self, decode: FlightOfId) -> Result<Vec<FlightId>> {
+        let Some(stored) = self.stored() else { return search_foreign_ids(self, decode) };
+        let cache = &stored.caches().flights_with_foreign_ids;
+        if cache.get().is_none() {
+            // A concurrent search has the same result.
+            let _ = cache.set(search_foreign_ids(stored, decode)?);
+        }
+        let mut flights = cache.get().cloned().unwrap_or_default();
+        for (key, _) in self.own(&Range::prefix(Key::table(table::FILINGS))) {
+            flights.push(Fields(&key[1..]).flight()?);
+        }
+        flights.sort_unstable();
+        flights.dedup();
+        Ok(flights)
     }
 
     /// Returns the carrier's flights that have legs or a filing, in ascending order.
@@ -114,6 +136,20 @@ impl Snapshot {
         }
         Ok(())
     }
+}
+
+fn search_foreign_ids(rows: &impl ReadRows, decode: FlightOfId) -> Result<Vec<FlightId>> {
+    let mut flights = Vec::new();
+    let all = Range::prefix(Key::table(table::FILINGS));
+    rows.visit(&all, Direction::Forward, &mut |key, value| {
+        let (flight, filing) = read_filing(key, value)?;
+        let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
+        if runs.iter().any(|run| decode(run.leg.id) != Some(flight)) {
+            flights.push(flight);
+        }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(flights)
 }
 
 /// Decodes a row of the filings table.

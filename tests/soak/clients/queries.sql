@@ -7,6 +7,7 @@ TABLE schedule_violations;
 SELECT name, count(*), rank() OVER (ORDER BY count(*)) FROM legs JOIN rotations r ON r.id = rotation_id GROUP BY name;
 --: covers Bound::Explain
 EXPLAIN ANALYZE SELECT * FROM airplane_legs;
+SELECT sum(seats) FROM legs JOIN leg_details ON leg_id = id WHERE carrier = 'SH';
 SELECT * FROM flight_series WHERE carrier = 'SH';
 SELECT * FROM legs FOR SYSTEM_TIME AS OF '{began}' WHERE carrier = 'SH';
 SELECT count(*) FROM changes_since('{began}');

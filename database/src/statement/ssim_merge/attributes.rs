@@ -1,15 +1,16 @@
 //! Looks up the filed SSIM fields of stored legs: booking classes, configuration, terminals and segment data.
 //!
 //! A leg that a planner has renumbered stays in the filing of its former flight. Its id usually encodes that flight.
-//! Otherwise, as after an FLT message, all filings are searched once.
+//! Otherwise, as after an FLT message, all filings are searched once per snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 
-use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use rotabase_engine::schedule::{AircraftType, FlightId, Leg, LegId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::wording::first_lines;
-use rotabase_ssim::{ERRORS_MAX, SsimAttributes, flight_of_leg_id};
+use rotabase_ssim::{ERRORS_MAX, SsimAttributes, SsimDetails, flight_of_leg_id};
 use rustc_hash::FxHashMap;
 
 use super::filing;
@@ -22,14 +23,56 @@ const ORIGINAL_FLIGHTS_MAX: usize = 16;
 /// The maximum number of filed legs whose id does not encode their flight, and that can be found after a renumbering.
 const FOREIGN_IDS_MAX: usize = 1 << 20;
 
-type AttributesById = FxHashMap<LegId, SsimAttributes>;
+/// The filed values that a run of legs shares.
+pub(crate) struct FiledRun {
+    pub(crate) aircraft_type: Option<AircraftType>,
+    attributes: SsimAttributes,
+    details: OnceLock<SsimDetails>,
+}
+
+impl FiledRun {
+    /// Returns the decoded attributes.
+    pub(crate) fn details(&self) -> &SsimDetails {
+        self.details.get_or_init(|| SsimDetails::of(&self.attributes))
+    }
+}
+
+/// The runs of one flight's filing.
+#[derive(Default)]
+struct FlightRuns {
+    runs: Vec<FiledRun>,
+    /// The index of each filed leg's run.
+    by_id: FxHashMap<LegId, usize>,
+}
+
+impl FlightRuns {
+    fn read(snapshot: &Snapshot, flight: FlightId) -> Result<Self> {
+        let filed = snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)?;
+        let (mut runs, mut by_id) = (Vec::with_capacity(filed.len()), FxHashMap::default());
+        by_id.reserve(filed.iter().map(|run| run.days.len()).sum());
+        for (index, run) in filed.iter().enumerate() {
+            by_id.extend(run.dated().map(|leg| (leg.id, index)));
+            runs.push(FiledRun {
+                aircraft_type: run.leg.aircraft_type,
+                attributes: SsimAttributes::from_stored(&run.attributes)
+                    .map_err(filing::malformed)?,
+                details: OnceLock::new(),
+            });
+        }
+        Ok(Self { runs, by_id })
+    }
+
+    fn get(&self, id: LegId) -> Option<&FiledRun> {
+        self.by_id.get(&id).map(|index| &self.runs[*index])
+    }
+}
 
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
-pub(crate) struct FiledAttributes<'a> {
-    snapshot: &'a Snapshot,
+pub(crate) struct FiledAttributes {
+    snapshot: Snapshot,
     flight: Option<FlightId>,
-    own: AttributesById,
-    originals: BTreeMap<FlightId, AttributesById>,
+    own: FlightRuns,
+    originals: BTreeMap<FlightId, FlightRuns>,
     /// The flight of each filed leg whose id does not encode it. `None` until it is needed.
     foreign_ids: Option<FxHashMap<LegId, FlightId>>,
     /// The descriptions of the first [`ERRORS_MAX`] renumbered legs whose fields were not found.
@@ -37,21 +80,12 @@ pub(crate) struct FiledAttributes<'a> {
     missing_count: usize,
 }
 
-fn read(snapshot: &Snapshot, flight: FlightId) -> Result<AttributesById> {
-    let mut attributes = FxHashMap::default();
-    for run in snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)? {
-        let of_run = SsimAttributes::from_stored(&run.attributes).map_err(filing::malformed)?;
-        attributes.extend(run.dated().map(|leg| (leg.id, of_run.clone())));
-    }
-    Ok(attributes)
-}
-
-impl<'a> FiledAttributes<'a> {
-    pub(crate) fn new(snapshot: &'a Snapshot) -> Self {
+impl FiledAttributes {
+    pub(crate) fn new(snapshot: &Snapshot) -> Self {
         Self {
-            snapshot,
+            snapshot: snapshot.clone(),
             flight: None,
-            own: FxHashMap::default(),
+            own: FlightRuns::default(),
             originals: BTreeMap::new(),
             foreign_ids: None,
             missing: BTreeSet::new(),
@@ -61,12 +95,17 @@ impl<'a> FiledAttributes<'a> {
 
     /// Returns the filed attributes of a leg, if any.
     pub(crate) fn of(&mut self, leg: &Leg) -> Result<Option<&SsimAttributes>> {
+        Ok(self.run_of(leg)?.map(|run| &run.attributes))
+    }
+
+    /// Returns the run in which a leg is filed, if any.
+    pub(crate) fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
         let flight = leg.designator.flight;
         if self.flight.replace(flight) != Some(flight) {
-            self.own = read(self.snapshot, flight)?;
+            self.own = FlightRuns::read(&self.snapshot, flight)?;
         }
-        if self.own.contains_key(&leg.id) {
-            return Ok(self.own.get(&leg.id));
+        if self.own.by_id.contains_key(&leg.id) {
+            return Ok(self.own.get(leg.id));
         }
         let is_edited = leg.revision > 1;
         let filed = if is_edited { self.foreign_flight(leg.id)? } else { None };
@@ -78,32 +117,33 @@ impl<'a> FiledAttributes<'a> {
             if self.originals.len() == ORIGINAL_FLIGHTS_MAX {
                 self.originals.clear();
             }
-            self.originals.insert(original, read(self.snapshot, original)?);
+            self.originals.insert(original, FlightRuns::read(&self.snapshot, original)?);
         }
-        let attributes = self.originals[&original].get(&leg.id);
-        if attributes.is_none() {
+        let run = self.originals[&original].get(leg.id);
+        if run.is_none() {
             self.missing_count += 1;
             if self.missing.len() < ERRORS_MAX {
                 self.missing.insert(describe(leg));
             }
         }
-        Ok(attributes)
+        Ok(run)
     }
 
     /// Returns the flight that files a leg although the leg's id does not encode it.
     fn foreign_flight(&mut self, id: LegId) -> Result<Option<FlightId>> {
         if self.foreign_ids.is_none() {
             let mut flights = FxHashMap::default();
-            self.snapshot.each_filing(&mut |flight, filing| {
-                // Reading a flight's own filing reports a malformed one.
-                for run in filing.effective_legs().unwrap_or_default() {
+            for flight in self.snapshot.flights_with_foreign_ids(flight_of_leg_id)? {
+                for run in
+                    self.snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)?
+                {
                     if flight_of_leg_id(run.leg.id) != Some(flight)
                         && flights.len() < FOREIGN_IDS_MAX
                     {
                         flights.extend(run.dated().map(|leg| (leg.id, flight)));
                     }
                 }
-            })?;
+            }
             self.foreign_ids = Some(flights);
         }
         Ok(self.foreign_ids.as_ref().and_then(|flights| flights.get(&id).copied()))

@@ -199,7 +199,7 @@ struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
     filings: BTreeMap<FlightId, Filing>,
     stored: FxHashMap<LegId, LegRow>,
-    renumbered: FiledAttributes<'a>,
+    renumbered: FiledAttributes,
 }
 
 impl MessageMerge<'_> {

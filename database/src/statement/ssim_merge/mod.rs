@@ -33,7 +33,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use ad_hoc::AdHocDays;
-pub(crate) use attributes::FiledAttributes;
+pub(crate) use attributes::{FiledAttributes, FiledRun};
 use counts::ImportCounts;
 use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
 pub(crate) use message_input::{missing_zones, read_messages};

@@ -6,7 +6,9 @@ use super::days::PlannedLeg;
 use super::instruction::{Cabin, Element, Equipment, SegmentLine};
 use super::syntax;
 use crate::attributes::SsimAttributes;
-use crate::record::{DEFAULT_CLASSES, Line};
+use crate::record::{
+    CLASSES, CONFIGURATION, DEFAULT_CLASSES, Field, Line, MODIFIERS, OVERFLOW, TERMINAL_FIELDS,
+};
 use crate::segment::Segment;
 use crate::{codeshare, operator};
 
@@ -23,16 +25,8 @@ const DEPARTURE_TERMINAL: u32 = 99;
 /// The lowest element number that is stored as segment data.
 const SEGMENT_ELEMENT_MIN: u32 = 10;
 
-/// The first byte and the width of a field of the leg record.
-type Field = (usize, usize);
-
-const CLASSES: Field = (76, 20);
-const MODIFIERS: Field = (96, 5);
-const CONFIGURATION: Field = (173, 20);
-const TERMINALS: [(u32, Field); 2] = [(DEPARTURE_TERMINAL, (53, 2)), (ARRIVAL_TERMINAL, (71, 2))];
-
-/// The value of a field whose content is too long for it, and is in the segment data instead.
-const OVERFLOW: &str = "XX";
+const TERMINALS: [(u32, Field); 2] =
+    [(DEPARTURE_TERMINAL, TERMINAL_FIELDS[0]), (ARRIVAL_TERMINAL, TERMINAL_FIELDS[1])];
 
 /// The fields of a cabin, each with the element that holds its overflow.
 const CABIN_FIELDS: [(u32, Field); 3] = [(106, CLASSES), (107, MODIFIERS), (108, CONFIGURATION)];

@@ -180,7 +180,7 @@ impl MessageExport {
         &self,
         snapshot: &Snapshot,
         flight: FlightId,
-        filed: &mut FiledAttributes<'_>,
+        filed: &mut FiledAttributes,
     ) -> Result<Vec<(Leg, SsimAttributes)>> {
         let mut legs = Vec::new();
         for row in snapshot.legs_of_flight(flight)? {
