@@ -23,7 +23,7 @@ pub struct Pending {
     /// The time at which the change was prepared, in microseconds since 2000-01-01 UTC.
     pub(crate) since: i64,
     /// The new definition of each changed role by name, or `None` if it is dropped.
-    roles: BTreeMap<String, Option<Role>>,
+    pub(super) roles: BTreeMap<String, Option<Role>>,
     /// The new definition of each changed view by name, or `None` if it is dropped.
     views: BTreeMap<String, Option<StoredView>>,
 }

@@ -13,7 +13,9 @@ ALTER ROLE planner CONNECTION LIMIT 5;
 --: covers Utility::GrantRole
 GRANT team TO planner;
 --: covers Utility::Grant
-GRANT SELECT ON legs TO team;
+GRANT SELECT ON legs TO team WITH GRANT OPTION;
+GRANT CREATE ON SCHEMA public TO team;
+GRANT CONNECT ON DATABASE rotabase TO team;
 INSERT INTO rotations (id, name) VALUES (md5('roles')::uuid, '{unique}')
   ON CONFLICT (id) DO UPDATE SET name = excluded.name;
 COMMIT;
@@ -31,7 +33,7 @@ ALTER DATABASE rotabase SET extra_float_digits = 1;
 ALTER ROLE planner SET timezone FROM CURRENT;
 --: covers DefaultsChange::Reset
 ALTER ROLE planner RESET lock_timeout;
-REVOKE SELECT ON legs FROM team;
+REVOKE SELECT ON legs FROM team CASCADE;
 REVOKE team FROM planner;
 COMMIT;
 --: covers Utility::DropRole

@@ -86,6 +86,95 @@ async fn a_view_requires_a_grant_and_runs_as_its_owner() {
 }
 
 #[tokio::test]
+async fn grant_options_form_chains_that_only_cascade_revokes() {
+    let acl = "rotabase: SELECT it::text FROM pg_class, unnest(relacl) it WHERE relname IN ('airports', 'w') ORDER BY 1";
+    compare(&format!(
+        r#"rotabase: CREATE ROLE "c=1"; GRANT SELECT, TRUNCATE ON airports TO anna WITH GRANT OPTION
+         anna: GRANT SELECT, INSERT ON airports TO ben WITH GRANT OPTION
+         ben: GRANT ALL ON airports TO "c=1"
+         ben: GRANT SELECT ON airports TO anna WITH GRANT OPTION
+         {acl}
+         ben: SELECT grantor, grantee, is_grantable FROM information_schema.table_privileges WHERE table_name = 'airports' ORDER BY 1
+         ben: SELECT grantee::regrole::text FROM pg_class, aclexplode(relacl) WHERE grantor = 'ben'::regrole
+         "c=1": SELECT count(*), has_table_privilege('airports', 'SELECT WITH GRANT OPTION') FROM airports
+         ben: SELECT has_table_privilege('airports', 'SELECT WITH GRANT OPTION')
+         rotabase: DROP ROLE ben
+         rotabase: REVOKE SELECT ON airports FROM anna
+         rotabase: GRANT SELECT ON airports TO ben WITH GRANT OPTION; ALTER ROLE ben RENAME TO bea
+         rotabase: REVOKE GRANT OPTION FOR SELECT ON airports FROM anna CASCADE
+         anna: SELECT count(*) FROM airports
+         {acl}
+         rotabase: REVOKE ALL ON airports FROM bea CASCADE
+         "c=1": SELECT count(*) FROM airports
+         author: CREATE VIEW v AS SELECT 1 AS one
+         rotabase: SELECT rolcreatedb, rolreplication FROM pg_roles WHERE rolname = 'author'
+         rotabase: ALTER ROLE author NOSUPERUSER; GRANT anna TO bea WITH ADMIN OPTION
+         author: GRANT SELECT ON v TO anna WITH GRANT OPTION
+         bea: GRANT SELECT ON v TO PUBLIC
+         rotabase: SELECT pg_has_role(it, 'anna', 'MEMBER WITH ADMIN OPTION') FROM unnest('{{bea,author}}'::name[]) it
+         rotabase: ALTER VIEW v RENAME TO w
+         {acl}
+         rotabase: DROP VIEW w; CREATE VIEW w AS SELECT 2
+         bea: SELECT * FROM w"#
+    ))
+    .await;
+}
+
+#[tokio::test]
+async fn grants_on_the_schema_and_the_database_take_effect() {
+    let held = "SELECT has_schema_privilege('public', 'USAGE'), has_schema_privilege(2200, 'CREATE'), \
+        has_database_privilege('rotabase', 'CONNECT'), has_database_privilege('rotabase', 'TEMP')";
+    compare(&format!(
+        r#"anna: {held}
+         rotabase: GRANT SELECT ON airports TO PUBLIC; GRANT USAGE ON SCHEMA public TO nobody
+         rotabase: GRANT SELECT ON airports TO PUBLIC; REVOKE ALL ON SCHEMA "public" FROM PUBLIC
+         rotabase: REVOKE ALL ON DATABASE "rotabase" FROM PUBLIC
+         anna: {held}
+         anna: SELECT count(*) FROM public.airports
+         rotabase: GRANT ALL ON SCHEMA public TO anna WITH GRANT OPTION; GRANT TEMP ON DATABASE rotabase TO ben
+         anna: GRANT USAGE ON SCHEMA public TO ben
+         anna: {held}
+         ben: {held}
+         ben: SELECT count(*) FROM public.airports
+         rotabase: SELECT datacl FROM pg_database WHERE datname = 'rotabase'
+         rotabase: REVOKE USAGE ON SCHEMA public FROM anna CASCADE; GRANT CONNECT ON DATABASE rotabase TO PUBLIC
+         ben: {held}"#
+    ))
+    .await;
+}
+
+/// Returns the SQLSTATE with which a login fails.
+async fn login_error(server: &Server, user: &str, password: &str) -> Option<String> {
+    let conninfo = format!("{} user={user} password='{password}'", server.conninfo());
+    let error = tokio_postgres::connect(&conninfo, tokio_postgres::NoTls).await.err()?;
+    Some(error.code().unwrap().code().to_owned())
+}
+
+#[tokio::test]
+async fn logins_need_connect_also_after_a_restart() {
+    let mut first = Server::start();
+    first.run(
+        "CREATE ROLE team; CREATE USER anna IN ROLE team; CREATE USER ben;
+         REVOKE CONNECT ON DATABASE rotabase FROM PUBLIC; GRANT CONNECT ON DATABASE rotabase TO team",
+    );
+    first.kill();
+    let server = Server::start_on(first.data(), &[]);
+    for (user, error) in [("rotabase", None), ("anna", None), ("ben", Some("42501"))] {
+        assert_eq!(login_error(&server, user, "").await.as_deref(), error, "{user}");
+    }
+}
+
+#[tokio::test]
+async fn an_md5_hash_or_an_empty_string_is_no_password() {
+    let server = Server::start();
+    for (user, password) in [("anna", "md50123456789abcdef0123456789abcdef"), ("ben", "")] {
+        let created = server.psql(&format!("CREATE USER {user} PASSWORD '{password}'"));
+        assert_eq!(login_error(&server, user, password).await.as_deref(), Some("28P01"));
+        assert!(created.success && created.err.contains("WARNING"), "{}", created.err);
+    }
+}
+
+#[tokio::test]
 async fn nested_views_and_cached_plans_follow_the_privileges_of_each_owner() {
     compare(
         "rotabase: CREATE VIEW inner_view AS SELECT code FROM airports

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::error::{Result, bail};
+use rotabase_queries::error::{Result, bail, error};
 
 use super::role::{Attribute, Membership, Role};
 use super::{Objects, no_role};
@@ -11,6 +11,44 @@ use super::{Objects, no_role};
 pub const PUBLIC_ROLE: &str = "public";
 
 impl Objects {
+    /// Fails with 42704 unless `name` is a role. PUBLIC is stored like one, but cannot be altered or have members.
+    pub(crate) fn check_role(&self, name: &str) -> Result<()> {
+        if name != PUBLIC_ROLE && self.roles.contains_key(name) {
+            Ok(())
+        } else {
+            Err(no_role(name))
+        }
+    }
+
+    /// Applies `change`, and fails with 55000 if it removes the last superuser that can log in.
+    pub(crate) fn keeping_a_superuser(
+        &mut self,
+        change: impl FnOnce(&mut Self) -> Result<()>,
+    ) -> Result<()> {
+        let had_superuser = self.has_login_superuser();
+        change(self)?;
+        if had_superuser && !self.has_login_superuser() {
+            return Err(error!(
+                OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "cannot remove the last superuser that can log in"
+            )
+            .with_detail("No client could administer the database afterwards.")
+            .with_hint("Create another role with SUPERUSER and LOGIN first."));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a superuser can log in, whatever the outcome of the committing transactions.
+    fn has_login_superuser(&self) -> bool {
+        let qualifies = |role: &Role| role.superuser && role.login;
+        self.roles.iter().filter(|(name, role)| *name != PUBLIC_ROLE && qualifies(role)).any(
+            |(name, _)| {
+                let mut changes = self.pending.iter().filter_map(|it| it.roles.get(name));
+                changes.all(|it| it.as_ref().is_some_and(qualifies))
+            },
+        )
+    }
+
     /// Returns the role and all roles of which it is a direct or indirect member. With `inherited`, the memberships of
     /// NOINHERIT roles are not followed.
     pub(crate) fn with_memberships(&self, name: &str, inherited: bool) -> BTreeSet<&str> {
@@ -49,15 +87,14 @@ impl Objects {
             let role = self.roles.get(*name);
             role.and_then(|role| role.member_of.get(of)).is_some_and(|it| it.admin)
         };
-        self.with_memberships(name, true).iter().any(is_admin)
+        self.with_memberships(name, false).iter().any(is_admin)
     }
 
     /// Makes `member` a member of the role `of`. Returns whether anything changed. Fails if the membership would form a
     /// cycle.
     pub(crate) fn add_member(&mut self, of: &str, member: &str, admin: bool) -> Result<bool> {
-        if !self.roles.contains_key(of) {
-            return Err(no_role(of));
-        }
+        self.check_role(of)?;
+        self.check_role(member)?;
         if self.is_member(of, member) {
             bail!(INVALID_GRANT_OPERATION, "role \"{of}\" is a member of role \"{member}\"");
         }
@@ -75,9 +112,8 @@ impl Objects {
         member: &str,
         only_admin: bool,
     ) -> Result<bool> {
-        if !self.roles.contains_key(of) {
-            return Err(no_role(of));
-        }
+        self.check_role(of)?;
+        self.check_role(member)?;
         let role = self.role_mut(member)?;
         if only_admin {
             return Ok(role.member_of.get_mut(of).map(|it| it.admin = false).is_some());
@@ -90,11 +126,12 @@ impl Objects {
         for role in self.roles.values_mut().filter(|role| role.member_of.contains_key(name)) {
             role.member_of.remove(name);
         }
-        self.roles.remove(name).is_some()
+        name != PUBLIC_ROLE && self.roles.remove(name).is_some()
     }
 
     /// Renames a role, and updates the memberships, grantors and view owners that refer to it.
     pub(crate) fn rename_role(&mut self, name: &str, new: &str) -> Result<()> {
+        self.check_role(name)?;
         if self.roles.contains_key(new) {
             bail!(DUPLICATE_OBJECT, "role \"{new}\" already exists");
         }

@@ -29,6 +29,9 @@ pub(super) async fn alter_defaults(
     let name = match role {
         Some(role) => {
             let name = role_name(access, role);
+            if name == PUBLIC_ROLE {
+                access.names.require_superuser("alter settings of all roles")?;
+            }
             // Every role may change its own defaults.
             if name != access.names.user() {
                 require_role_admin(access, "alter role", &name)?;

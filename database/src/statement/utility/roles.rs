@@ -16,6 +16,14 @@ use crate::transaction::Access;
 /// The maximum size of a password that is given as a SCRAM verifier. Every role can store one.
 const VERIFIER_BYTES_MAX: usize = 512;
 
+/// A verifier that matches no password, because its keys are zero. A role without a verifier would instead be open to
+/// local clients.
+const UNMATCHED_VERIFIER: &str = concat!(
+    "SCRAM-SHA-256$4096:AAAAAAAAAAAAAAAAAAAAAA==$",
+    "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:",
+    "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
+);
+
 /// Executes CREATE VIEW.
 pub(crate) async fn create_view(
     access: &mut Access,
@@ -126,8 +134,11 @@ pub(super) async fn alter_role(
     }
     let options = given(access, options)?;
     let change = move |objects: &mut Objects| {
-        options.apply(objects.role_mut(&name)?);
-        Ok(())
+        objects.keeping_a_superuser(|objects| {
+            objects.check_role(&name)?;
+            options.apply(objects.role_mut(&name)?);
+            Ok(())
+        })
     };
     access.define(statement, change).await
 }
@@ -168,7 +179,7 @@ pub(super) async fn drop_roles(
     }
     let known = access.names.objects();
     let missing: Vec<&String> =
-        names.iter().filter(|name| !known.roles.contains_key(*name)).collect();
+        names.iter().filter(|name| known.check_role(name).is_err()).collect();
     for name in missing.into_iter().filter(|_| if_exists) {
         access.notices.add(
             Severity::Notice,
@@ -185,7 +196,7 @@ pub(super) async fn drop_roles(
         }
         names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
-    access.define(statement, change).await
+    access.define(statement, move |objects| objects.keeping_a_superuser(&change)).await
 }
 
 /// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
@@ -211,12 +222,60 @@ fn check_is_no_grantor(objects: &Objects, role: &str) -> Result<()> {
         .with_hint("Revoke the role's own privileges with CASCADE first."))
 }
 
-fn given(access: &Access, options: &RoleOptions) -> Result<GivenOptions> {
+/// Returns the reason why the text of a PASSWORD clause cannot authenticate a client, if there is one.
+fn password_fault(password: &str) -> Option<&'static str> {
+    let is_digest =
+        |it: &str| it.len() == 32 && it.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'));
+    if password.strip_prefix("md5").is_some_and(is_digest) {
+        return Some("MD5 password hashes are not supported");
+    }
+    password.is_empty().then_some("empty string is not a valid password")
+}
+
+/// Returns a warning for each option that does not have its usual effect.
+fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
+    let repeated = |keyword: &&str| {
+        error!(WARNING, "conflicting or redundant options")
+            .with_detail(format!("Only the last {keyword} applies."))
+    };
+    let mut warnings: Vec<SqlError> = options.repeated.iter().map(repeated).collect();
+    if options.has_sysid {
+        warnings.push(
+            error!(WARNING, "SYSID has no effect")
+                .with_detail("A role's OID derives from its name."),
+        );
+    }
+    if options.createdb == Some(true) {
+        warnings.push(
+            error!(WARNING, "CREATEDB has no effect").with_detail("A server has one database."),
+        );
+    }
+    if let Some(Some(password)) = &options.password
+        && let Some(fault) = password_fault(password)
+    {
+        warnings.push(
+            SqlError::new(SqlState::WARNING, fault)
+                .with_detail(
+                    "Password authentication fails for this role until it gets another password.",
+                )
+                .with_hint("Specify the password itself or its SCRAM-SHA-256 verifier."),
+        );
+    }
+    warnings
+}
+
+fn given(access: &mut Access, options: &RoleOptions) -> Result<GivenOptions> {
     let for_administrators = [options.superuser, options.replication, options.bypassrls];
     if for_administrators.contains(&Some(true)) {
         access.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
     }
+    for warning in option_warnings(options) {
+        access.notices.add(Severity::Warning, warning);
+    }
     let verifier = |password: &String| {
+        if password_fault(password).is_some() {
+            return UNMATCHED_VERIFIER.to_owned();
+        }
         // As in PostgreSQL, a SCRAM verifier is stored as given, so that the client need not send the password.
         if password.parse::<ScramVerifier>().is_ok() {
             return password.clone();

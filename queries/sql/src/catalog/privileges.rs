@@ -2,7 +2,7 @@
 //! relation privileges separately.
 
 use super::objects::{Class, Objects};
-use super::state::{BOOTSTRAP_ROLE, RoleRow, SessionRow, SystemState};
+use super::state::{RoleRow, SessionRow, SystemState};
 use super::{Entry, PUBLIC, is_read_with_legs};
 
 /// The privileges that can be granted on a table.
@@ -13,9 +13,9 @@ pub(crate) fn role(state: &dyn SystemState, name: &str) -> Option<RoleRow> {
     state.roles().into_iter().find(|role| role.name == name)
 }
 
-/// Whether a role is a superuser. The bootstrap role always is.
+/// Whether a role is a superuser.
 pub(crate) fn is_superuser(state: &dyn SystemState, name: &str) -> bool {
-    name == BOOTSTRAP_ROLE.0 || role(state, name).is_some_and(|role| role.superuser)
+    role(state, name).is_some_and(|role| role.superuser)
 }
 
 /// The built-in relation of schema `public` that every role can read without a grant.
@@ -84,12 +84,17 @@ pub(crate) fn allows(
     };
     let legs = objects.public("legs").filter(|_| privilege == "SELECT" && follows_legs);
     let has = |role: &String| {
-        class.owner == super::role_oid(role)
+        owns(role, class)
             || granted(objects, class, role, privilege)
             || (privilege == "TRUNCATE" && granted(objects, class, role, "DELETE"))
             || legs.is_some_and(|legs| granted(objects, legs, role, privilege))
     };
     effective_roles(state, user, false).iter().any(has)
+}
+
+/// Whether `role` owns a user-defined relation. The nominal ownership of a built-in one confers no privileges.
+pub(crate) fn owns(role: &str, class: &Class) -> bool {
+    !class.entry.is_built_in() && class.owner == super::role_oid(role)
 }
 
 /// Whether `privilege` on a relation was granted directly to `user` or to PUBLIC.

@@ -21,14 +21,14 @@ pub(crate) fn role(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
             let position = cursor.position();
             let name = cursor.name()?;
             check_name(&name, position)?;
-            let mut options =
-                RoleOptions { login: (noun == "user").then_some(true), ..RoleOptions::default() };
+            let mut options = RoleOptions::default();
             if cursor.is_word("not") {
                 // There is no IF NOT EXISTS for roles.
                 return Err(cursor.error());
             }
             cursor.take("with");
             role_options(cursor, &mut options, true)?;
+            options.login = options.login.or((noun == "user").then_some(true));
             Utility::CreateRole(CreateRole { name, options })
         }
         "alter" => alter(cursor)?,
@@ -161,9 +161,9 @@ fn role_option(
         "createdb" => set(&mut options.createdb, value),
         "createrole" => set(&mut options.createrole, value),
         "inherit" => set(&mut options.inherit, value),
-        // `CREATE USER` presets this option, so a repetition is not an error.
+        // Released scripts repeat this option, so that is not an error.
         "login" => {
-            options.login = Some(value);
+            options.repeated.extend(set(&mut options.login, value).then_some("LOGIN or NOLOGIN"));
             false
         }
         "replication" => set(&mut options.replication, value),
@@ -195,21 +195,26 @@ fn valued_role_option(
     if encrypted || !create {
         return Err(cursor.error());
     }
-    if cursor.take_all(&["in", "role"]) || cursor.take_all(&["in", "group"]) {
-        options.in_roles = cursor.list(role_name)?;
-    } else if cursor.take("role") || cursor.take("user") {
-        options.members = cursor.list(role_name)?;
-    } else if cursor.take("admin") {
-        options.admins = cursor.list(role_name)?;
-    } else if cursor.take("sysid") {
-        cursor.integer()?;
-    } else {
-        return Err(match cursor.word() {
-            Some(word) => {
-                error!(SYNTAX_ERROR, "unrecognized role option \"{word}\"").at(cursor.position())
-            }
-            None => cursor.error(),
-        });
+    let (keyword, roles) =
+        if cursor.take_all(&["in", "role"]) || cursor.take_all(&["in", "group"]) {
+            ("IN ROLE", &mut options.in_roles)
+        } else if cursor.take("role") || cursor.take("user") {
+            ("ROLE", &mut options.members)
+        } else if cursor.take("admin") {
+            ("ADMIN", &mut options.admins)
+        } else if cursor.take("sysid") {
+            cursor.integer()?;
+            options.has_sysid = true;
+            return Ok(false);
+        } else {
+            return Err(match cursor.word() {
+                Some(word) => error!(SYNTAX_ERROR, "unrecognized role option \"{word}\"")
+                    .at(cursor.position()),
+                None => cursor.error(),
+            });
+        };
+    if !std::mem::replace(roles, cursor.list(role_name)?).is_empty() {
+        options.repeated.push(keyword);
     }
     Ok(false)
 }
@@ -228,7 +233,8 @@ pub(crate) fn grant(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     let utility = if on && !admin_option {
         grant_privileges(cursor, grant, grant_option)?
     } else {
-        grant_roles(cursor, grant, admin_option)?
+        // The admin option is the grant option of a membership.
+        grant_roles(cursor, grant, admin_option || grant_option)?
     };
     cursor.expect_end()?;
     Ok(utility)

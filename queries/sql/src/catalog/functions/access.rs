@@ -11,7 +11,7 @@ use rotabase_values::functions::define::{Implementation, f};
 use rotabase_values::functions::{Arguments, FunctionTable, ScalarFunction};
 
 use super::context::{objects, relation, system};
-use crate::catalog::{GrantRow, GrantTarget, PUBLIC, privileges, role_oid};
+use crate::catalog::{GrantRow, GrantTarget, PUBLIC, privileges};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -217,7 +217,7 @@ fn on_table(context: &EvalContext, request: &Request<'_>) -> Result<Datum> {
     let has_option = !request.options.is_empty()
         && (privileges::effective_roles(state, user, false)
             .iter()
-            .any(|it| role_oid(it) == class.owner)
+            .any(|it| privileges::owns(it, class))
             || is_granted(context, request, objects.grants_on(class)));
     Ok(Datum::Bool(has_option || request.privileges.iter().any(allowed)))
 }
