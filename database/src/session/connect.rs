@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlState, error};
 use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings};
+use rotabase_queries::sql::dump;
 
 use super::client::Session;
 use super::server_defaults::AdoptedDefaults;
@@ -94,7 +95,10 @@ impl Backend for Database {
             return Err(error.with_hint(hint));
         }
         let start = SessionStart { database: DATABASE_NAME.to_owned(), ..start };
-        let session = Session::new(self.clone(), start)?;
+        let mut session = Session::new(self.clone(), start)?;
+        if dump::is_dumping(&session.access.settings.shared()) {
+            warn_of_undumped_data(&mut session.access)?;
+        }
         session.log_connection();
         Ok(session)
     }
@@ -171,6 +175,28 @@ impl Session {
             wakeup,
         })
     }
+}
+
+/// Warns `pg_dump` about current data that no writable table holds. Later in its session, it hides warnings.
+fn warn_of_undumped_data(access: &mut Access) -> Result<()> {
+    if !access.names.objects().allows(access.names.user(), Privilege::Select, "legs") {
+        return Ok(());
+    }
+    let snapshot = access.database.projections().snapshot();
+    let filings =
+        "They hold the seats, terminals and code shares, and the next import is merged with them.";
+    for (exists, data, detail) in [
+        (snapshot.has_filings()?, "SSIM filings", filings),
+        (!snapshot.scenarios()?.is_empty(), "scenarios", "The tables hold only the plan."),
+    ] {
+        if exists {
+            let warning = error!(WARNING, "a dump does not preserve this database's {data}")
+                .with_detail(detail)
+                .with_hint("Use `rotabase backup` for a complete copy.");
+            access.notices.add(Severity::Warning, warning);
+        }
+    }
+    Ok(())
 }
 
 /// Checks the identity that a new session's settings select, and puts the settings into effect.

@@ -25,6 +25,7 @@ mod bind;
 mod bound;
 pub mod catalog;
 mod copy_options;
+pub mod dump;
 mod named_relations;
 mod parse;
 mod pgbench;

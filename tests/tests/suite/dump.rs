@@ -1,11 +1,12 @@
-//! Checks that PostgreSQL 15 can restore the output of `pg_dump` on Rotabase.
+//! Checks that PostgreSQL 15 and Rotabase can restore the output of `pg_dump` on Rotabase.
 
 use std::process::Command;
 
+use rotabase_tests::files::in_repository;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::schedule;
 use rotabase_tests::server::Server;
-use rotabase_tests::tool::{postgres_program, run};
+use rotabase_tests::tool::{ProgramOutput, postgres_program, run};
 
 const VIEWS: &str = "CREATE VIEW unassigned AS SELECT id, carrier FROM legs WHERE rotation_id IS NULL;
     CREATE VIEW a_count (airline, legs) AS SELECT carrier, count(*) FROM unassigned GROUP BY carrier;
@@ -14,10 +15,80 @@ const VIEWS: &str = "CREATE VIEW unassigned AS SELECT id, carrier FROM legs WHER
 const SHOWN: &str = "SET TimeZone = 'UTC'; TABLE airports ORDER BY 1; TABLE airplanes ORDER BY 1;
     TABLE rotations ORDER BY 1; TABLE legs ORDER BY 1; TABLE a_count ORDER BY 1; TABLE berlin;";
 
-fn dump(server: &Server) -> String {
-    let mut command = Command::new(postgres_program("pg_dump"));
-    command.args(["--no-owner", "--dbname", &server.conninfo()]);
-    run(&mut command, "").expect_success()
+/// Rows in every table, with an airplane that has several rotations, and with versions and revisions above 1.
+const PLAN: &str = r"
+    INSERT INTO airports (code, time_zone) VALUES ('FRA', 'Europe/Berlin'), ('MUC', NULL);
+    INSERT INTO ground_time_rules VALUES ('FRA', '320', '50 minutes');
+    INSERT INTO rotations (name) VALUES (E' a\tb'), ('twin'), ('twin'), (''), (NULL), (md5('like an id'));
+    INSERT INTO airplanes (registration) VALUES ('D-AIZA'), ('D-AIZB');
+    INSERT INTO airplane_rotations (registration, rotation_id) SELECT 'D-AIZA', id FROM rotations;
+    INSERT INTO maintenance_periods (registration, starts_at, ends_at) VALUES ('D-AIZB', '2027-03-01Z', 'infinity');
+    INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+        departure_time, arrival_time, departure_utc_offset)
+      SELECT id, 'RB', 1, '2027-03-01', 'FRA', 'CGN', '2027-03-01 08:00Z', '2027-03-01 09:00Z', 0
+      FROM (SELECT id FROM rotations WHERE name = 'twin' UNION ALL SELECT NULL) r;
+    UPDATE legs SET operating_carrier = 'XY' WHERE rotation_id IS NULL;
+    UPDATE airports SET minimum_ground_time = '30 minutes';";
+
+/// Runs `pg_dump` or `pg_restore`.
+fn client(program: &str, server: &Server, arguments: &[&str]) -> ProgramOutput {
+    let mut command = Command::new(postgres_program(program));
+    run(command.args(["--dbname", &server.conninfo()]).args(arguments), "")
+}
+
+/// Returns all rows without `version`, which counts a database's own events.
+fn contents(server: &Server) -> String {
+    let relations = "airports airplanes rotations airplane_rotations legs maintenance_periods \
+        ground_time_rules schedule_violations";
+    let query = |name| format!("SELECT (to_jsonb(t) - 'version')::text FROM {name} t ORDER BY 1;");
+    server.run(&relations.split(' ').map(query).collect::<String>())
+}
+
+/// Copies the data of `source` to a new server with psql, and returns the loaded script and its warnings.
+fn reload(source: &Server, options: &[&str], load_options: &[&str]) -> (String, String) {
+    let dumped = client("pg_dump", source, &[&["-a"], options].concat());
+    assert_eq!(dumped.err, "");
+    let target = Server::start();
+    let loaded =
+        target.psql_with(&[&["-vON_ERROR_STOP=1", "-f-"], load_options].concat(), &dumped.out);
+    assert!(loaded.success, "{}", loaded.err);
+    assert_eq!(contents(&target), contents(source));
+    (dumped.out, loaded.err)
+}
+
+#[test]
+fn a_data_dump_loads_into_an_empty_database() {
+    let source = Server::start();
+    source.run(PLAN);
+    let (script, warnings) = reload(&source, &[], &[]);
+    assert_eq!((script.matches("\nCOPY ").count(), warnings.as_str()), (7, ""));
+    reload(&source, &["--inserts"], &[]);
+}
+
+#[test]
+fn a_load_skips_the_read_only_relations_that_views_need() {
+    let source = Server::start();
+    source.run(PLAN);
+    source.run("CREATE VIEW unknown AS SELECT code FROM unregistered_airports");
+    for options in [&[][..], &["--column-inserts", "--rows-per-insert=9"]] {
+        let (_, warnings) = reload(&source, options, &["--single-transaction"]);
+        let expected = "WARNING:  skipping the dumped rows of \"unregistered_airports\"";
+        assert!(warnings.contains(expected), "{warnings}");
+    }
+}
+
+#[test]
+fn pg_restore_loads_an_archive_whose_omissions_pg_dump_reported() {
+    let (source, target) = (Server::start(), Server::start());
+    source.run(PLAN);
+    let file = in_repository("tests/data/ssim/example_utc.ssim");
+    source.run(&format!("CALL create_scenario('idea');\n\\copy ssim from '{}'", file.display()));
+    let directory = tempfile::tempdir().unwrap();
+    let archive = directory.path().join("dump").display().to_string();
+    let warnings = client("pg_dump", &source, &["-a", "-Fc", "-f", &archive]).err;
+    assert!(warnings.contains("SSIM filings") && warnings.contains("scenarios"), "{warnings}");
+    client("pg_restore", &target, &[&archive]).expect_success();
+    assert_eq!(contents(&target), contents(&source));
 }
 
 #[test]
@@ -25,7 +96,7 @@ fn postgresql_restores_a_dump() {
     let (server, postgres) = (Server::start(), Postgres::start());
     server.run(&schedule::insert_script(3, 4, 1));
     server.run(VIEWS);
-    postgres.run(&dump(&server));
+    postgres.run(&client("pg_dump", &server, &["--no-owner"]).expect_success());
     let restored = postgres.run(SHOWN);
     assert_eq!(restored, server.run(SHOWN));
     let names = "SELECT airline, legs FROM a_count ORDER BY 1";

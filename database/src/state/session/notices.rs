@@ -61,10 +61,11 @@ impl Notices {
         }
     }
 
-    /// Queues each of `notices` with severity NOTICE.
+    /// Queues each of `notices` with severity NOTICE, or WARNING if it has that SQLSTATE.
     pub(crate) fn add_all(&mut self, notices: &[SqlError]) {
         for notice in notices {
-            self.add(Severity::Notice, notice.clone());
+            let is_warning = notice.state == SqlState::WARNING;
+            self.add(if is_warning { Severity::Warning } else { Severity::Notice }, notice.clone());
         }
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::planning::check::ImportTrace;
-use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget};
+use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget, dump};
 use rotabase_sheets::in_sheet;
 
 use super::conversion::converter::ReadRows;
@@ -74,6 +74,12 @@ pub(crate) async fn complete_copy(
     if let CopyTarget::Schedule(load) = &copy.target {
         return Box::pin(schedule_file::read(access, (&copy, load), spooled, entry, statement))
             .await;
+    }
+    if let CopyTarget::Table { table, .. } = &copy.target
+        && dump::is_read_only(table.schema())
+    {
+        let notices = vec![dump::skipped_rows(table.schema())];
+        return Ok(CompleteCopy { parts: Vec::new(), notices, entry });
     }
     Ok(CompleteCopy {
         parts: vec![CopyPart { copy, input: PartInput::Spooled(spooled) }],

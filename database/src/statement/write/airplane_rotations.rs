@@ -6,6 +6,7 @@ use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql::dump;
 use rotabase_queries::tables::Target;
 use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, complete, key_of};
 use rotabase_queries::types::Datum;
@@ -33,6 +34,8 @@ pub(super) fn assignment_changes(
         prepare_assignments(&mut rows)?;
         return insert_changes(access, Target::AirplaneRotations, &rows, true);
     }
+    // A dump has each airplane's current rotation twice: here and in `airplanes`.
+    let is_restoring = dump::is_restoring(&access.settings.shared());
     let snapshot = newest_snapshot(access)?;
     let reads = access.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
@@ -57,7 +60,7 @@ pub(super) fn assignment_changes(
             new.push(row);
             continue;
         }
-        if !skips {
+        if !skips && !is_restoring {
             let (table, key) =
                 (Target::AirplaneRotations.table(), format!("{registration}, {rotation}"));
             let error = sqlstate::rotation_already_assigned(registration, rotation);
@@ -70,7 +73,24 @@ pub(super) fn assignment_changes(
     }
     let mut changes = insert_changes(access, Target::AirplaneRotations, &new, true)?;
     guard(access, &snapshot, &mut changes)?;
+    if is_restoring {
+        keep_revisions(&snapshot, &mut changes)?;
+    }
     Ok(changes)
+}
+
+/// Keeps the dumped revisions of the airplanes, which already count their assignments.
+fn keep_revisions(snapshot: &Snapshot, changes: &mut StatementCommands) -> Result<()> {
+    for requests in changes.rows.iter_mut().map(|row| &mut row.change.requests) {
+        let mut request = requests[0].clone();
+        if let AggregateId::Airplane(registration) = request.id
+            && let Some(stored) = snapshot.airplane(registration)?
+        {
+            request.command = Command::Revise(stored.revision);
+            requests.push(request);
+        }
+    }
+    Ok(())
 }
 
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments

@@ -60,7 +60,7 @@ pub(crate) async fn insert(
     };
     load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
     let (values, context) = collect(access, planned, context, statement).await?;
-    let rows = insert_rows(target, insert, values, &context.snapshot)?;
+    let rows = insert_rows(target, insert, values, &context)?;
     if requirement == Requirement::LegIds {
         Box::pin(wait_unless_ids_are_free(access, &rows, statement)).await?;
     }

@@ -118,7 +118,7 @@ async fn changes_of_run(
 ) -> Result<StatementCommands> {
     let context = exec_context(access, statement, parameters)?;
     let (values, context) = collect(access, bound.rows()?, context, statement).await?;
-    let rows = insert_rows(target, insert, values, &context.snapshot)?;
+    let rows = insert_rows(target, insert, values, &context)?;
     insert_changes(access, target, &rows, false)
 }
 

@@ -11,7 +11,7 @@ use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, Reads,
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
-use rotabase_queries::sql::{Insert, Returning};
+use rotabase_queries::sql::{Insert, Returning, dump};
 use rotabase_queries::tables::command::{CommandRequest, RowChange, Target};
 use rotabase_queries::tables::order::{Place, arrange};
 use rotabase_queries::tables::{fill_in_offsets, leaves_out_offsets};
@@ -266,9 +266,10 @@ pub(super) fn insert_rows(
     target: Target,
     insert: &Insert,
     values: Vec<Vec<Datum>>,
-    snapshot: &Snapshot,
+    context: &ExecContext,
 ) -> Result<Vec<Vec<Option<Datum>>>> {
-    let rows = values.into_iter().map(|values| insert_row(target, &insert.columns, values));
+    let rows =
+        values.into_iter().map(|values| insert_row(target, &insert.columns, values, context));
     let mut rows = rows.collect::<Result<Vec<_>>>()?;
     for (row, column) in &insert.defaulted {
         if let Some(row) = rows.get_mut(*row) {
@@ -276,7 +277,7 @@ pub(super) fn insert_rows(
         }
     }
     if needs_time_zones(target, insert) {
-        let time_zones = snapshot.time_zones()?;
+        let time_zones = context.snapshot.time_zones()?;
         for row in &mut rows {
             fill_in_offsets(target, row, &time_zones)?;
         }
@@ -285,11 +286,16 @@ pub(super) fn insert_rows(
 }
 
 /// Maps values from the statement's column order to the table's. Omitted columns are `None`.
-fn insert_row(target: Target, columns: &[usize], values: Vec<Datum>) -> Result<Vec<Option<Datum>>> {
+fn insert_row(
+    target: Target,
+    columns: &[usize],
+    values: Vec<Datum>,
+    context: &ExecContext,
+) -> Result<Vec<Option<Datum>>> {
     let mut row = vec![None; target.columns().len()];
     for (column, value) in columns.iter().zip(values) {
         if !target.insertable(*column) {
-            if target.begins_with(*column, &value) {
+            if target.begins_with(*column, &value) || dump::is_restoring(&context.eval.settings) {
                 continue;
             }
             let name = target.columns()[*column];

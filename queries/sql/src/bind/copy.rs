@@ -166,7 +166,8 @@ impl Binder<'_> {
         columns: &[ast::Ident],
         mut options: CopyOptions,
     ) -> Result<Bound> {
-        let table = self.writable(name, "copy to")?;
+        let table =
+            self.skipped_in_restore(name).map_or_else(|| self.writable(name, "copy to"), Ok)?;
         let schema = Arc::clone(table.schema());
         self.check_options(name, &options)?;
         let places = if columns.is_empty() {
@@ -175,15 +176,7 @@ impl Binder<'_> {
                 .filter(|place| check_insertable(&schema, *place).is_ok())
                 .collect()
         } else {
-            let places = self.column_positions(&schema, columns)?;
-            for (place, ident) in places.iter().zip(columns) {
-                if check_insertable(&schema, *place).is_err() {
-                    let message = format!("column \"{}\" is a generated column", ident.value);
-                    return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
-                        .with_detail("Generated columns cannot be used in COPY."));
-                }
-            }
-            places
+            self.column_positions(&schema, columns)?
         };
         let names: Vec<String> =
             places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();

@@ -197,6 +197,9 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
             }
         },
         Node::Insert(insert) => {
+            if let Some(skipped) = binder.skipped_insert(insert) {
+                return Ok(Bound::Skipped(skipped));
+            }
             let bound = Bound::Insert(binder.bind_insert(insert)?);
             finish_statement(binder, bound)
         }

@@ -192,12 +192,6 @@ fn relation_kind(relation: &Arc<dyn Relation>) -> u8 {
     })
 }
 
-/// Whether the entry is `events` or a history relation, rather than current schedule data.
-fn is_history(entry: &Entry) -> bool {
-    entry.schema() == PUBLIC
-        && matches!(entry, Entry::Relation(relation) if relation.schema().name == "events" || relation.schema().name.ends_with("_history"))
-}
-
 /// Whether clients see a relation as a table, whose rows have system columns.
 pub(crate) fn is_table(relation: &Arc<dyn Relation>) -> bool {
     relation_kind(relation) == b'r'
@@ -217,14 +211,21 @@ fn namespace(name: &str) -> Namespace {
 impl Objects {
     /// Indexes the objects of a catalog.
     pub(crate) fn new(catalog: Arc<Catalog>, grants: Vec<GrantRow>) -> Self {
-        Self::with(catalog, grants, false)
+        Self::with(catalog, grants, None)
     }
 
-    fn with(catalog: Arc<Catalog>, grants: Vec<GrantRow>, is_dump: bool) -> Self {
+    /// With `dumped`, which lists the read-only relations to keep, builds the variant for `pg_dump`.
+    fn with(catalog: Arc<Catalog>, grants: Vec<GrantRow>, dumped: Option<&[u32]>) -> Self {
+        let is_dump = dumped.is_some();
         let schemas = catalog.schemas().filter(|schema| !is_dump || *schema != "rotabase");
         let namespaces: Vec<Namespace> = schemas.map(namespace).collect();
         let entries = namespaces.iter().flat_map(|schema| catalog.entries(&schema.name));
-        let entries = entries.filter(|entry| !is_dump || !is_history(entry));
+        let entries = entries.filter(|entry| match (entry, dumped) {
+            (Entry::Relation(it), Some(kept)) if crate::dump::is_read_only(it.schema()) => {
+                kept.contains(&entry.oid())
+            }
+            _ => true,
+        });
         let mut classes: Vec<Class> = entries.map(Class::new).collect();
         if is_dump {
             classes.iter_mut().for_each(Class::adapt_for_dump);
@@ -242,9 +243,14 @@ impl Objects {
         Self { catalog, namespaces, classes, by_oid, grants, tables, dumped, is_dump }
     }
 
-    /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump.
+    /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump. It has a read-only
+    /// relation only if a view needs it.
     pub(crate) fn dumped(&self) -> Arc<Self> {
-        let make = || Arc::new(Self::with(Arc::clone(&self.catalog), self.grants.clone(), true));
+        let make = || {
+            let needed: Vec<u32> =
+                self.classes.iter().flat_map(|it| self.view_dependencies(it)).collect();
+            Arc::new(Self::with(Arc::clone(&self.catalog), self.grants.clone(), Some(&needed)))
+        };
         Arc::clone(self.dumped.get_or_init(make))
     }
 

@@ -48,7 +48,7 @@ impl System {
     /// Returns the objects that a session sees. A `pg_dump` session gets the variant that PostgreSQL can restore.
     pub(crate) fn objects_for(&self, settings: &Settings) -> Arc<Objects> {
         let objects = self.objects();
-        if settings.application_name == "pg_dump" { objects.dumped() } else { objects }
+        if crate::dump::is_dumping(settings) { objects.dumped() } else { objects }
     }
 
     /// Returns the name of the role with this OID.

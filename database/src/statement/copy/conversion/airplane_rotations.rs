@@ -8,6 +8,7 @@ use rotabase_engine::schedule::{
     AggregateId, Command, Registration, RotationId, UtcTime, ValueError,
 };
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_queries::sql::dump;
 use rotabase_queries::tables::airplane_rotations::{REGISTRATION, ROTATION, ROTATION_ID, complete};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::wording::first_lines;
@@ -109,14 +110,14 @@ impl AirplaneRotations {
         text: &str,
         id: Option<RotationId>,
     ) -> Result<RotationId> {
-        if let Ok(id) = Uuid::parse_str(text.trim_matches(is_blank)) {
-            return Ok(RotationId(id));
-        }
         if let Some(id) = id
             && let Some(row) = converter.snapshot.rotation(id)?
             && row.name.as_deref() == Some(text)
         {
             return Ok(id);
+        }
+        if let Ok(id) = Uuid::parse_str(text.trim_matches(is_blank)) {
+            return Ok(RotationId(id));
         }
         self.names.find(text, &converter.snapshot)?.ok_or_else(|| {
             error!(FOREIGN_KEY_VIOLATION, "rotation \"{text}\" does not exist")
@@ -150,6 +151,12 @@ impl AirplaneRotations {
                 Request::new(id, add(converter, rotation, is_only)?),
             ];
             converter.send(line, requests)?;
+            // The dumped revision of the airplane already counts its assignments.
+            if dump::is_restoring(&converter.settings)
+                && let Some(stored) = converter.snapshot.airplane(registration)?
+            {
+                converter.send(line, [Request::new(id, Command::Revise(stored.revision))])?;
+            }
         }
         if let Some(notice) = notice(converter, &replaced)? {
             converter.notice(notice);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyTarget};
+use rotabase_queries::sql::{CopyConflict, CopyFrom, CopyTarget, dump};
 use rotabase_queries::tables::Target;
 
 use crate::state::node::copy_progress::Entry;
@@ -43,6 +43,10 @@ impl CompleteCopy {
 pub(crate) fn check_privileges(access: &Access, copy: &CopyFrom) -> Result<()> {
     let names = &access.names;
     match &copy.target {
+        // A dump's rows for this relation are only spooled and skipped.
+        CopyTarget::Table { table, .. } if dump::is_read_only(table.schema()) => {
+            names.check_privilege(Privilege::Insert, PUBLIC, "legs")
+        }
         CopyTarget::Table { table, .. } => {
             names.check_write(Privilege::Insert, target_of(table)?)?;
             if copy.options.on_conflict == CopyConflict::Update {

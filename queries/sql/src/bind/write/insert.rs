@@ -15,7 +15,7 @@ use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
 use crate::bind::query::Untyped;
 use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
-use crate::bound::{ConflictAction, Insert, OnConflict, Returning};
+use crate::bound::{ConflictAction, Insert, OnConflict, Returning, Skipped};
 
 /// The bound source of an INSERT. The fields match those of [`Insert`].
 struct InsertSource {
@@ -31,6 +31,13 @@ impl InsertSource {
 }
 
 impl Binder<'_> {
+    /// Returns the replacement for a dump's INSERT into a read-only relation.
+    pub(crate) fn skipped_insert(&self, insert: &ast::Insert) -> Option<Skipped> {
+        let TableObject::TableName(name) = &insert.table else { return None };
+        let warning = crate::dump::skipped_rows(self.skipped_in_restore(name)?.schema());
+        Some(Skipped { tag: "INSERT 0 0", notices: vec![warning], rest: None })
+    }
+
     /// Binds an INSERT; the parameters' types are filled in by the caller.
     pub(crate) fn bind_insert(&mut self, insert: &ast::Insert) -> Result<Insert> {
         check_insert(insert)?;

@@ -12,6 +12,7 @@ use sqlparser::ast;
 use crate::bind::binder::Binder;
 use crate::bind::scope::{Clause, Level, Namespace};
 use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
+use crate::dump;
 use crate::parse::parse_expressions;
 use crate::parse::token_cursor::TokenCursor;
 
@@ -32,6 +33,14 @@ impl Binder<'_> {
         match schema.kind {
             RelationKind::Table => Ok(Arc::clone(relation)),
             RelationKind::View => Err(cannot_write(verb, schema.name)),
+        }
+    }
+
+    /// Returns the read-only relation `name`, if the session is loading a dump. Its rows are then skipped.
+    pub(crate) fn skipped_in_restore(&self, name: &ast::ObjectName) -> Option<Arc<dyn Relation>> {
+        match dump::is_restoring(self.settings).then(|| self.find_entry(name)) {
+            Some(Ok(Entry::Relation(it))) if dump::is_read_only(it.schema()) => Some(it),
+            _ => None,
         }
     }
 
