@@ -54,3 +54,4 @@ pub use resolve::{
     common_type, length_coercion, resolve_cast, resolve_function, resolve_operator,
 };
 pub use string_any::{quote_ident, quote_literal};
+pub use to_char::NumericLocale;

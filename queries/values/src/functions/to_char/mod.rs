@@ -5,6 +5,7 @@
 mod date;
 mod date_read;
 mod keyword;
+mod locale;
 mod number;
 mod number_read;
 mod number_template;
@@ -13,5 +14,6 @@ mod to_timestamp;
 pub(super) use date::TABLE as DATES;
 pub(super) use date::resolution;
 pub(crate) use date::timestamp;
+pub use locale::NumericLocale;
 pub(super) use number::TABLE as NUMBERS;
 pub(super) use to_timestamp::TABLE as MOMENTS;

@@ -4,6 +4,7 @@ use super::date::ending;
 use super::keyword::Ordinal;
 use super::number_template::{NumberKeyword, NumberTemplate, PictureElement, SignPlace};
 use crate::PgType::{Float4, Float8, Int4, Int8, Numeric as NumericType, Text};
+use crate::context::EvalContext;
 use crate::error::{Result, bail};
 use crate::functions::define::f;
 use crate::functions::integers::out_of_range;
@@ -357,7 +358,7 @@ impl<'a> Writer<'a> {
         let byte = self.number.text.get(self.next).copied().unwrap_or(0);
         if byte == b'.' {
             if self.picture.fill || !self.last_is_point() {
-                self.out.push(b'.');
+                self.out.push(self.picture.locale.point);
             }
         } else if !zero && self.last.is_some_and(|last| self.next > last) {
             // `FM` omits trailing zeros.
@@ -383,7 +384,10 @@ impl<'a> Writer<'a> {
                 self.digit(false);
             }
             NumberKeyword::Zero => self.digit(true),
-            NumberKeyword::Comma | NumberKeyword::Group if self.inside => self.out.push(b','),
+            NumberKeyword::Comma if self.inside => self.out.push(b','),
+            NumberKeyword::Group if self.inside => {
+                self.out.extend_from_slice(self.picture.locale.group());
+            }
             NumberKeyword::Comma | NumberKeyword::Group if !fill => self.out.push(b' '),
             NumberKeyword::Currency => self.out.push(b' '),
             NumberKeyword::Roman { lower } => {
@@ -440,12 +444,12 @@ impl<'a> Writer<'a> {
     }
 }
 
-fn to_char(a: &[Datum]) -> Result<Datum> {
+fn to_char(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let template = a.text(1)?;
     if template.is_empty() {
         return Ok(Datum::text(""));
     }
-    let mut picture = NumberTemplate::parse(template)?;
+    let mut picture = NumberTemplate::parse(template, &context.settings)?;
     let number = match &a[0] {
         Datum::Int4(value) => int4(*value, &mut picture)?,
         Datum::Int8(value) => int8(*value, &mut picture)?,
@@ -466,10 +470,10 @@ fn to_char(a: &[Datum]) -> Result<Datum> {
 
 #[rustfmt::skip]
 static FUNCTIONS: &[ScalarFunction] = &[
-    f(1772, "to_char", &[NumericType, Text], Text, |_, a| to_char(a)).stable(),
-    f(1773, "to_char", &[Int4, Text], Text, |_, a| to_char(a)).stable(),
-    f(1774, "to_char", &[Int8, Text], Text, |_, a| to_char(a)).stable(),
-    f(1775, "to_char", &[Float4, Text], Text, |_, a| to_char(a)).stable(),
-    f(1776, "to_char", &[Float8, Text], Text, |_, a| to_char(a)).stable(),
-    f(1777, "to_number", &[Text, Text], NumericType, |_, a| super::number_read::to_number(a)).stable(),
+    f(1772, "to_char", &[NumericType, Text], Text, to_char).stable(),
+    f(1773, "to_char", &[Int4, Text], Text, to_char).stable(),
+    f(1774, "to_char", &[Int8, Text], Text, to_char).stable(),
+    f(1775, "to_char", &[Float4, Text], Text, to_char).stable(),
+    f(1776, "to_char", &[Float8, Text], Text, to_char).stable(),
+    f(1777, "to_number", &[Text, Text], NumericType, super::number_read::to_number).stable(),
 ];

@@ -1,6 +1,7 @@
 //! `to_number`, which parses a number according to a template.
 
 use super::number_template::{NumberKeyword, NumberTemplate, PictureElement};
+use crate::context::EvalContext;
 use crate::error::{Result, SqlError};
 use crate::functions::Arguments;
 use crate::functions::numerics::fit;
@@ -50,6 +51,12 @@ impl Reader<'_> {
         }
     }
 
+    fn skip_separator(&mut self, separator: &[u8]) {
+        if !self.picture.fill && self.input[self.at..].starts_with(separator) {
+            self.at += separator.len();
+        }
+    }
+
     fn sign_before(&mut self) {
         let Some(byte) = self.peek() else { return };
         if byte == b'-' || self.picture.brackets && byte == b'<' {
@@ -86,7 +93,7 @@ impl Reader<'_> {
                 self.read_whole += 1;
             }
             found = true;
-        } else if self.picture.point && !self.read_point && byte == b'.' {
+        } else if self.picture.point && !self.read_point && byte == self.picture.locale.point {
             self.digits.push(b'.');
             self.read_point = true;
             found = true;
@@ -133,11 +140,8 @@ impl Reader<'_> {
                 self.place(false);
                 self.at += 1;
             }
-            NumberKeyword::Comma | NumberKeyword::Group
-                if !self.picture.fill && self.peek() == Some(b',') =>
-            {
-                self.at += 1;
-            }
+            NumberKeyword::Comma => self.skip_separator(b","),
+            NumberKeyword::Group => self.skip_separator(self.picture.locale.group()),
             NumberKeyword::Currency => self.skip_other(1),
             NumberKeyword::Ordinal { .. } if !self.picture.roman && !self.picture.point => {
                 self.skip_other(2);
@@ -163,12 +167,12 @@ impl Reader<'_> {
 }
 
 /// `to_number(text, template)`.
-pub(super) fn to_number(a: &[Datum]) -> Result<Datum> {
+pub(super) fn to_number(context: &EvalContext, a: &[Datum]) -> Result<Datum> {
     let (text, template) = (a.text(0)?, a.text(1)?);
     if template.is_empty() {
         return Ok(Datum::Null);
     }
-    let picture = NumberTemplate::parse(template)?;
+    let picture = NumberTemplate::parse(template, &context.settings)?;
     if picture.exponent {
         return Err(SqlError::unsupported("\"EEEE\" not supported for input"));
     }

@@ -1,5 +1,7 @@
 //! The keywords of number templates, and the template parser.
 
+use super::locale::NumericLocale;
+use crate::context::Settings;
 use crate::error::{Result, syntax};
 use crate::functions::limit::check_template;
 
@@ -14,12 +16,12 @@ pub(super) enum NumberKeyword {
     Blank,
     /// `C` and `SP`, which have no effect.
     Nothing,
-    /// `D`: the locale's decimal point, which is always `.`.
+    /// `D`: the locale's decimal point.
     LocalePoint,
     Exponent,
     /// `FM`.
     Fill,
-    /// `G`: the thousands separator of the locale, which is `,`.
+    /// `G`: the thousands separator of the locale.
     Group,
     /// `L`: the currency symbol of the locale, which is a blank.
     Currency,
@@ -85,6 +87,8 @@ pub(super) enum SignPlace {
 #[expect(clippy::struct_excessive_bools, reason = "each is a key word of its own")]
 pub(super) struct NumberTemplate {
     pub(super) parts: Vec<PictureElement>,
+    /// The separators to read and write.
+    pub(super) locale: NumericLocale,
     /// Digits before the point.
     pub(super) whole: usize,
     /// Digits after the point.
@@ -129,7 +133,7 @@ fn keyword(text: &str) -> Option<(NumberKeyword, usize)> {
 
 impl NumberTemplate {
     /// Parses a number template.
-    pub(super) fn parse(template: &str) -> Result<Self> {
+    pub(super) fn parse(template: &str, settings: &Settings) -> Result<Self> {
         check_template(template)?;
         let mut picture = Self::default();
         let mut rest = template;
@@ -148,7 +152,21 @@ impl NumberTemplate {
                 rest = &rest[if escaped { 2 } else { first.len_utf8() }..];
             }
         }
+        picture.select_locale(settings);
         Ok(picture)
+    }
+
+    /// Applies `lc_numeric` to `D` and `G`. A literal `.` is the same in every locale.
+    fn select_locale(&mut self, settings: &Settings) {
+        let has = |mark| self.parts.contains(&PictureElement::Mark(mark));
+        let has_point = has(NumberKeyword::LocalePoint);
+        if has_point || has(NumberKeyword::Group) {
+            let name = settings.all.get("lc_numeric");
+            self.locale = name.and_then(|it| NumericLocale::find(it)).unwrap_or_default();
+        }
+        if !has_point {
+            self.locale.point = b'.';
+        }
     }
 
     fn quoted<'a>(&mut self, text: &'a str) -> &'a str {
