@@ -10,7 +10,6 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::exec::RequestedSetting;
 use rotabase_queries::sql::{self, Bound, BoundQuery};
 use rotabase_queries::types::Datum;
 
@@ -25,7 +24,6 @@ use crate::state::session::parts::StatementParts;
 use crate::state::session::portals::Portals;
 use crate::state::session::redaction::redact_violation;
 use crate::state::session::running::CancelState;
-use crate::state::session::settings::IDEMPOTENCY_KEY;
 use crate::state::session::visibility::reveals_concurrent_write;
 use crate::state::session::wakeup::Wakeup;
 use crate::state::write_node::refusal;
@@ -37,19 +35,21 @@ use crate::statement::bind::{bound_form, current_form};
 use crate::statement::copy::{
     CompleteCopy, CopyIn, complete_copy, copy_from, copy_to, finish_copy,
 };
+use crate::statement::ignored::report_remarks;
 use crate::statement::procedures::call;
 use crate::statement::read::{
     begin_at_latest, declare_cursor, query, query_locking, run_locking_queries,
 };
 use crate::statement::scope;
 use crate::statement::utility::create_view;
+use crate::statement::utility::settings::set_config;
 use crate::statement::write::{
     can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, truncate, update_or_delete,
 };
 use crate::transaction::Access;
+use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
-use crate::transaction::{check_writable, set_mode};
 
 /// The maximum number of times that a single statement in a scenario runs.
 const SCENARIO_ATTEMPTS_MAX: usize = 4;
@@ -210,6 +210,9 @@ impl Session {
         check_may_write(&self.access, &bound.bound)?;
         self.access.names.check_statement(&bound.privileges)?;
         refusal::check_statement(&self.access.database, bound)?;
+        if let Some(remarks) = &bound.remarks {
+            report_remarks(&mut self.access, remarks, &bound.bound, &parameters)?;
+        }
         // A statement that both locks and writes runs in an implicit transaction, which keeps the row locks until the
         // writes are stored and checks that no lock was lost.
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
@@ -300,33 +303,10 @@ impl Session {
         }
     }
 
-    /// Applies pending `set_config` calls. A local setting is ignored outside a transaction, because it would end with
-    /// its statement.
+    /// Applies pending `set_config` calls.
     pub(super) fn apply_requested(&mut self) -> Result<()> {
-        let access = &mut self.access;
-        for RequestedSetting { name, value, local } in access.settings.shared().requested.take() {
-            if local && !access.settings.in_transaction() {
-                if name == IDEMPOTENCY_KEY && value.is_some_and(|key| !key.is_empty()) {
-                    idempotency::warn_if_unused(access);
-                }
-                continue;
-            }
-            access.names.check_may_set(&name)?;
-            if let Some(value) = &value {
-                access.names.check_identity(&name, value)?;
-            }
-            if let Some(done) = value.as_deref().and_then(|value| set_mode(access, &name, value)) {
-                done?;
-                continue;
-            }
-            match (&value, local) {
-                (Some(value), true) => access.settings.set_local(&name, value)?,
-                (Some(value), false) => access.settings.set_for_session(&name, value)?,
-                (None, true) => access.settings.reset_local(&name)?,
-                (None, false) => access.settings.reset(&name)?,
-            }
-        }
-        Ok(())
+        let requested = self.access.settings.shared().requested.take();
+        requested.into_iter().try_for_each(|it| set_config(&mut self.access, it))
     }
 
     /// Sends the statement's notifications, or queues them until the open transaction commits.
@@ -418,7 +398,7 @@ impl Session {
         let bound = current_form(access, &prepared.statement)?.into_owned();
         let allowed = check_writable(access, bound.bound.tag()).is_ok()
             && access.names.check_statement(&bound.privileges).is_ok();
-        (allowed && can_pipeline(&bound)).then_some(bound)
+        (allowed && bound.remarks.is_none() && can_pipeline(&bound)).then_some(bound)
     }
 
     pub(super) async fn execute_runs(

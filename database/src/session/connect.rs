@@ -21,6 +21,7 @@ use crate::state::session::notices::Notices;
 use crate::state::session::parts::StatementParts;
 use crate::state::session::portals::Portals;
 use crate::state::session::running::CancelState;
+use crate::state::session::settings::support::initial_value_warning;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::state::session::visibility::Visibility;
 use crate::transaction::Access;
@@ -162,7 +163,7 @@ impl Session {
             cause: LastCause::default(),
             database,
         };
-        apply_initial_settings(&mut access)?;
+        apply_initial_settings(&mut access, &start.settings)?;
         Ok(Self {
             portals: Portals::new(Arc::clone(&access.resources.memory_pool)),
             access,
@@ -199,13 +200,19 @@ fn warn_of_undumped_data(access: &mut Access) -> Result<()> {
     Ok(())
 }
 
-/// Checks the identity that a new session's settings select, and puts the settings into effect.
-fn apply_initial_settings(access: &mut Access) -> Result<()> {
+/// Checks the identity that a new session's settings select, and puts the settings into effect. Warns about the client's
+/// `options` that have none.
+fn apply_initial_settings(access: &mut Access, options: &[(String, String)]) -> Result<()> {
     for name in ["session_authorization", "role"] {
         access.names.check_identity(name, access.settings.get(name)?)?;
     }
     access.show_role();
     follow_defaults(access);
+    for (name, value) in options {
+        if let Some(warning) = initial_value_warning(name, value, &access.settings.shared()) {
+            access.notices.warn_once(warning);
+        }
+    }
     // The client receives all reported settings at start-up, so these changes need no separate report.
     access.settings.take_changes();
     Ok(())

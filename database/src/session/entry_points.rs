@@ -17,7 +17,7 @@ use super::client::Session;
 use super::prepare::unbound;
 use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::api::{
-    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi,
+    CancelHandle, ExecuteOptions, Execution, Notice, Notification, Prepared, SessionApi, Severity,
     StatementLog, Statements,
 };
 use crate::state::session::bound::SessionStatement;
@@ -213,7 +213,13 @@ impl SessionApi for Session {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        self.take_typed_notices().into_iter().map(|it| it.notice).collect()
+        let mut notices = self.access.notices.take_admitted();
+        if let Some(error) = self.access.settings.take_reverted_scenario()
+            && self.access.settings.message_level().admits(Severity::Warning)
+        {
+            notices.push(Notice { severity: Severity::Warning, error });
+        }
+        notices
     }
 
     fn reported_parameters(&self) -> Vec<(String, String)> {

@@ -7,13 +7,14 @@ use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::explain::{ExplainOptions, Format, explain};
 use rotabase_queries::exec::{Batch, Cancel};
 use rotabase_queries::relation::RelationSchema;
-use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat};
+use rotabase_queries::sql::{self, Bound, Explain, ExplainFormat, no_effect};
 use rotabase_queries::types::Datum;
 
 use super::client::Session;
 use crate::state::blocking::{blocking, blocking_for};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
+use crate::state::session::notices::Notices;
 use crate::statement::bind::plan_part;
 use crate::statement::read::reading;
 use crate::statement::scope;
@@ -62,9 +63,14 @@ impl Session {
         };
         scope::check_supported(&self.access, bound)?;
         self.access.names.check_statement(&bound.privileges)?;
-        let mut options = explain_options(asked);
+        let mut options = explain_options(asked, &mut self.access.notices);
         options.planning_microseconds = bound.planning_microseconds;
         options.command = command(&bound.bound);
+        let locks = bound.has_locking_queries || bound.rows_to_lock.is_some();
+        if locks && options.analyze && options.command.is_none() {
+            let reason = "EXPLAIN ANALYZE of a query takes no row locks.";
+            self.access.notices.warn_once(no_effect("the locking clause", reason));
+        }
         let run = match &options.command {
             Some(_) if options.analyze => {
                 let (measuring, started) = (Measuring::default(), self.access.now());
@@ -98,14 +104,35 @@ impl Session {
     }
 }
 
-fn explain_options(asked: &sql::ExplainOptions) -> ExplainOptions {
+/// Converts the options, and warns about those that add no output.
+fn explain_options(asked: &sql::ExplainOptions, notices: &mut Notices) -> ExplainOptions {
+    let sql::ExplainOptions {
+        analyze,
+        verbose,
+        costs,
+        settings,
+        buffers,
+        wal,
+        timing,
+        summary,
+        format,
+    } = *asked;
+    for (is_asked, option, reason) in [
+        (buffers, "BUFFERS", "Block reads are not counted per statement."),
+        (wal, "WAL", "Log writes are not counted per statement."),
+        (settings, "SETTINGS", "The optimiser has no settings."),
+    ] {
+        if is_asked {
+            notices.warn_once(no_effect(&format!("EXPLAIN option {option}"), reason));
+        }
+    }
     ExplainOptions {
-        analyze: asked.analyze,
-        verbose: asked.verbose,
-        costs: asked.costs,
-        timing: asked.timing,
-        summary: asked.summary,
-        format: match asked.format {
+        analyze,
+        verbose,
+        costs,
+        timing,
+        summary,
+        format: match format {
             ExplainFormat::Text => Format::Text,
             ExplainFormat::Xml => Format::Xml,
             ExplainFormat::Json => Format::Json,

@@ -16,7 +16,8 @@ use crate::transaction::open::OpenTransaction;
 pub use crate::transaction::open::{Side, WrittenRows};
 
 impl Session {
-    /// Removes and returns the queued notices, each with the outcome that it reports.
+    /// Removes and returns the queued notices, each with the outcome that it reports. `client_min_messages` does not
+    /// filter them.
     pub fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
         let mut notices = self.access.notices.take();
         let reverted = self.access.settings.take_reverted_scenario();

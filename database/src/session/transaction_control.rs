@@ -4,12 +4,13 @@
 //! catalog changes and locks.
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{Bound, TransactionModes, Utility};
+use rotabase_queries::sql::{Bound, Set, TransactionModes, Utility};
 
 use crate::session::client::Session;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
+use crate::state::session::settings::support::is_transaction_mode;
 use crate::statement::scope::uses_tables;
 use crate::transaction::current::Status;
 use crate::transaction::idempotency::statements::{clear_if_spent, warn_if_unused};
@@ -54,7 +55,7 @@ impl Session {
             || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
             || self.access.names.are_changed()
             || self.access.settings.is_serializable();
-        if is_transaction && needs_open_transaction(bound) {
+        if is_transaction && needs_open_transaction(bound) || in_sequence && sets_mode(bound) {
             self.begin_implicit_transaction();
         } else if in_sequence && sets_something(bound) {
             self.access.settings.enter_transaction();
@@ -193,6 +194,7 @@ impl Session {
     /// Executes RELEASE SAVEPOINT.
     pub(crate) fn release(&mut self, name: &str) -> Result<()> {
         if self.explicit_transaction("RELEASE SAVEPOINT")?.release(name) {
+            show_modes(&mut self.access);
             return Ok(());
         }
         Err(no_savepoint(name))
@@ -206,6 +208,7 @@ impl Session {
             self.access.settings.show_objects(system);
         }
         self.access.settings.restore(&before.settings);
+        show_modes(&mut self.access);
         self.portals.close_since(before.cursors);
         self.listening.roll_back_to(name);
         self.access.transaction.recover();
@@ -215,12 +218,21 @@ impl Session {
 
 /// Returns whether a statement needs an [`OpenTransaction`] when it runs in an implicit transaction.
 fn needs_open_transaction(bound: &Bound) -> bool {
-    use Utility::{Listen, Notify, SetTransaction, Unlisten};
+    use Utility::{Listen, Notify, Unlisten};
     match bound {
         Bound::CopyTo(_) | Bound::Explain(_) => false,
-        Bound::Execute(_)
-        | Bound::Utility(Notify { .. } | Listen(_) | Unlisten(_) | SetTransaction(_)) => true,
+        Bound::Execute(_) | Bound::Utility(Notify { .. } | Listen(_) | Unlisten(_)) => true,
         _ => super::client::accesses_data(bound),
+    }
+}
+
+/// Returns whether a statement's only purpose is to affect the later statements of its transaction.
+fn sets_mode(bound: &Bound) -> bool {
+    let Bound::Utility(utility) = bound else { return false };
+    match utility {
+        Utility::SetTransaction(_) | Utility::SetConstraints { .. } | Utility::LockTable => true,
+        Utility::Set(Set { name, .. }) | Utility::Reset(name) => is_transaction_mode(name),
+        _ => false,
     }
 }
 

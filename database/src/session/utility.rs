@@ -3,7 +3,7 @@
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, bail};
 use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
-use rotabase_queries::sql::{Discard, Utility};
+use rotabase_queries::sql::{Discard, Utility, no_effect};
 
 use crate::session::client::Session;
 use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
@@ -11,6 +11,7 @@ use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
 use crate::state::session::portals::no_cursor;
 use crate::state::session::running;
+use crate::statement::ignored::{warn_about_maintenance, warn_outside_transaction};
 use crate::statement::utility::{define, settings};
 use crate::transaction::Access;
 use crate::transaction::idempotency::statements::explain_failure;
@@ -34,10 +35,7 @@ impl Session {
             Utility::SetTransaction(modes) => set_transaction(access, *modes)?,
             Utility::SetSessionCharacteristics(modes) => set_characteristics(access, *modes)?,
             Utility::Set(set) => settings::set(access, set)?,
-            Utility::Reset(name) => {
-                access.settings.reset(name)?;
-                follow_defaults(access);
-            }
+            Utility::Reset(name) => settings::change(access, name, None, false)?,
             Utility::ResetAll => {
                 access.settings.reset_all()?;
                 follow_defaults(access);
@@ -80,12 +78,11 @@ impl Session {
             }
             Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
             Utility::Notify { channel, payload } => notify(access, channel, payload)?,
-            Utility::Nothing("SET CONSTRAINTS") => {
-                if let Err(error) = check_deferred(access, statement).await {
-                    return Err(explain_failure(access, error, statement).await);
-                }
+            Utility::SetConstraints { all, deferred } => {
+                set_constraints(access, *all, *deferred, statement).await?;
             }
-            Utility::Nothing(_) => {}
+            Utility::LockTable => warn_outside_transaction(access, utility.tag()),
+            Utility::Nothing(command) => warn_about_maintenance(access, command),
             _ => {
                 Box::pin(define(access, utility, statement)).await?;
                 self.log_definition(utility);
@@ -110,6 +107,24 @@ impl Session {
         follow_defaults(&mut self.access);
         Ok(())
     }
+}
+
+/// Executes SET CONSTRAINTS. `ALL` means the deferrable constraints, which only a write node has.
+async fn set_constraints(
+    access: &mut Access,
+    all: bool,
+    deferred: bool,
+    statement: &running::Statement,
+) -> Result<()> {
+    warn_outside_transaction(access, "SET CONSTRAINTS");
+    if deferred && !all && !access.database.is_write_node() {
+        let reason = "Every constraint is checked at the end of each statement.";
+        access.notices.warn_once(no_effect("deferring a constraint", reason));
+    }
+    if !deferred && let Err(error) = check_deferred(access, statement).await {
+        return Err(explain_failure(access, error, statement).await);
+    }
+    Ok(())
 }
 
 fn notify(access: &Access, channel: &str, payload: &str) -> Result<()> {

@@ -5,6 +5,7 @@ pub(crate) mod bind;
 pub(crate) mod check;
 pub(crate) mod copy;
 pub(crate) mod flight_series;
+pub(crate) mod ignored;
 mod known_airports;
 mod leg_details;
 pub(crate) mod procedures;

@@ -171,8 +171,10 @@ impl Access {
             .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."))
     }
 
-    /// Switches privilege checks to the role and the scenario that the settings currently select.
+    /// Switches privilege checks to the role and the scenario that the settings currently select, and notices to their
+    /// level.
     pub(crate) fn follow_role(&mut self) {
+        self.notices.level = self.settings.message_level();
         self.names.in_scenario = self.settings.scenario().is_some();
         self.reported_conflicts.latest.take_if(|_| !self.names.in_scenario);
         let (user, session_user) = self.settings.identity();

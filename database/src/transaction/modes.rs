@@ -3,17 +3,15 @@
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{Isolation, TransactionModes};
 
+use crate::state::session::settings::normalised;
+use crate::state::session::settings::support::ignored_setting;
 use crate::transaction::Access;
 use crate::transaction::open::Modes;
 
 /// Returns the session's default modes for a new transaction.
 pub(crate) fn default_modes(access: &Access) -> Modes {
-    let isolation = match access.settings.get("default_transaction_isolation") {
-        Ok("serializable") => Isolation::Serializable,
-        Ok("repeatable read") => Isolation::RepeatableRead,
-        Ok("read uncommitted") => Isolation::ReadUncommitted,
-        _ => Isolation::ReadCommitted,
-    };
+    let isolation =
+        isolation_named(access.settings.get("default_transaction_isolation").unwrap_or_default());
     let is_on = |name: &str| access.settings.get(name) == Ok("on");
     let on_replica = access.database.replica().is_some();
     Modes {
@@ -47,6 +45,12 @@ pub(crate) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<
         txn.modes.isolation = isolation;
     }
     if let Some(read_only) = modes.read_only {
+        if txn.has_savepoints() && txn.modes.read_only && !read_only {
+            bail!(
+                ACTIVE_SQL_TRANSACTION,
+                "cannot set transaction read-write mode inside a read-only transaction"
+            );
+        }
         if txn.queried && txn.modes.read_only && !read_only {
             return too_late("transaction read-write mode must be set");
         }
@@ -102,7 +106,7 @@ pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) 
     ];
     for (name, value) in values {
         if let Some(value) = value {
-            access.settings.set(name, value)?;
+            access.settings.set_for_session(name, value)?;
         }
     }
     follow_defaults(access);
@@ -123,33 +127,29 @@ pub(crate) fn follow_defaults(access: &mut Access) {
     }
 }
 
-/// Treats `SET transaction_isolation` and `SET transaction_read_only` as SET TRANSACTION. Returns `None` for other
-/// settings and for unknown values.
-pub(crate) fn set_mode(access: &mut Access, name: &str, value: &str) -> Option<Result<()>> {
+/// Treats a change of a `transaction_*` setting as SET TRANSACTION. `None` selects the session's default.
+pub(crate) fn set_mode(access: &mut Access, name: &str, given: Option<&str>) -> Result<()> {
+    let value = match given {
+        Some(value) => normalised(name, value, &access.settings.shared())?,
+        None => access.settings.get(&format!("default_{name}"))?.to_owned(),
+    };
     let mut modes = TransactionModes::default();
-    match (name, value.to_ascii_lowercase().as_str()) {
-        ("transaction_isolation", "serializable") => {
-            modes.isolation = Some(Isolation::Serializable);
-        }
-        ("transaction_isolation", "repeatable read") => {
-            modes.isolation = Some(Isolation::RepeatableRead);
-        }
-        ("transaction_isolation", "read committed") => {
-            modes.isolation = Some(Isolation::ReadCommitted);
-        }
-        ("transaction_isolation", "read uncommitted") => {
-            modes.isolation = Some(Isolation::ReadUncommitted);
-        }
-        ("transaction_read_only", "on" | "true" | "yes" | "1") => modes.read_only = Some(true),
-        ("transaction_read_only", "off" | "false" | "no" | "0") => modes.read_only = Some(false),
-        _ => return None,
+    match name {
+        "transaction_isolation" => modes.isolation = Some(isolation_named(&value)),
+        "transaction_read_only" => modes.read_only = Some(value == "on"),
+        _ => modes.deferrable = Some(value == "on"),
     }
-    if let Err(error) = check_modes(access, modes) {
-        return Some(Err(error));
+    let reason = match set_modes(access, modes) {
+        Err(error) if given.is_some() && modes.deferrable.is_none() => return Err(error),
+        // Existing scripts rely on RESET and `transaction_deferrable` to succeed at any time.
+        Err(_) => "The transaction can no longer change this mode.",
+        Ok(()) => "The mode ends with the transaction, and no statement follows in it.",
+    };
+    if access.settings.get(name)? != value {
+        let hint = format!("Specify the mode in BEGIN, or set default_{name}.");
+        access.notices.warn_once(ignored_setting(name, &value, reason).with_hint(hint));
     }
-    // Outside a transaction, ignore the mode, because it would end with this statement.
-    let has_transaction = access.transaction.open().is_some();
-    Some(if has_transaction { set_modes(access, modes) } else { Ok(()) })
+    Ok(())
 }
 
 /// Fails with 25006 in a read-only transaction, on a read replica, or while `rotabase.as_of` is set.
@@ -166,6 +166,15 @@ pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())
+}
+
+fn isolation_named(name: &str) -> Isolation {
+    match name {
+        "serializable" => Isolation::Serializable,
+        "repeatable read" => Isolation::RepeatableRead,
+        "read uncommitted" => Isolation::ReadUncommitted,
+        _ => Isolation::ReadCommitted,
+    }
 }
 
 fn isolation_name(isolation: Isolation) -> &'static str {
@@ -185,4 +194,11 @@ fn check_present(access: &Access, command: &str) -> Result<()> {
     Err(error!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} while rotabase.as_of is set")
         .with_detail("The session is reading the schedule as of a past point in time.")
         .with_hint("Run RESET rotabase.as_of first."))
+}
+
+/// Returns the error for a write that selects another scenario, which would change the schedule that it meant to leave.
+pub(crate) fn scenario_changed_by_write() -> SqlError {
+    error!(ACTIVE_SQL_TRANSACTION, "a statement that writes cannot change rotabase.scenario")
+        .with_detail("A statement uses the scenario that is selected when it starts.")
+        .with_hint("Set rotabase.scenario in an earlier statement.")
 }

@@ -21,6 +21,7 @@ use crate::state::session::submit_error::SubmitError;
 use crate::state::write_node::refusal::refusal;
 use crate::transaction::Access;
 use crate::transaction::assignments::is_assignment;
+use crate::transaction::modes::scenario_changed_by_write;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::text_limits::{check_metadata, check_rotation_name};
 use crate::transaction::time_zone_names::warn_if_ambiguous;
@@ -55,6 +56,9 @@ pub(crate) async fn submit(
 /// Refuses the commands of a statement in a scenario unless they go to a transaction in that scenario, and the reverse.
 /// Whichever path a statement takes, it then cannot change the plan from a scenario.
 fn check_destination(access: &Access) -> Result<()> {
+    if access.settings.is_leaving_scenario() {
+        return Err(scenario_changed_by_write());
+    }
     let goes_to_scenario = access.transaction.open().is_some_and(OpenTransaction::in_scenario)
         && !access.parts.are_open();
     if goes_to_scenario == access.names.in_scenario {

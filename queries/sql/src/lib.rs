@@ -12,7 +12,7 @@
 //! A text that differs from an earlier one only in its literals can skip all three stages with a [`Template`].
 //!
 //! Errors match PostgreSQL's in message, SQLSTATE, position and hint. No clause is silently ignored: unsupported syntax
-//! fails with SQLSTATE 0A000.
+//! fails with SQLSTATE 0A000, and a clause without effect has a warning in [`Remarks`].
 //!
 //! This crate does not execute plans or submit commands.
 //!
@@ -39,7 +39,10 @@ pub use bind::copy_schedule::selects_schedule;
 pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
-pub use bind::{bind, bind_arguments, bind_arguments_within, bind_with_privileges};
+pub use bind::remarks::{Remarks, SettingCall, no_effect};
+pub use bind::{
+    bind, bind_arguments, bind_arguments_within, bind_with_privileges, bind_with_remarks,
+};
 pub use bound::*;
 pub use copy_options::{
     CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleLoad,

@@ -60,6 +60,7 @@ pub(super) enum Node {
     CreateView(Box<ViewNode>),
     AlterView(Box<AlterViewNode>),
     Truncate(Box<TruncateNode>),
+    LockTable(Vec<ast::ObjectName>),
     Call(Box<ast::Function>),
     Definition(Box<DefinitionNode>),
     Utility(Utility),
@@ -78,6 +79,8 @@ pub(super) struct CopyNode {
     pub(super) from: bool,
     pub(super) options: CopyOptions,
     pub(super) schedule: ScheduleLoad,
+    /// The options that the statement specifies and that `COPY schedule` ignores.
+    pub(super) ignored_by_schedule: Vec<&'static str>,
     /// The column names of `FORCE_QUOTE`, `FORCE_NOT_NULL` and `FORCE_NULL`. The binder resolves them into `options`.
     pub(super) force: [ForceColumns; 3],
     /// `WHERE`.
@@ -259,6 +262,7 @@ impl Statement {
             Node::CreateView(_) => "CREATE VIEW",
             Node::AlterView(alter) => alter.tag,
             Node::Truncate(_) => "TRUNCATE TABLE",
+            Node::LockTable(_) => "LOCK TABLE",
             Node::Call(_) => "CALL",
             Node::Definition(definition) => match definition.definition {
                 Definition::Create { .. } => definition.kind.create,

@@ -118,8 +118,16 @@ pub enum Utility {
         /// `CASCADE`.
         cascade: bool,
     },
-    /// A statement that is accepted as a no-op: `VACUUM`, `ANALYZE`, `CHECKPOINT`, `SET CONSTRAINTS` or `LOCK TABLE` in
-    /// `ACCESS SHARE` mode. Holds the command tag.
+    /// `SET CONSTRAINTS`.
+    SetConstraints {
+        /// Whether the statement has `ALL` instead of names.
+        all: bool,
+        /// True for `DEFERRED`, false for `IMMEDIATE`.
+        deferred: bool,
+    },
+    /// `LOCK TABLE` in `ACCESS SHARE` mode.
+    LockTable,
+    /// A statement that only warns that it has no effect: `VACUUM`, `ANALYZE` or `CHECKPOINT`. Holds the command tag.
     Nothing(&'static str),
 }
 
@@ -472,6 +480,8 @@ impl Utility {
             Self::Grant(_) => "REVOKE",
             Self::GrantRole(_) => "REVOKE ROLE",
             Self::DropView { .. } => "DROP VIEW",
+            Self::SetConstraints { .. } => "SET CONSTRAINTS",
+            Self::LockTable => "LOCK TABLE",
             Self::Nothing(tag) => tag,
         }
     }

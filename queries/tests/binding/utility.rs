@@ -87,7 +87,7 @@ fn set_reset_and_show_parse_in_every_form() {
     assert_eq!(utility("SET TIME ZONE LOCAL"), set("timezone", None, false));
     assert_eq!(
         utility("SET TIME ZONE INTERVAL '+02:00' HOUR TO MINUTE"),
-        set("timezone", Some(&["INTERVAL '+02:00'"]), false)
+        set("timezone", Some(&["INTERVAL '120 minutes'"]), false)
     );
     assert_eq!(utility("SET NAMES 'UTF8'"), set("client_encoding", Some(&["UTF8"]), false));
     assert_eq!(

@@ -22,7 +22,9 @@ LISTEN planners;
 --: covers Utility::Notify
 NOTIFY planners, '{unique}';
 BEGIN;
+--: covers Utility::LockTable
 LOCK legs IN ACCESS SHARE MODE;
+--: covers Utility::SetConstraints
 SET CONSTRAINTS ALL DEFERRED;
 --: covers Bound::DeclareCursor
 DECLARE timetable SCROLL CURSOR WITH HOLD FOR SELECT * FROM legs ORDER BY departure_time;

@@ -15,6 +15,7 @@ use super::archive_options::ArchiveOptions;
 use crate::state::cluster::{NodeType, PeerOptions};
 use crate::state::env::{SystemClock, SystemRandom};
 use crate::state::replica::ReplicaOptions;
+use crate::state::session::settings::support::log_ignored_defaults;
 
 /// The maximum number of queries that run concurrently on worker threads. Further queries wait. Queries that run
 /// directly on their connection's task do not count.
@@ -158,8 +159,9 @@ impl DatabaseConfig {
         self.shards.unwrap_or(default)
     }
 
-    /// Returns the session defaults that apply when the database is opened.
+    /// Returns the session defaults that apply when the database is opened, and logs those without effect.
     pub(crate) fn session_defaults(&self) -> SessionDefaults {
+        log_ignored_defaults(&self.session_defaults);
         SessionDefaults {
             consistency: self.consistency,
             settings: self.session_defaults.clone(),

@@ -47,6 +47,7 @@ use super::watch::Watcher;
 use crate::state::blocking::blocking;
 use crate::state::replica::Replica;
 use crate::state::roles::{ObjectStore, Objects};
+use crate::state::session::settings::support::log_ignored_defaults;
 use crate::state::sqlstate;
 use crate::state::write_node::time_zones::TimeZoneCopies;
 
@@ -221,6 +222,7 @@ impl Database {
 
     /// Replaces the session defaults. Existing sessions adopt them between transactions.
     pub fn set_session_defaults(&self, defaults: SessionDefaults) {
+        log_ignored_defaults(&defaults.settings);
         let mut current = self.shared.defaults.write();
         *current = Arc::new(defaults);
         self.shared.defaults_revision.fetch_add(1, Ordering::Release);

@@ -93,6 +93,8 @@ pub(crate) struct BoundStatement {
     pub(crate) bound: Bound,
     /// The privileges that are checked before each execution.
     pub(crate) privileges: Arc<RequiredPrivileges>,
+    /// The findings of the binder that each execution reports.
+    pub(crate) remarks: Option<Arc<sql::Remarks>>,
     /// The plan that produces the rows of a query, or the input rows of a write.
     pub(crate) rows: Option<Planned>,
     /// The plan of a query with a locking clause that also returns the keys to lock.
@@ -224,6 +226,7 @@ impl BoundStatement {
         Ok(Self {
             bound,
             privileges,
+            remarks: None,
             rows,
             rows_to_lock,
             has_locking_queries,
@@ -261,6 +264,7 @@ impl BoundStatement {
             depends_on_values: false,
             bound,
             privileges: Arc::clone(&self.privileges),
+            remarks: self.remarks.clone(),
             planning_microseconds: self.planning_microseconds,
             is_large: self.is_large,
             with: Arc::clone(&self.with),

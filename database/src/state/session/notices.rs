@@ -31,9 +31,49 @@ impl From<Outcome> for TypedNotice {
     }
 }
 
+/// The value of `client_min_messages`: the lowest severity that the client receives.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum MessageLevel {
+    Debug,
+    Log,
+    #[default]
+    Notice,
+    Warning,
+    Error,
+}
+
+impl MessageLevel {
+    /// Converts a valid value of the setting.
+    pub(crate) fn named(value: &str) -> Self {
+        match value {
+            "error" => Self::Error,
+            "warning" => Self::Warning,
+            "notice" | "info" => Self::Notice,
+            "log" => Self::Log,
+            _ => Self::Debug,
+        }
+    }
+
+    /// Returns whether the client receives a notice. As in PostgreSQL, it always receives INFO.
+    pub(crate) fn admits(self, severity: Severity) -> bool {
+        match severity {
+            Severity::Info => true,
+            Severity::Warning => self <= Self::Warning,
+            Severity::Notice => self <= Self::Notice,
+            Severity::Log => self <= Self::Log,
+            Severity::Debug => self == Self::Debug,
+        }
+    }
+}
+
 /// The notices that a client has not been sent yet.
 #[derive(Debug, Default)]
-pub(crate) struct Notices(Vec<TypedNotice>);
+pub(crate) struct Notices {
+    /// Each notice with the level at which it was queued. A `SET LOCAL` can end before the notice is sent.
+    queue: Vec<(TypedNotice, MessageLevel)>,
+    /// The level for new notices.
+    pub(crate) level: MessageLevel,
+}
 
 impl Notices {
     /// Queues a notice, or drops it if the queue is full.
@@ -43,8 +83,8 @@ impl Notices {
 
     /// Like [`Self::add`], for a notice that may have an outcome.
     pub(crate) fn push(&mut self, notice: TypedNotice) {
-        if self.0.len() < NOTICES_MAX {
-            self.0.push(notice);
+        if self.queue.len() < NOTICES_MAX {
+            self.queue.push((notice, self.level));
         }
     }
 
@@ -52,7 +92,7 @@ impl Notices {
     pub(crate) fn add_warnings_first(&mut self, notices: Vec<TypedNotice>) {
         let is_warning = |it: &TypedNotice| it.notice.severity == Severity::Warning;
         let mut space = NOTICES_MAX
-            .saturating_sub(self.0.len() + notices.iter().filter(|it| is_warning(it)).count());
+            .saturating_sub(self.queue.len() + notices.iter().filter(|it| is_warning(it)).count());
         for notice in notices {
             if is_warning(&notice) || space > 0 {
                 space -= usize::from(!is_warning(&notice));
@@ -74,9 +114,16 @@ impl Notices {
         self.add(Severity::Warning, SqlError::new(state, message));
     }
 
+    /// Queues a warning unless one with the same message is still queued.
+    pub(crate) fn warn_once(&mut self, warning: SqlError) {
+        if !self.queue.iter().any(|(it, _)| it.notice.error.message == warning.message) {
+            self.add(Severity::Warning, warning);
+        }
+    }
+
     /// Returns the number of queued notices.
     pub(crate) fn count(&self) -> usize {
-        self.0.len()
+        self.queue.len()
     }
 
     /// Drops the notices after the first `count` if `error` reports a used idempotency key. They describe a repeated
@@ -89,11 +136,17 @@ impl Notices {
 
     /// Drops the notices after the first `count`.
     pub(crate) fn discard_since(&mut self, count: usize) {
-        self.0.truncate(count);
+        self.queue.truncate(count);
     }
 
     /// Removes and returns all queued notices.
     pub(crate) fn take(&mut self) -> Vec<TypedNotice> {
-        std::mem::take(&mut self.0)
+        self.queue.drain(..).map(|(notice, _)| notice).collect()
+    }
+
+    /// Removes all queued notices, and returns those that `client_min_messages` admits.
+    pub(crate) fn take_admitted(&mut self) -> Vec<Notice> {
+        let admitted = self.queue.drain(..).filter(|(it, level)| level.admits(it.notice.severity));
+        admitted.map(|(it, _)| it.notice).collect()
     }
 }

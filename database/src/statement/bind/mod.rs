@@ -60,8 +60,12 @@ impl BindingNames {
         now: impl Fn() -> i64,
     ) -> Result<Arc<BoundStatement>> {
         let Self { catalog, generation, settings } = self;
-        let bound = sql::bind_with_privileges(catalog, settings, statement, declared, budget)?;
-        BoundStatement::new(bound, settings, *generation, declared, budget, now).map(Arc::new)
+        let (bound, privileges, remarks) =
+            sql::bind_with_remarks(catalog, settings, statement, declared, budget)?;
+        let mut planned =
+            BoundStatement::new((bound, privileges), settings, *generation, declared, budget, now)?;
+        planned.remarks = remarks;
+        Ok(Arc::new(planned))
     }
 }
 

@@ -33,6 +33,9 @@ use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_newest};
 /// The rows that a statement has locked.
 pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;
 
+/// The rows that a query has locked, each with whether the lock is shared.
+type HeldLocks = BTreeSet<(Row<Schedule>, bool)>;
+
 /// A lock that a query needs, with the index of the row's table in the locking clause and the row's key.
 struct WantedLock {
     lock: RowLock<Schedule>,
@@ -106,7 +109,7 @@ async fn lock_and_read(
         )?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
-    let (mut locked, mut input) = (LockedRows::new(), WriteInput::new(access));
+    let (mut locked, mut input) = (HeldLocks::new(), WriteInput::new(access));
     loop {
         let replanned;
         let planned = if let Some(plan) = own_plan.filter(|_| others.iter().all(Vec::is_empty)) {
@@ -136,23 +139,14 @@ async fn lock_and_read(
             note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
             return Ok(rows);
         }
-        let waits = locking.wait == LockWait::Wait;
-        let locks = wanted.iter().map(|wanted| wanted.lock.clone()).collect();
-        let busy = lock_rows(access, locks, waits, statement).await?;
-        if let (Some(first), LockWait::Fail) = (busy.first(), locking.wait) {
-            let table = locking.tables[wanted[*first].table].target.table();
-            bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
+        let skipped = take_locks(access, &locking.tables, &wanted, statement).await?;
+        for row in &skipped {
+            others[row.table].push(row.key.clone());
         }
-        for number in &busy {
-            others[wanted[*number].table].push(wanted[*number].key.clone());
-        }
-        if busy.is_empty() {
-            if waits {
-                wait_for_writers(access, &wanted, statement).await?;
-            }
-            locked.extend(wanted.into_iter().map(|wanted| wanted.lock.row));
+        if skipped.is_empty() {
+            locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
             read_newest(access, statement).await?;
-            if !have_changed(access, &locked, &context.snapshot)? {
+            if !have_changed(access, locked.iter().map(|(row, _)| row), &context.snapshot)? {
                 note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
                 return Ok(rows);
             }
@@ -160,10 +154,38 @@ async fn lock_and_read(
     }
 }
 
+/// Takes each lock with the [`LockWait`] of its table, or returns the rows to skip. `SKIP LOCKED` comes first, so that a
+/// skipped row causes neither an error nor a wait.
+async fn take_locks<'w>(
+    access: &mut Access,
+    tables: &[LockedTable],
+    wanted: &'w [WantedLock],
+    statement: &running::Statement,
+) -> Result<Vec<&'w WantedLock>> {
+    for wait in [LockWait::Skip, LockWait::Fail, LockWait::Wait] {
+        let group: Vec<_> = wanted.iter().filter(|it| tables[it.table].wait == wait).collect();
+        if group.is_empty() {
+            continue;
+        }
+        let locks = group.iter().map(|wanted| wanted.lock.clone()).collect();
+        let busy = lock_rows(access, locks, wait == LockWait::Wait, statement).await?;
+        match (busy.first(), wait) {
+            (Some(first), LockWait::Fail) => {
+                let table = tables[group[*first].table].target.table();
+                bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
+            }
+            (Some(_), _) => return Ok(busy.iter().map(|number| group[*number]).collect()),
+            (None, LockWait::Wait) => wait_for_writers(access, &group, statement).await?,
+            (None, _) => {}
+        }
+    }
+    Ok(Vec::new())
+}
+
 /// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
 async fn wait_for_writers(
     access: &Access,
-    locked: &[WantedLock],
+    locked: &[&WantedLock],
     statement: &running::Statement,
 ) -> Result<()> {
     let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
@@ -239,11 +261,15 @@ pub(crate) async fn lock_written(
         lock_rows(access, wanted, true, statement).await?;
         read_newest(access, statement).await?;
     }
-    have_changed(access, locked, before)
+    have_changed(access, locked.iter(), before)
 }
 
 /// Returns whether the aggregate of any of `rows` has changed since the snapshot `before`.
-fn have_changed(access: &mut Access, rows: &LockedRows, before: &Snapshot) -> Result<bool> {
+fn have_changed<'r>(
+    access: &mut Access,
+    rows: impl Iterator<Item = &'r Row<Schedule>>,
+    before: &Snapshot,
+) -> Result<bool> {
     let now = read_snapshot(access)?;
     for (aggregate, _) in rows {
         if now.version(aggregate)? != before.version(aggregate)? {
@@ -257,13 +283,16 @@ fn have_changed(access: &mut Access, rows: &LockedRows, before: &Snapshot) -> Re
 fn rows_to_lock(
     tables: &[LockedTable],
     rows: &[Vec<Datum>],
-    locked: &LockedRows,
+    locked: &HeldLocks,
 ) -> Result<Vec<WantedLock>> {
     let (mut wanted, mut seen) = (Vec::new(), BTreeSet::new());
     for values in rows {
         for (index, table) in tables.iter().enumerate() {
             let Some(row) = table.row(values)? else { continue };
-            if !locked.contains(&row) && seen.insert(row) {
+            // A self-join can need one row in several modes.
+            if !locked.contains(&(row, table.shared))
+                && seen.insert((row, table.shared, table.wait))
+            {
                 let lock = RowLock { row, shared: table.shared };
                 wanted.push(WantedLock { lock, table: index, key: table.key(values).clone() });
             }

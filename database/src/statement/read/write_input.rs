@@ -66,7 +66,7 @@ pub(crate) async fn wait_for_time_zones_if_eventual(
 /// implicit transaction follow.
 pub(crate) fn may_write_later(access: &Access, continues: bool) -> bool {
     let txn = access.transaction.open();
-    txn.is_some_and(|txn| !txn.modes.read_only && (continues || !txn.implicit))
+    txn.is_some_and(|txn| !txn.stays_read_only() && (continues || !txn.implicit))
 }
 
 /// Gives a REPEATABLE READ or SERIALIZABLE transaction that [may write later](may_write_later) its snapshot, with every

@@ -8,6 +8,7 @@ use super::roles::{require_role_admin, role_name};
 use crate::state::node::is_database_name;
 use crate::state::roles::{Objects, PUBLIC_ROLE, Role};
 use crate::state::session::running;
+use crate::state::session::settings::support::initial_value_warning;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::transaction::Access;
 
@@ -91,7 +92,7 @@ enum CheckedChange {
     ResetAll { superuser: bool },
 }
 
-fn checked(access: &Access, change: &DefaultsChange) -> Result<CheckedChange> {
+fn checked(access: &mut Access, change: &DefaultsChange) -> Result<CheckedChange> {
     let (name, value) = match change {
         DefaultsChange::Set(name, values) => (name, SessionSettings::joined(name, values)),
         DefaultsChange::FromCurrent(name) => (name, access.settings.get(name)?.to_owned()),
@@ -105,5 +106,8 @@ fn checked(access: &Access, change: &DefaultsChange) -> Result<CheckedChange> {
     };
     access.names.check_may_set(name)?;
     check_default(name, &value, &access.settings.shared())?;
+    if let Some(warning) = initial_value_warning(name, &value, &access.settings.shared()) {
+        access.notices.warn_once(warning);
+    }
     Ok(CheckedChange::Set(name.clone(), value))
 }

@@ -1,52 +1,96 @@
-//! SET and SHOW.
+//! SET, RESET, `set_config` and SHOW.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail};
-use rotabase_queries::exec::Batch;
+use rotabase_queries::exec::{Batch, RequestedSetting};
 use rotabase_queries::plan::OutputColumn;
-use rotabase_queries::sql::{Set, Utility};
+use rotabase_queries::sql::{Set, Utility, no_effect};
 use rotabase_queries::types::{Datum, PgType};
 
 use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::running;
-use crate::state::session::settings::SessionSettings;
+use crate::state::session::settings::support::{
+    applies_within_statement, ignored_setting, is_transaction_mode, value_warning,
+};
+use crate::state::session::settings::{IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised};
 use crate::transaction::Access;
+use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::{follow_defaults, set_mode};
 
-pub(crate) fn set(access: &mut Access, set: &Set) -> Result<()> {
-    if let Some([value]) = set.values.as_deref()
-        && let Some(done) = set_mode(access, &set.name, value)
-    {
-        return done;
-    }
-    if set.local && !access.settings.in_transaction() {
+/// Executes SET.
+pub(crate) fn set(access: &mut Access, Set { name, values, local }: &Set) -> Result<()> {
+    if *local && !access.settings.in_transaction() && !is_transaction_mode(name) {
         access.notices.warn(
             SqlState::NO_ACTIVE_SQL_TRANSACTION,
             "SET LOCAL can only be used in transaction blocks",
         );
         return Ok(());
     }
-    access.names.check_may_set(&set.name)?;
-    if let Some([value]) = set.values.as_deref() {
-        access.names.check_identity(&set.name, value)?;
+    access.names.check_may_set(name)?;
+    let value = values.as_ref().map(|values| SessionSettings::joined(name, values));
+    change(access, name, value.as_deref(), *local)
+}
+
+/// Applies a call of `set_config` after its statement.
+pub(crate) fn set_config(access: &mut Access, requested: RequestedSetting) -> Result<()> {
+    let RequestedSetting { name, value, local } = requested;
+    if !local || access.settings.in_transaction() {
+        access.names.check_may_set(&name)?;
+        return change(access, &name, value.as_deref(), local);
     }
-    match &set.values {
-        None if set.local => access.settings.reset_local(&set.name),
-        None => access.settings.reset(&set.name),
-        Some(values) => {
-            let value = SessionSettings::joined(&set.name, values);
-            if set.local {
-                access.settings.set_local(&set.name, &value)
-            } else {
-                access.settings.set_for_session(&set.name, &value)
+    if name == IDEMPOTENCY_KEY && value.as_ref().is_some_and(|key| !key.is_empty()) {
+        warn_if_unused(access);
+    } else if !applies_within_statement(&name)
+        && access.settings.get(&name).ok() != value.as_deref()
+    {
+        let reason =
+            "The value applies from the next statement, but the transaction ends with this one.";
+        let warning = no_effect(&format!("local set_config of \"{name}\""), reason);
+        access.notices.warn_once(warning.with_hint("Run BEGIN first."));
+    }
+    Ok(())
+}
+
+/// Changes a setting, or resets it if `value` is `None`. Warns if the new value has no effect.
+pub(crate) fn change(
+    access: &mut Access,
+    name: &str,
+    value: Option<&str>,
+    local: bool,
+) -> Result<()> {
+    match value {
+        _ if is_transaction_mode(name) => return set_mode(access, name, value),
+        None if local => access.settings.reset_local(name)?,
+        None => access.settings.reset(name)?,
+        Some(value) if is_fixed(name) => {
+            // Only the built-in default is valid, which can differ from this server's value.
+            if normalised(name, value, &access.settings.shared())? != access.settings.get(name)? {
+                access.notices.warn_once(ignored_setting(name, value, "The setting is read-only."));
             }
         }
-    }?;
+        Some(value) => assign(access, name, value, local)?,
+    }
     follow_defaults(access);
+    Ok(())
+}
+
+fn assign(access: &mut Access, name: &str, value: &str, local: bool) -> Result<()> {
+    access.names.check_identity(name, value)?;
+    if local {
+        access.settings.set_local(name, value)?;
+    } else {
+        access.settings.set_for_session(name, value)?;
+    }
+    let value = access.settings.get(name)?;
+    if name == "log_connections" {
+        access.notices.warn_once(ignored_setting(name, value, "The session is already connected."));
+    } else if let Some(warning) = value_warning(name, value) {
+        access.notices.warn_once(warning);
+    }
     Ok(())
 }
 

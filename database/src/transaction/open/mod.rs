@@ -66,7 +66,7 @@ const EVENTS_FOLDED_INLINE_MAX: usize = 64;
 pub(crate) struct Modes {
     pub(crate) isolation: Isolation,
     pub(crate) read_only: bool,
-    /// Accepted for compatibility, and has no effect.
+    /// Only shown. A read-only transaction never has a serialization failure, which is all that DEFERRABLE promises.
     pub(crate) deferrable: bool,
 }
 
@@ -109,6 +109,8 @@ struct Savepoint {
     /// The number of deferred commands when the savepoint was set.
     deferred: usize,
     lost_update: Option<Conflict>,
+    /// The mode to restore. As in PostgreSQL, READ ONLY ends with the savepoint in which it was set.
+    read_only: bool,
     before: SavepointState,
 }
 
@@ -432,6 +434,7 @@ impl OpenTransaction {
             events: self.draft.events().len(),
             deferred: self.deferred.len(),
             lost_update: self.lost_update,
+            read_only: self.modes.read_only,
             before,
         });
         Ok(())
@@ -440,7 +443,15 @@ impl OpenTransaction {
     /// Removes a savepoint and all later ones. Returns whether it existed.
     pub(crate) fn release(&mut self, name: &str) -> bool {
         let found = self.savepoints.iter().rposition(|it| it.name == name);
-        found.map(|at| self.savepoints.truncate(at)).is_some()
+        let Some(at) = found else { return false };
+        self.modes.read_only = self.savepoints[at].read_only;
+        self.savepoints.truncate(at);
+        true
+    }
+
+    /// Returns whether the transaction is read-only, even after its savepoints have ended.
+    pub(crate) fn stays_read_only(&self) -> bool {
+        self.savepoints.first().map_or(self.modes.read_only, |it| it.read_only)
     }
 
     /// Discards the events since a savepoint. Returns the session state to restore, or `None` if the savepoint does not
@@ -448,6 +459,7 @@ impl OpenTransaction {
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
+        self.modes.read_only = self.savepoints[at].read_only;
         let (events, before) = (self.savepoints[at].events, self.savepoints[at].before.clone());
         let deferred = self.savepoints[at].deferred;
         self.lost_update = self.savepoints[at].lost_update;

@@ -56,7 +56,7 @@ impl OpenTransaction {
     /// inspection, and in an implicit transaction below SERIALIZABLE, whose statements were sent before the client saw
     /// any result.
     fn records_reads(&self) -> bool {
-        let may_write = !self.modes.read_only || self.has_written();
+        let may_write = !self.stays_read_only() || self.has_written();
         may_write
             && !self.in_scenario()
             && self.inspected.is_none()

@@ -12,6 +12,7 @@ use rotabase_values::functions::row_fields::RowFields;
 use super::parameters::Parameters;
 use super::privileges::PrivilegeRecorder;
 use super::query::with_queries::WithQueries;
+use super::remarks::RemarkRecorder;
 use super::scope::{Clause, Level, Scopes};
 use super::slots::Slots;
 use super::text::StatementText;
@@ -30,6 +31,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) budget: &'a PlanningBudget,
     /// The number of queries that enclose the one being bound.
     pub(crate) enclosing_queries: usize,
+    /// Records the clauses that have no effect.
+    pub(crate) remarks: RemarkRecorder,
     /// The statement text, for error positions.
     pub(crate) text: StatementText,
     pub(crate) parameters: Parameters,
@@ -88,6 +91,7 @@ impl<'a> Binder<'a> {
             settings,
             budget,
             enclosing_queries: 0,
+            remarks: RemarkRecorder::default(),
             text,
             parameters: Parameters::default(),
             slots: None,

@@ -87,6 +87,10 @@ impl Binder<'_> {
                 "Valid options are FORMAT, DELIMITER, ENCODING, TIME_MODE, DATE_ORDER, CARRIER, DATE, PERIOD, LAYOUT, ON_CONFLICT, ON_ERROR, ON_AMBIGUITY, and those of COPY ssim and COPY schedule_messages.",
             );
         }
+        for option in &node.ignored_by_schedule {
+            let reason = "COPY schedule finds the header itself, and reads empty cells as null.";
+            self.remarks.ignore(&format!("COPY option {option}"), reason);
+        }
         let mut schedule = node.schedule.clone();
         // The older syntax has no `FORMAT`.
         schedule.format =

@@ -11,11 +11,13 @@ mod definition;
 mod expression;
 mod fuzzy;
 mod hints;
+mod lock_table;
 mod names;
 mod parameters;
 pub(crate) mod privileges;
 mod procedure;
 pub(crate) mod query;
+pub(crate) mod remarks;
 mod scope;
 pub(crate) mod slots;
 mod subscribe;
@@ -32,6 +34,7 @@ use parameters::Parameters;
 use privileges::RequiredPrivileges;
 use query::lock_marker::with_locking;
 use query::with_queries::WithContext;
+use remarks::Remarks;
 use rotabase_executor::budget::PlanningBudget;
 use rotabase_executor::exec::Settings;
 use rotabase_executor::plan::references::has_subquery;
@@ -76,6 +79,18 @@ pub fn bind_with_privileges(
     declared: &[PgType],
     budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges)> {
+    let (bound, required, _) = bind_with_remarks(catalog, settings, statement, declared, budget)?;
+    Ok((bound, required))
+}
+
+/// Binds a statement as [`bind_with_privileges`] does. Also returns the remarks that each execution must report.
+pub fn bind_with_remarks(
+    catalog: &Catalog,
+    settings: &Settings,
+    statement: &Statement,
+    declared: &[PgType],
+    budget: &PlanningBudget,
+) -> Result<(Bound, RequiredPrivileges, Option<Arc<Remarks>>)> {
     budget.note_work(statement.text().len());
     budget.check_interrupt()?;
     let text = StatementText::of(&statement.source.positions);
@@ -84,14 +99,15 @@ pub fn bind_with_privileges(
     for name in &statement.database_qualified {
         binder.check_database(&name[0], name)?;
     }
-    let recorder = binder.view.privileges.clone();
+    let (recorder, remarks) = (binder.view.privileges.clone(), binder.remarks.clone());
     let bound = bind_node(binder, &statement.node, &statement.source)?;
     let required = recorder.finish(&bound);
-    Ok((bound, required))
+    let remarks = remarks.finish(&bound, &required);
+    Ok((bound, required, remarks))
 }
 
 /// Binds a statement as [`bind_with_privileges`] does, with slots in place of the literals that may vary. Returns `None`
-/// on any error.
+/// on any error, and for a statement with [`Remarks`].
 pub(super) fn bind_with_slots(
     catalog: &Catalog,
     settings: &Settings,
@@ -103,10 +119,10 @@ pub(super) fn bind_with_slots(
     let mut slots = Slots::new(positions, shape);
     let mut binder = Binder::new(catalog, settings, budget, StatementText::of(positions));
     (binder.parameters, binder.slots) = (Parameters::forbidden(), Some(&mut slots));
-    let recorder = binder.view.privileges.clone();
+    let (recorder, remarks) = (binder.view.privileges.clone(), binder.remarks.clone());
     let bound = bind_node(binder, &statement.node, &statement.source).ok()?;
     let required = recorder.finish(&bound);
-    Some(((bound, required), slots))
+    remarks.finish(&bound, &required).is_none().then_some(((bound, required), slots))
 }
 
 /// Binds the arguments of an `EXECUTE` and coerces them to the prepared statement's parameter types. The resulting
@@ -182,6 +198,7 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
         Node::Utility(utility) => Ok(Bound::Utility(utility.clone())),
         Node::AlterView(alter) => binder.bind_alter_view(alter),
         Node::Truncate(truncate) => binder.bind_truncate(truncate),
+        Node::LockTable(names) => binder.bind_lock_table(names),
         Node::Call(function) => binder.bind_call_statement(function),
         Node::Definition(definition) => binder.bind_definition(definition),
         Node::Query(query) => match &*query.body {

@@ -20,6 +20,12 @@ impl Binder<'_> {
         let FunctionArguments::List(list) = &function.args else {
             return Err(syntax("syntax error"));
         };
+        if list.duplicate_treatment == Some(ast::DuplicateTreatment::Distinct)
+            || !list.clauses.is_empty()
+        {
+            self.remarks
+                .ignore("a clause in the arguments of CALL", "A procedure is not an aggregate.");
+        }
         let name = self.call_name(&function.name)?;
         let level = Level::new(Namespace::default(), Clause::Call);
         let bind = |binder: &mut Self| binder.bind_procedure(&name, list);

@@ -85,9 +85,22 @@ pub(crate) fn copy(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     }
     let (mut schedule, has_delimiter) =
         (std::mem::take(&mut raw.schedule), raw.delimiter.is_some());
+    let ignored = [
+        (raw.header == Some(CopyHeader::None)).then_some("HEADER false"),
+        raw.null.as_ref().is_some_and(|it| !it.is_empty()).then_some("NULL"),
+    ];
+    let ignored_by_schedule = ignored.into_iter().flatten().collect();
     let (options, force) = check(raw, from)?;
     schedule.delimiter = has_delimiter.then_some(options.delimiter);
-    Ok(Node::Copy(Box::new(CopyNode { subject, from, options, schedule, force, predicate })))
+    Ok(Node::Copy(Box::new(CopyNode {
+        subject,
+        from,
+        options,
+        schedule,
+        ignored_by_schedule,
+        force,
+        predicate,
+    })))
 }
 
 /// Parses the table and column list, or the parenthesised statement, of a `COPY`.

@@ -5,21 +5,21 @@ use rotabase_values::error::Result;
 
 use super::token_cursor::TokenCursor;
 use super::view::unsupported_statement;
-use crate::utility::Utility;
+use crate::statement::Node;
 
 /// Parses `LOCK [TABLE] [ONLY] names IN ACCESS SHARE MODE [NOWAIT]`. Other lock modes are not supported.
-pub(super) fn lock(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
+pub(super) fn lock(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     let start = cursor.clone();
     cursor.expect("lock")?;
     cursor.take("table");
-    cursor.list(|cursor| {
+    let names = cursor.list(|cursor| {
         cursor.take("only");
-        cursor.qualified_name()
+        cursor.object_name()
     })?;
     if !cursor.take_all(&["in", "access", "share", "mode"]) {
         return Err(unsupported_statement(&start));
     }
     cursor.take("nowait");
     cursor.expect_end()?;
-    Ok(Utility::Nothing("LOCK TABLE"))
+    Ok(Node::LockTable(names))
 }

@@ -96,9 +96,12 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement
         let node = parse_statement(cursor.clone(), &source)
             .map_err(|error| unsupported::reclassify(error, tokens, &lexed.positions))?;
         let database_qualified = match node {
-            Node::Utility(Utility::Grant(_) | Utility::DropView { .. } | Utility::Nothing(_)) => {
-                cursor.three_part_names()
-            }
+            Node::Utility(
+                Utility::Grant(_)
+                | Utility::DropView { .. }
+                | Utility::Nothing(_)
+                | Utility::SetConstraints { .. },
+            ) => cursor.three_part_names(),
             _ => Vec::new(),
         };
         statements.push(Statement { node, source, database_qualified });
@@ -135,7 +138,7 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
         "execute" => cursor::execute(&mut cursor, source),
         "deallocate" => cursor::deallocate(&mut cursor).map(Node::Utility),
         "listen" | "unlisten" | "notify" => setting::notification(&mut cursor).map(Node::Utility),
-        "lock" => lock::lock(&mut cursor).map(Node::Utility),
+        "lock" => lock::lock(&mut cursor),
         "grant" | "revoke" => role::grant(&mut cursor).map(Node::Utility),
         "create" | "alter" | "drop" => definition(&mut cursor, source),
         "comment" => alter_view::comment(&mut cursor),

@@ -1,7 +1,9 @@
 //! Parses statements for settings (`SET`, `RESET`, `SHOW`, `DISCARD`), notifications (`LISTEN`, `NOTIFY`, `UNLISTEN`)
 //! and maintenance (`CHECKPOINT`, `VACUUM`, `ANALYZE`).
 
+use rotabase_values::datetime::{IntervalStyle, interval};
 use rotabase_values::error::Result;
+use rotabase_values::typmod::IntervalFields;
 use sqlparser::tokenizer::Token;
 
 use super::token_cursor::TokenCursor;
@@ -69,13 +71,12 @@ fn dotted_name(cursor: &mut TokenCursor<'_>) -> Result<String> {
 
 fn set(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     if cursor.take("constraints") {
-        if !cursor.take("all") {
+        let all = cursor.take("all");
+        if !all {
             cursor.list(TokenCursor::qualified_name)?;
         }
-        if cursor.take_one_of(&["deferred", "immediate"]).is_none() {
-            return Err(cursor.error());
-        }
-        return Ok(Utility::Nothing("SET CONSTRAINTS"));
+        let mode = cursor.take_one_of(&["deferred", "immediate"]).ok_or_else(|| cursor.error())?;
+        return Ok(Utility::SetConstraints { all, deferred: mode == "deferred" });
     }
     if cursor.take("transaction") {
         if cursor.is_word("snapshot") {
@@ -168,12 +169,20 @@ fn time_zone(cursor: &mut TokenCursor<'_>) -> Result<Option<Vec<String>>> {
     if !cursor.take("interval") {
         return Ok(Some(vec![value(cursor)?]));
     }
-    let interval = cursor.string()?;
-    if cursor.take("hour") && cursor.take("to") {
-        cursor.expect("minute")?;
+    let mut text = cursor.string()?;
+    if cursor.take("hour") {
+        let last = cursor.take_all(&["to", "minute"]).then_some("minute");
+        let fields = IntervalFields::from_names("hour", last).ok_or_else(|| cursor.error())?;
+        // The session rejects a text that is no interval, or that has days or months.
+        if let Ok(offset) = interval::read(&text, fields, IntervalStyle::default())
+            && (offset.months, offset.days) == (0, 0)
+        {
+            let minutes = offset.microseconds / 60_000_000;
+            text = format!("{} minutes", if last.is_some() { minutes } else { minutes / 60 * 60 });
+        }
     }
     // Keep the value as `INTERVAL '..'` text, as PostgreSQL does.
-    Ok(Some(vec![format!("INTERVAL '{interval}'")]))
+    Ok(Some(vec![format!("INTERVAL '{text}'")]))
 }
 
 fn word_or_string(cursor: &mut TokenCursor<'_>) -> Result<String> {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::catalog::SettingRow;
 use rotabase_queries::catalog::setting_unit::SettingUnit;
 
+use super::support::Support;
 use super::table::{SETTINGS, Setting, SettingKind, display_name, is_for_superusers};
 use super::{SessionSettings, find};
 
@@ -54,7 +55,7 @@ impl SessionSettings {
     pub(crate) fn rows(&self) -> Vec<[String; 3]> {
         let row = |it: &Setting| {
             let value = self.shared.all.get(it.name).cloned().unwrap_or_default();
-            [display_name(it.name).to_owned(), value, it.description.to_owned()]
+            [display_name(it.name).to_owned(), value, description(it)]
         };
         SETTINGS.iter().map(row).collect()
     }
@@ -66,6 +67,13 @@ impl SessionSettings {
             .iter()
             .find(|it| it.name == name)
             .map_or(name.clone(), |it| display_name(it.name).to_owned())
+    }
+}
+
+fn description(setting: &Setting) -> String {
+    match setting.support {
+        Support::Partial { reason, .. } => format!("{} {reason}", setting.description),
+        Support::Full => setting.description.to_owned(),
     }
 }
 
@@ -93,7 +101,7 @@ pub(crate) fn catalog_rows() -> Vec<SettingRow> {
         };
         SettingRow {
             name: display_name(it.name).to_owned(),
-            description: it.description.to_owned(),
+            description: description(it),
             kind,
             unit: match it.kind {
                 SettingKind::Milliseconds(_) => Some(SettingUnit::Milliseconds),

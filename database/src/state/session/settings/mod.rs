@@ -7,6 +7,7 @@
 mod described;
 mod idempotency_key;
 mod reverted_scenario;
+pub(crate) mod support;
 mod table;
 mod value;
 
@@ -32,9 +33,11 @@ use table::{SETTINGS, Setting, SettingKind, display_name};
 use value::{bad_value, normalise, search_path};
 
 use super::api::{Logged, StatementLog};
+use super::notices::MessageLevel;
 use crate::state::node::Consistency;
 
-const SCENARIO: &str = "rotabase.scenario";
+/// The name of the setting that selects the scenario.
+pub(crate) const SCENARIO: &str = "rotabase.scenario";
 
 /// The settings of one session.
 #[derive(Clone, Debug)]
@@ -48,6 +51,7 @@ pub(crate) struct SessionSettings {
     replaced: BTreeMap<String, String>,
     statement_timeout: Option<Duration>,
     log: StatementLog,
+    message_level: MessageLevel,
     consistency: Consistency,
     read_after: Option<Positions>,
     read_after_catalog: u64,
@@ -107,6 +111,7 @@ impl SessionSettings {
             replaced: BTreeMap::new(),
             statement_timeout: None,
             log: StatementLog::default(),
+            message_level: MessageLevel::default(),
             consistency: Consistency::Session,
             read_after: None,
             read_after_catalog: 0,
@@ -221,6 +226,12 @@ impl SessionSettings {
         self.scenario.as_deref()
     }
 
+    /// Returns whether the running statement has selected another scenario with `set_config`.
+    pub(crate) fn is_leaving_scenario(&self) -> bool {
+        let requested = self.shared.requested.value(SCENARIO);
+        requested.is_some_and(|it| it != self.scenario().unwrap_or_default())
+    }
+
     /// Sets whether statements are kept from changing the current value of `rotabase.scenario`.
     pub(crate) fn pin_scenario(&mut self, is_pinned: bool) {
         self.pinned_scenario = is_pinned.then(|| self.scenario.clone().unwrap_or_default());
@@ -248,9 +259,7 @@ impl SessionSettings {
         let name = name.to_ascii_lowercase();
         self.replaced.remove(&name);
         match self.defaults.get(&name).cloned() {
-            Some(value) if find(&name).is_ok_and(|it| matches!(it.kind, SettingKind::Fixed)) => {
-                drop(value);
-            }
+            Some(_) if is_fixed(&name) => {}
             Some(value) => self.assign(&name, &value)?,
             None if self.shared.all.contains_key(&name) => self.store(&name, String::new()),
             None => return Err(unknown(&name)),
@@ -260,11 +269,11 @@ impl SessionSettings {
 
     /// Executes `RESET ALL`.
     pub(crate) fn reset_all(&mut self) -> Result<()> {
-        // RESET ALL does not change the session's role or authorization.
+        // RESET ALL does not change the session's role or authorization, or the transaction's modes.
         let is_other = |name: &&String| match name.as_str() {
             "role" | "session_authorization" => false,
             SCENARIO => self.pinned_scenario.is_none(),
-            _ => true,
+            name => !support::is_transaction_mode(name),
         };
         let names: Vec<String> = self.shared.all.keys().filter(is_other).cloned().collect();
         names.iter().try_for_each(|name| self.reset(name))
@@ -369,6 +378,11 @@ impl SessionSettings {
     /// Returns the settings for statement logging.
     pub(crate) fn statement_log(&self) -> StatementLog {
         self.log
+    }
+
+    /// `client_min_messages`.
+    pub(crate) fn message_level(&self) -> MessageLevel {
+        self.message_level
     }
 
     /// Whether a setting is `on`.
@@ -484,9 +498,8 @@ impl SessionSettings {
             "search_path" => {
                 Arc::make_mut(&mut self.shared).search_path = search_path(value, &self.shared.user);
             }
-            "statement_timeout" => {
-                self.statement_timeout = duration(value).filter(|it| !it.is_zero());
-            }
+            "statement_timeout" => self.statement_timeout = timeout(value),
+            "client_min_messages" => self.message_level = MessageLevel::named(value),
             name if name.starts_with("log_") => self.parse_log(name, value),
             "rotabase.consistency" => {
                 self.consistency = match value {
@@ -546,6 +559,16 @@ impl SessionSettings {
 fn duration(value: &str) -> Option<Duration> {
     let read = read_integer(value, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().map(Duration::from_millis)
+}
+
+/// Like [`duration`], but also returns `None` for 0, which disables a timeout.
+fn timeout(value: &str) -> Option<Duration> {
+    duration(value).filter(|it| !it.is_zero())
+}
+
+/// Returns whether a setting is read-only.
+pub(crate) fn is_fixed(name: &str) -> bool {
+    find(name).is_ok_and(|it| matches!(it.kind, SettingKind::Fixed))
 }
 
 /// Returns the canonical form of a setting's value. The value of an unknown setting is returned unchanged.

@@ -1,6 +1,11 @@
 //! The definition of every session setting: its name, default, type and description. [`super`] holds a session's
 //! values.
 
+use super::support::{
+    ALWAYS_MET, BACKSLASH_QUOTE, CURRENCY, DEADLOCKS, DURABILITY, ENGLISH, ERRORS, KEEPALIVES,
+    MEMORY, NUMERIC_LOCALES, PLANNER, QUOTING, STORAGE, Support, TEXT_SEARCH, TRACKING,
+};
+
 /// The name of the setting that holds the idempotency key.
 pub(crate) const IDEMPOTENCY_KEY: &str = "rotabase.idempotency_key";
 
@@ -51,6 +56,7 @@ pub(super) struct Setting {
     /// Whether changes are reported to the client with a ParameterStatus message.
     pub(super) reported: bool,
     pub(super) description: &'static str,
+    pub(super) support: Support,
 }
 
 /// The settings that only a superuser may change, because other roles could use them to evade logging.
@@ -70,6 +76,7 @@ pub(crate) fn is_for_superusers(name: &str) -> bool {
 /// The schema that contains the server's monitoring views.
 pub(super) const SERVER_SCHEMA: &str = "rotabase";
 
+/// Defines a setting that takes effect, or a read-only one.
 const fn setting(
     name: &'static str,
     default: &'static str,
@@ -77,11 +84,19 @@ const fn setting(
     reported: bool,
     description: &'static str,
 ) -> Setting {
-    Setting { name, default, kind, reported, description }
+    Setting { name, default, kind, reported, description, support: Support::Full }
 }
 
-/// The description of settings that exist only so that PostgreSQL clients can set or read them.
-const COMPATIBILITY: &str = "Accepted for compatibility with PostgreSQL.";
+/// Defines a setting that no code reads, and that exists only so that PostgreSQL clients can set or show it.
+const fn accepted(
+    name: &'static str,
+    default: &'static str,
+    kind: SettingKind,
+    support: Support,
+) -> Setting {
+    let description = "Accepted for compatibility with PostgreSQL.";
+    Setting { name, default, kind, reported: false, description, support }
+}
 
 const ISOLATION: &[&str] =
     &["serializable", "repeatable read", "read committed", "read uncommitted"];
@@ -99,13 +114,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         true,
         "Application name reported in logs and in event metadata.",
     ),
-    setting("array_nulls", "on", SettingKind::Word(&["on"]), false, COMPATIBILITY),
-    setting(
+    accepted("array_nulls", "on", SettingKind::Word(&["on"]), ALWAYS_MET),
+    accepted(
         "backslash_quote",
         "safe_encoding",
         SettingKind::Word(&["safe_encoding", "on", "off"]),
-        false,
-        COMPATIBILITY,
+        BACKSLASH_QUOTE,
     ),
     setting("block_size", "8192", SettingKind::Fixed, false, "Size of a disk block, in bytes."),
     setting(
@@ -115,7 +129,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Output format of bytea.",
     ),
-    setting("check_function_bodies", "on", SettingKind::Bool, false, COMPATIBILITY),
+    accepted("check_function_bodies", "on", SettingKind::Bool, ALWAYS_MET),
     setting(
         "client_encoding",
         "UTF8",
@@ -130,17 +144,16 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Lowest message severity that is sent to the client.",
     ),
-    setting(
+    accepted(
         "constraint_exclusion",
         "partition",
         SettingKind::Word(&["partition", "on", "off"]),
-        false,
-        COMPATIBILITY,
+        PLANNER,
     ),
-    setting("cpu_index_tuple_cost", "0.005", SettingKind::Real, false, COMPATIBILITY),
-    setting("cpu_operator_cost", "0.0025", SettingKind::Real, false, COMPATIBILITY),
-    setting("cpu_tuple_cost", "0.01", SettingKind::Real, false, COMPATIBILITY),
-    setting("cursor_tuple_fraction", "0.1", SettingKind::Real, false, COMPATIBILITY),
+    accepted("cpu_index_tuple_cost", "0.005", SettingKind::Real, PLANNER),
+    accepted("cpu_operator_cost", "0.0025", SettingKind::Real, PLANNER),
+    accepted("cpu_tuple_cost", "0.01", SettingKind::Real, PLANNER),
+    accepted("cursor_tuple_fraction", "0.1", SettingKind::Real, PLANNER),
     setting(
         "datestyle",
         "ISO, MDY",
@@ -149,7 +162,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Output format of dates, and the field order of ambiguous date input.",
     ),
     setting("data_directory", "", SettingKind::Fixed, false, "Data directory of the server."),
-    setting("deadlock_timeout", "1s", SettingKind::Milliseconds(1), false, COMPATIBILITY),
+    accepted("deadlock_timeout", "1s", SettingKind::Milliseconds(1), DEADLOCKS),
     setting(
         "debug_assertions",
         if cfg!(debug_assertions) { "on" } else { "off" },
@@ -157,24 +170,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Whether the server is a development build, which checks internal assertions and is slow.",
     ),
-    setting("default_statistics_target", "100", SettingKind::Int(1, 10_000), false, COMPATIBILITY),
-    setting("default_table_access_method", "heap", SettingKind::Text, false, COMPATIBILITY),
-    setting("default_tablespace", "", SettingKind::Text, false, COMPATIBILITY),
-    setting(
-        "default_text_search_config",
-        "pg_catalog.simple",
-        SettingKind::Text,
-        false,
-        COMPATIBILITY,
-    ),
-    setting(
-        "default_toast_compression",
-        "pglz",
-        SettingKind::Word(&["pglz", "lz4"]),
-        false,
-        COMPATIBILITY,
-    ),
-    setting("default_transaction_deferrable", "off", SettingKind::Bool, false, COMPATIBILITY),
+    accepted("default_statistics_target", "100", SettingKind::Int(1, 10_000), PLANNER),
+    accepted("default_table_access_method", "heap", SettingKind::Text, STORAGE),
+    accepted("default_tablespace", "", SettingKind::Text, STORAGE),
+    accepted("default_text_search_config", "pg_catalog.simple", SettingKind::Text, TEXT_SEARCH),
+    accepted("default_toast_compression", "pglz", SettingKind::Word(&["pglz", "lz4"]), STORAGE),
+    accepted("default_transaction_deferrable", "off", SettingKind::Bool, ALWAYS_MET),
     setting(
         "default_transaction_isolation",
         "read committed",
@@ -189,29 +190,29 @@ pub(super) const SETTINGS: &[Setting] = &[
         true,
         "Whether new transactions are read-only.",
     ),
-    setting("effective_cache_size", "4GB", SettingKind::Kilobytes(8), false, COMPATIBILITY),
-    setting("enable_async_append", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_bitmapscan", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_gathermerge", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_hashagg", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_hashjoin", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_incremental_sort", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_indexonlyscan", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_indexscan", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_material", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_memoize", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_mergejoin", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_nestloop", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_parallel_append", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_parallel_hash", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_partition_pruning", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_partitionwise_aggregate", "off", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_partitionwise_join", "off", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_seqscan", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_sort", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("enable_tidscan", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("escape_string_warning", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("exit_on_error", "off", SettingKind::Bool, false, COMPATIBILITY),
+    accepted("effective_cache_size", "4GB", SettingKind::Kilobytes(8), PLANNER),
+    accepted("enable_async_append", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_bitmapscan", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_gathermerge", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_hashagg", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_hashjoin", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_incremental_sort", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_indexonlyscan", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_indexscan", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_material", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_memoize", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_mergejoin", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_nestloop", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_parallel_append", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_parallel_hash", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_partition_pruning", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_partitionwise_aggregate", "off", SettingKind::Bool, PLANNER),
+    accepted("enable_partitionwise_join", "off", SettingKind::Bool, PLANNER),
+    accepted("enable_seqscan", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_sort", "on", SettingKind::Bool, PLANNER),
+    accepted("enable_tidscan", "on", SettingKind::Bool, PLANNER),
+    accepted("escape_string_warning", "on", SettingKind::Bool, ALWAYS_MET),
+    accepted("exit_on_error", "off", SettingKind::Bool, ERRORS),
     setting(
         "extra_float_digits",
         "1",
@@ -219,17 +220,11 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Extra digits shown for floating-point values.",
     ),
-    setting("from_collapse_limit", "8", SettingKind::Int(1, 2_147_483_647), false, COMPATIBILITY),
-    setting("geqo", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("geqo_threshold", "12", SettingKind::Int(2, 2_147_483_647), false, COMPATIBILITY),
-    setting(
-        "gin_fuzzy_search_limit",
-        "0",
-        SettingKind::Int(0, 2_147_483_647),
-        false,
-        COMPATIBILITY,
-    ),
-    setting("hash_mem_multiplier", "2", SettingKind::Real, false, COMPATIBILITY),
+    accepted("from_collapse_limit", "8", SettingKind::Int(1, 2_147_483_647), PLANNER),
+    accepted("geqo", "on", SettingKind::Bool, PLANNER),
+    accepted("geqo_threshold", "12", SettingKind::Int(2, 2_147_483_647), PLANNER),
+    accepted("gin_fuzzy_search_limit", "0", SettingKind::Int(0, 2_147_483_647), TEXT_SEARCH),
+    accepted("hash_mem_multiplier", "2", SettingKind::Real, MEMORY),
     setting(
         "idle_in_transaction_session_timeout",
         "0",
@@ -274,9 +269,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         true,
         "Whether the current user is a superuser.",
     ),
-    setting("jit", "off", SettingKind::Bool, false, COMPATIBILITY),
-    setting("jit_above_cost", "100000", SettingKind::Real, false, COMPATIBILITY),
-    setting("join_collapse_limit", "8", SettingKind::Int(1, 2_147_483_647), false, COMPATIBILITY),
+    accepted("jit", "off", SettingKind::Bool, PLANNER),
+    accepted("jit_above_cost", "100000", SettingKind::Real, PLANNER),
+    accepted("join_collapse_limit", "8", SettingKind::Int(1, 2_147_483_647), PLANNER),
     setting(
         "lc_collate",
         "C",
@@ -291,10 +286,19 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Locale for character classification.",
     ),
-    setting("lc_messages", "C", SettingKind::Text, false, "Language of messages."),
-    setting("lc_monetary", "C", SettingKind::Text, false, COMPATIBILITY),
-    setting("lc_numeric", "C", SettingKind::Text, false, COMPATIBILITY),
-    setting("lc_time", "C", SettingKind::Text, false, COMPATIBILITY),
+    accepted("lc_messages", "C", SettingKind::Text, ENGLISH),
+    accepted("lc_monetary", "C", SettingKind::Text, CURRENCY),
+    Setting {
+        support: NUMERIC_LOCALES,
+        ..setting(
+            "lc_numeric",
+            "C",
+            SettingKind::Text,
+            false,
+            "Locale of the separators D and G in to_char and to_number.",
+        )
+    },
+    accepted("lc_time", "C", SettingKind::Text, ENGLISH),
     setting(
         "listen_addresses",
         "",
@@ -332,7 +336,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Statements to log: none, ddl (changes to roles and views), mod (all changes) or all.",
     ),
-    setting("maintenance_work_mem", "64MB", SettingKind::Kilobytes(1024), false, COMPATIBILITY),
+    accepted("maintenance_work_mem", "64MB", SettingKind::Kilobytes(1024), MEMORY),
     setting(
         "max_connections",
         "1000",
@@ -354,30 +358,22 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Maximum number of columns in an index.",
     ),
-    setting("max_parallel_workers", "8", SettingKind::Int(0, 1024), false, COMPATIBILITY),
-    setting(
-        "max_parallel_workers_per_gather",
-        "2",
-        SettingKind::Int(0, 1024),
-        false,
-        COMPATIBILITY,
-    ),
-    setting("max_prepared_transactions", "0", SettingKind::Fixed, false, COMPATIBILITY),
-    setting("parallel_setup_cost", "1000", SettingKind::Real, false, COMPATIBILITY),
-    setting("parallel_tuple_cost", "0.1", SettingKind::Real, false, COMPATIBILITY),
-    setting(
+    accepted("max_parallel_workers", "8", SettingKind::Int(0, 1024), PLANNER),
+    accepted("max_parallel_workers_per_gather", "2", SettingKind::Int(0, 1024), PLANNER),
+    accepted("max_prepared_transactions", "0", SettingKind::Fixed, ALWAYS_MET),
+    accepted("parallel_setup_cost", "1000", SettingKind::Real, PLANNER),
+    accepted("parallel_tuple_cost", "0.1", SettingKind::Real, PLANNER),
+    accepted(
         "password_encryption",
         "scram-sha-256",
         SettingKind::Word(&["scram-sha-256"]),
-        false,
-        COMPATIBILITY,
+        ALWAYS_MET,
     ),
-    setting(
+    accepted(
         "plan_cache_mode",
         "auto",
         SettingKind::Word(&["auto", "force_generic_plan", "force_custom_plan"]),
-        false,
-        COMPATIBILITY,
+        PLANNER,
     ),
     setting(
         "port",
@@ -386,8 +382,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "TCP port on which the server listens for clients.",
     ),
-    setting("quote_all_identifiers", "off", SettingKind::Bool, false, COMPATIBILITY),
-    setting("random_page_cost", "4", SettingKind::Real, false, COMPATIBILITY),
+    accepted("quote_all_identifiers", "off", SettingKind::Bool, QUOTING),
+    accepted("random_page_cost", "4", SettingKind::Real, PLANNER),
     setting(
         "role",
         "none",
@@ -465,7 +461,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Whether each writing statement returns a notice with the violations that it added and resolved.",
     ),
-    setting("row_security", "on", SettingKind::Bool, false, COMPATIBILITY),
+    accepted("row_security", "on", SettingKind::Bool, ALWAYS_MET),
     setting(
         "search_path",
         "\"$user\", public",
@@ -473,7 +469,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Schema search order for unqualified names.",
     ),
-    setting("seq_page_cost", "1", SettingKind::Real, false, COMPATIBILITY),
+    accepted("seq_page_cost", "1", SettingKind::Real, PLANNER),
     setting(
         "server_encoding",
         "UTF8",
@@ -518,25 +514,18 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Number of connection slots reserved for superusers.",
     ),
-    setting("synchronize_seqscans", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting(
+    accepted("synchronize_seqscans", "on", SettingKind::Bool, ALWAYS_MET),
+    accepted(
         "synchronous_commit",
         "on",
         SettingKind::Word(&["on", "off", "local", "remote_write", "remote_apply"]),
-        false,
-        "Accepted for compatibility with PostgreSQL. Every commit is durable before it is acknowledged.",
+        DURABILITY,
     ),
-    setting("tcp_keepalives_count", "0", SettingKind::Int(0, 2_147_483_647), false, COMPATIBILITY),
-    setting("tcp_keepalives_idle", "0", SettingKind::Int(0, 2_147_483_647), false, COMPATIBILITY),
-    setting(
-        "tcp_keepalives_interval",
-        "0",
-        SettingKind::Int(0, 2_147_483_647),
-        false,
-        COMPATIBILITY,
-    ),
-    setting("tcp_user_timeout", "0", SettingKind::Milliseconds(0), false, COMPATIBILITY),
-    setting("temp_buffers", "8MB", SettingKind::Kilobytes(800), false, COMPATIBILITY),
+    accepted("tcp_keepalives_count", "0", SettingKind::Int(0, 2_147_483_647), KEEPALIVES),
+    accepted("tcp_keepalives_idle", "0", SettingKind::Int(0, 2_147_483_647), KEEPALIVES),
+    accepted("tcp_keepalives_interval", "0", SettingKind::Int(0, 2_147_483_647), KEEPALIVES),
+    accepted("tcp_user_timeout", "0", SettingKind::Milliseconds(0), KEEPALIVES),
+    accepted("temp_buffers", "8MB", SettingKind::Kilobytes(800), MEMORY),
     setting(
         "timezone",
         "UTC",
@@ -544,9 +533,9 @@ pub(super) const SETTINGS: &[Setting] = &[
         true,
         "Time zone for displaying and interpreting timestamps.",
     ),
-    setting("track_activities", "on", SettingKind::Bool, false, COMPATIBILITY),
-    setting("track_io_timing", "off", SettingKind::Bool, false, COMPATIBILITY),
-    setting("transaction_deferrable", "off", SettingKind::Bool, false, COMPATIBILITY),
+    accepted("track_activities", "on", SettingKind::Bool, TRACKING),
+    accepted("track_io_timing", "off", SettingKind::Bool, TRACKING),
+    accepted("transaction_deferrable", "off", SettingKind::Bool, ALWAYS_MET),
     setting(
         "transaction_isolation",
         "read committed",
@@ -561,7 +550,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Whether the current transaction is read-only.",
     ),
-    setting("transform_null_equals", "off", SettingKind::Word(&["off"]), false, COMPATIBILITY),
+    accepted("transform_null_equals", "off", SettingKind::Word(&["off"]), ALWAYS_MET),
     setting(
         "unix_socket_directories",
         "",
@@ -569,14 +558,8 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Directory of the Unix-domain socket for local clients.",
     ),
-    setting(
-        "work_mem",
-        "64MB",
-        SettingKind::Kilobytes(64),
-        false,
-        "Accepted for compatibility with PostgreSQL. The server setting work_bytes limits the memory of a statement.",
-    ),
-    setting("xmloption", "content", SettingKind::Text, false, COMPATIBILITY),
+    accepted("work_mem", "64MB", SettingKind::Kilobytes(64), MEMORY),
+    accepted("xmloption", "content", SettingKind::Text, ALWAYS_MET),
 ];
 
 /// Returns the spelling that `SHOW ALL` and ParameterStatus use, which is in mixed case for a few settings.

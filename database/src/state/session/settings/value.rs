@@ -178,6 +178,7 @@ fn time_zone_name(value: &str) -> Option<String> {
 pub(super) fn search_path(value: &str, user: &str) -> Vec<String> {
     value
         .split(',')
+        .map(|part| if part.contains('"') { part.to_owned() } else { part.to_ascii_lowercase() })
         .map(|part| part.trim().trim_matches(|quote| quote == '"' || quote == '\'').to_owned())
         .filter(|part| !part.is_empty() && (part != "$user" || user != SERVER_SCHEMA))
         .map(|part| if part == "$user" { user.to_owned() } else { part })

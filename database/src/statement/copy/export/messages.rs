@@ -88,7 +88,7 @@ pub(super) async fn copy_messages_out(
     };
     let entry =
         access.database.shared().copies.begin(settings.backend_pid, "schedule_messages", "COPY TO");
-    Ok(stream(statement, move |pieces| export.write(pieces, &entry)))
+    Ok(stream(access, statement, move |pieces| export.write(pieces, &entry)))
 }
 
 /// Returns the schedule at `until`, once no change can get a timestamp up to that time. An export that starts there then

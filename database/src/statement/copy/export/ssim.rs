@@ -23,6 +23,7 @@ use crate::state::roles::Privilege;
 use crate::state::session::api::{
     CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity,
 };
+use crate::state::session::notices::MessageLevel;
 use crate::state::session::running;
 use crate::statement::read::reading;
 use crate::statement::ssim_merge::FiledAttributes;
@@ -53,7 +54,7 @@ pub(crate) async fn copy_ssim_out(
     );
     let created = UtcTime(access.now());
     let condition = condition.cloned();
-    Ok(stream(statement, move |pieces| {
+    Ok(stream(access, statement, move |pieces| {
         let writer = SsimWriter::new(created);
         let mut writer = if utc { writer.in_utc() } else { writer };
         cover_cancelled(&mut writer, condition.as_ref(), &context)?;
@@ -186,12 +187,15 @@ impl Pieces {
 
 /// Runs `write` on a blocking thread, and streams its lines to the client.
 pub(super) fn stream(
+    access: &Access,
     statement: running::Statement,
     write: impl FnOnce(&Pieces) -> Result<Written> + Send + 'static,
 ) -> Execution {
     let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
     let writing = tokio::spawn(blocking(move || write(&Pieces(pieces))));
-    let source = SsimExport { waiting, writing: Some(writing), notices: Vec::new(), statement };
+    let level = access.settings.message_level();
+    let source =
+        SsimExport { waiting, writing: Some(writing), notices: Vec::new(), level, statement };
     Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) })
 }
 
@@ -200,6 +204,7 @@ struct SsimExport {
     waiting: mpsc::Receiver<Vec<u8>>,
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,
     notices: Vec<Notice>,
+    level: MessageLevel,
     statement: running::Statement,
 }
 
@@ -216,7 +221,7 @@ impl SsimExport {
             .await
             .map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?;
         let (count, notices) = count.map_err(|error| self.statement.explain(error))?;
-        self.notices.extend(notices);
+        self.notices.extend(notices.into_iter().filter(|it| self.level.admits(it.severity)));
         Ok(CopyStep::Done(format!("COPY {count}")))
     }
 }

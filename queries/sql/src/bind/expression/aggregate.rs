@@ -67,6 +67,9 @@ impl Binder<'_> {
         Self::check_aggregate_form(name, function, &arguments, within_group, list)?;
         let distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
         let mut values = self.convert_arguments(&resolved, arguments)?;
+        if distinct && values.is_empty() {
+            self.remarks.ignore("DISTINCT before *", "The aggregate counts all rows.");
+        }
         let mut order = Vec::new();
         if function.ordered_set {
             let sorted = values.split_off(direct);

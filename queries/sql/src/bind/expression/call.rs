@@ -432,6 +432,9 @@ impl Binder<'_> {
             Callee::Scalar(function) => {
                 let ty = resolved.result;
                 let arguments = self.convert_arguments(resolved, arguments)?;
+                if function.name == "set_config" {
+                    self.remarks.set_config(&arguments);
+                }
                 Ok(Expr::Call(Call { function, arguments, ty, position: None }))
             }
             Callee::Cast(ty) => {

@@ -4,8 +4,8 @@
 use rotabase_values::error::{Result, SqlError, SqlState, error, invalid};
 use rotabase_values::{PgType, typmod};
 use sqlparser::ast::{
-    ArrayElemTypeDef, CharacterLength, DataType, ExactNumberInfo, IntervalFields, ObjectName,
-    TimezoneInfo,
+    ArrayElemTypeDef, CharLengthUnits, CharacterLength, DataType, ExactNumberInfo, IntervalFields,
+    ObjectName, TimezoneInfo,
 };
 
 use crate::bind::binder::{Binder, unsupported};
@@ -20,6 +20,9 @@ impl Binder<'_> {
     pub(crate) fn data_type(&self, data_type: &DataType) -> Result<(PgType, i32)> {
         use DataType as D;
         let plain = |ty: PgType| Ok((ty, NONE));
+        if let Some(reason) = ignored_modifier(data_type) {
+            self.remarks.ignore(&format!("a modifier of type {data_type}"), reason);
+        }
         match data_type {
             D::Array(element) => self.array_type(element),
             D::Character(length) | D::Char(length) => {
@@ -141,6 +144,26 @@ fn has_zone(zone: TimezoneInfo) -> bool {
 
 fn time_modifier(precision: Option<u64>) -> i32 {
     precision.map_or(NONE, |precision| i32::try_from(precision.min(6)).unwrap_or(6))
+}
+
+/// Returns the reason why a modifier from another SQL dialect has no effect, if the type has one.
+fn ignored_modifier(data_type: &DataType) -> Option<&'static str> {
+    use DataType as D;
+    use ExactNumberInfo::{Precision, PrecisionAndScale};
+    match data_type {
+        D::Float(PrecisionAndScale(..)) | D::Double(Precision(_) | PrecisionAndScale(..)) => {
+            Some("The type is double precision.")
+        }
+        D::Character(length)
+        | D::Char(length)
+        | D::CharacterVarying(length)
+        | D::CharVarying(length)
+        | D::Varchar(length) => {
+            let CharacterLength::IntegerLength { unit, .. } = length.as_ref()? else { return None };
+            (*unit == Some(CharLengthUnits::Octets)).then_some("The length counts characters.")
+        }
+        _ => None,
+    }
 }
 
 fn length_modifier(length: Option<&CharacterLength>, name: &str) -> Result<i32> {

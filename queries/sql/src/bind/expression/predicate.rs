@@ -210,6 +210,9 @@ impl Binder<'_> {
         escape: Option<&Ast>,
         any: bool,
     ) -> Result<Expr> {
+        if escape.is_some() && (any || all_argument(pattern_ast).is_some()) {
+            self.remarks.ignore("ESCAPE with ANY or ALL", "The escape character is the backslash.");
+        }
         if any {
             return self.bind_quantified_named(input_ast, name, pattern_ast, false);
         }

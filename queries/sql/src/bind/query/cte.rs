@@ -40,6 +40,9 @@ impl Binder<'_> {
                     SqlError::new(SqlState::DUPLICATE_ALIAS, message).at(self.text.at_ident(name))
                 );
             }
+            if cte.alias.columns.iter().any(|it| it.data_type.is_some()) {
+                self.remarks.ignore("a column type in WITH", "The query determines the types.");
+            }
             if cte.from.is_some() {
                 return Err(unsupported("FROM after a common table expression")
                     .at(self.text.at_ident(name)));

@@ -20,8 +20,8 @@ use rotabase_values::{Datum, PgType};
 use super::row_locking::{LockWait, LockedTable, RowLocking, select_columns, take};
 use crate::bound::{Bound, BoundQuery, CopySource};
 
-/// The function of a marker. It is not in the catalog. Its arguments are constants: the marker's number, the [`LockWait`],
-/// and for each table its [`Target`], whether the lock is shared, and the position of its key.
+/// The function of a marker. It is not in the catalog. Its arguments are constants: the marker's number, and for each
+/// table its [`Target`], whether the lock is shared, its [`LockWait`], and the position of its key.
 static LOCK_ROWS: ScalarFunction = f(0, "lock_rows", &[], PgType::Bool, |_, _| {
     Err(SqlError::unsupported("FOR UPDATE and FOR SHARE are not supported in this clause")
         .with_hint("Lock the rows in a separate statement."))
@@ -40,26 +40,41 @@ pub struct LockingQueryId(usize);
 /// Wraps a locking query's plan in marker `number`. The resulting plan returns only the visible columns, without the
 /// appended keys.
 pub(super) fn mark(locking: RowLocking, number: usize) -> Plan {
-    let RowLocking { plan, visible, tables, wait } = locking;
-    let mut numbers = vec![number, WAITS.iter().position(|it| *it == wait).unwrap_or_default()];
-    for LockedTable { target, shared, first } in tables {
+    let RowLocking { plan, visible, tables } = locking;
+    let columns = Arc::clone(&plan.columns);
+    let node = PlanNode::Filter { input: Box::new(plan), predicate: marker_call(number, tables) };
+    select_columns(Plan { node, columns }, 0..visible)
+}
+
+/// Applies the `NOWAIT` or `SKIP LOCKED` of an enclosing query to `plan`, if it is a marker. The marked query runs first,
+/// and would otherwise wait.
+pub(super) fn restrict_waits(plan: &mut Plan, wait: LockWait) {
+    let Some(Marker { id, mut tables, .. }) = Marker::of(plan) else { return };
+    for table in &mut tables {
+        table.wait = table.wait.max(wait);
+    }
+    if let PlanNode::Filter { predicate, .. } = &mut plan.node {
+        *predicate = marker_call(id.0, tables);
+    }
+}
+
+fn marker_call(number: usize, tables: Vec<LockedTable>) -> Expr {
+    let mut numbers = vec![number];
+    for LockedTable { target, shared, wait, first } in tables {
         let target = Target::ALL.iter().position(|it| *it == target).unwrap_or_default();
-        numbers.extend([target, usize::from(shared), first]);
+        let wait = WAITS.iter().position(|it| *it == wait).unwrap_or_default();
+        numbers.extend([target, usize::from(shared), wait, first]);
     }
     let constant = |number: usize| {
         Expr::Literal(Datum::Int8(i64::try_from(number).unwrap_or(i64::MAX)), PgType::Int8)
     };
     let arguments = numbers.into_iter().map(constant).collect();
-    let call = Call { function: &LOCK_ROWS, arguments, ty: PgType::Bool, position: None };
-    let columns = Arc::clone(&plan.columns);
-    let node = PlanNode::Filter { input: Box::new(plan), predicate: Expr::Call(call) };
-    select_columns(Plan { node, columns }, 0..visible)
+    Expr::Call(Call { function: &LOCK_ROWS, arguments, ty: PgType::Bool, position: None })
 }
 
 /// A marker, decoded.
 struct Marker<'p> {
     id: LockingQueryId,
-    wait: LockWait,
     tables: Vec<LockedTable>,
     input: &'p Plan,
 }
@@ -77,14 +92,15 @@ impl<'p> Marker<'p> {
             _ => None,
         };
         let numbers: Vec<usize> = call.arguments.iter().map(number).collect::<Option<_>>()?;
-        let [id, wait, tables @ ..] = numbers.as_slice() else { return None };
-        let table = |[target, shared, first]: &[usize; 3]| LockedTable {
+        let [id, tables @ ..] = numbers.as_slice() else { return None };
+        let table = |[target, shared, wait, first]: &[usize; 4]| LockedTable {
             target: Target::ALL[*target],
             shared: *shared == 1,
+            wait: WAITS[*wait],
             first: *first,
         };
         let tables = tables.as_chunks().0.iter().map(table).collect();
-        Some(Self { id: LockingQueryId(*id), wait: WAITS[*wait], tables, input })
+        Some(Self { id: LockingQueryId(*id), tables, input })
     }
 
     /// Returns the marked query together with the CTEs that it reads, so that it can run on its own.
@@ -106,7 +122,7 @@ impl<'p> Marker<'p> {
             return Err(dependent_query());
         }
         let visible = plan.columns.len();
-        Ok((self.id, RowLocking { plan, visible, tables: self.tables, wait: self.wait }))
+        Ok((self.id, RowLocking { plan, visible, tables: self.tables }))
     }
 }
 

@@ -5,10 +5,10 @@
 use rotabase_executor::plan::references::outer_references;
 use rotabase_executor::plan::{Plan, PlanNode};
 use rotabase_values::error::{Result, SqlError, SqlState};
-use sqlparser::ast::{self, LockClause, LockType, NonBlock, SetExpr, TableFactor, TableWithJoins};
+use sqlparser::ast::{self, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
 
 use super::lock_marker::{dependent_query, mark};
-use super::row_locking::{LockWait, LockedItems, RowLocking, append_keys};
+use super::row_locking::{LockedItems, RowLocking, append_keys};
 use crate::bind::binder::Binder;
 use crate::catalog::{Entry, PUBLIC};
 
@@ -19,7 +19,11 @@ impl Binder<'_> {
         self.check_locks(query, &plan)?;
         let visible = plan.columns.len();
         let items = LockedItems::of(&query.body, &query.locks);
+        let unlocked = (query.locks.len() > 1).then(|| plan.clone());
         let tables = append_keys(&mut plan, &items, name(first))?;
+        if tables.is_empty() || query.locks.len() > 1 {
+            self.warn_about_unused_locks(query, unlocked.as_ref().unwrap_or(&plan))?;
+        }
         if tables.is_empty() {
             return Ok(plan);
         }
@@ -33,13 +37,20 @@ impl Binder<'_> {
             };
             self.view.privileges.lock(relation);
         }
-        let has = |wanted: NonBlock| query.locks.iter().any(|it| it.nonblock == Some(wanted));
-        let wait = match (has(NonBlock::Nowait), has(NonBlock::SkipLocked)) {
-            (true, _) => LockWait::Fail,
-            (false, true) => LockWait::Skip,
-            (false, false) => LockWait::Wait,
-        };
-        Ok(mark(RowLocking { plan, visible, tables, wait }, self.with.take_number()))
+        Ok(mark(RowLocking { plan, visible, tables }, self.with.take_number()))
+    }
+
+    /// Warns about each clause that applies to no table with lockable rows.
+    fn warn_about_unused_locks(&self, query: &ast::Query, plan: &Plan) -> Result<()> {
+        for lock in &query.locks {
+            self.budget.check_interrupt()?;
+            let items = LockedItems::of(&query.body, std::slice::from_ref(lock));
+            if append_keys(&mut plan.clone(), &items, name(lock))?.is_empty() {
+                let reason = "Only current rows of the schedule's tables can be locked, and not through a WITH query.";
+                self.remarks.ignore(&lock.to_string(), reason);
+            }
+        }
+        Ok(())
     }
 
     fn check_locks(&mut self, query: &ast::Query, plan: &Plan) -> Result<()> {

@@ -11,19 +11,22 @@ use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, walk};
 use rotabase_executor::tables::Target;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError, error};
-use sqlparser::ast::{self, Ident, LockClause, LockType, SetExpr, TableFactor, TableWithJoins};
+use sqlparser::ast::{
+    self, Ident, LockClause, LockType, NonBlock, SetExpr, TableFactor, TableWithJoins,
+};
 
+use super::lock_marker::restrict_waits;
 use crate::catalog::PUBLIC;
 
-/// The action for a row that another transaction has locked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The action for a row that another transaction has locked. If several clauses apply to a table, the greatest counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockWait {
     /// Waits for the lock.
     Wait,
-    /// Fails the statement (`NOWAIT`).
-    Fail,
     /// Skips the row (`SKIP LOCKED`).
     Skip,
+    /// Fails the statement (`NOWAIT`).
+    Fail,
 }
 
 /// A locking query, extended to return the keys of the rows that it must lock.
@@ -35,8 +38,6 @@ pub struct RowLocking {
     pub visible: usize,
     /// The tables whose rows are locked.
     pub tables: Vec<LockedTable>,
-    /// The action for rows that another transaction has locked.
-    pub wait: LockWait,
 }
 
 /// A table whose rows a query locks.
@@ -46,6 +47,8 @@ pub struct LockedTable {
     pub target: Target,
     /// Whether the lock is shared (`FOR SHARE`) instead of exclusive.
     pub shared: bool,
+    /// The action for rows that another transaction has locked.
+    pub wait: LockWait,
     /// The position of the table's first key column in the plan's rows.
     pub(super) first: usize,
 }
@@ -149,6 +152,7 @@ pub(super) enum LockedItems {
     /// All tables in this item are locked, in shared mode or exclusively.
     All {
         shared: bool,
+        wait: LockWait,
     },
     Join(Box<Self>, Box<Self>),
 }
@@ -191,7 +195,17 @@ impl LockedItems {
     }
 
     fn of_name(name: Option<&Ident>, locks: &[LockClause]) -> Self {
-        strength(locks, name).map_or(Self::None, |shared| Self::All { shared })
+        let mut meant = locks.iter().filter(|lock| {
+            let of = lock.of.as_ref().and_then(|of| of.0.last()).and_then(|part| part.as_ident());
+            of.is_none_or(|of| name.is_some_and(|name| of.value == name.value))
+        });
+        let waits = meant.clone().map(|lock| match lock.nonblock {
+            None => LockWait::Wait,
+            Some(NonBlock::SkipLocked) => LockWait::Skip,
+            Some(NonBlock::Nowait) => LockWait::Fail,
+        });
+        let Some(wait) = waits.max() else { return Self::None };
+        Self::All { shared: meant.all(|lock| lock.lock_type == LockType::Share), wait }
     }
 }
 
@@ -213,13 +227,16 @@ pub(super) fn append_keys(
     if matches!(items, LockedItems::None) {
         return Ok(Vec::new());
     }
+    if let LockedItems::All { wait, .. } = items {
+        restrict_waits(plan, *wait);
+    }
     let width = plan.columns.len();
-    if let (Some(target), LockedItems::All { shared }) = (scanned_table(plan), items) {
+    if let (Some(target), LockedItems::All { shared, wait }) = (scanned_table(plan), items) {
         let position = |key: &&str| target.columns().iter().position(|column| column == key);
         let positions =
             (0..width).chain(target.definition().lock_columns.iter().filter_map(position));
         *plan = select_columns(take(plan), positions);
-        return Ok(vec![LockedTable { target, shared: *shared, first: width }]);
+        return Ok(vec![LockedTable { target, shared: *shared, wait: *wait, first: width }]);
     }
     match &mut plan.node {
         PlanNode::Project { input, expressions } => {
@@ -298,16 +315,4 @@ fn reject_combined(plan: &Plan, clause: &str) -> Result<()> {
     Err(SqlError::unsupported(format!("{clause} is not allowed with {construct}"))
         .with_detail("A view or subquery in FROM combines rows of a table.")
         .with_hint(format!("Name the tables to lock with {clause} OF.")))
-}
-
-/// Returns `None` if no locking clause applies to the relation `name`. Otherwise returns whether all that apply are
-/// `FOR SHARE`.
-fn strength(locks: &[LockClause], name: Option<&Ident>) -> Option<bool> {
-    let is_meant = |lock: &&LockClause| {
-        let of = lock.of.as_ref().and_then(|of| of.0.last()).and_then(|part| part.as_ident());
-        of.is_none_or(|of| name.is_some_and(|name| of.value == name.value))
-    };
-    let mut meant = locks.iter().filter(is_meant).peekable();
-    meant.peek()?;
-    Some(meant.all(|lock| lock.lock_type == LockType::Share))
 }

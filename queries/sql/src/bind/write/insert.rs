@@ -95,6 +95,9 @@ impl Binder<'_> {
             && query.limit_clause.is_none()
             && query.fetch.is_none()
         {
+            if !query.locks.is_empty() || query.for_clause.is_some() {
+                self.remarks.ignore("FOR after VALUES", "The clause applies only to SELECT.");
+            }
             let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
             return self.bind_rows(&rows, schema, places, listed);
         }
@@ -323,24 +326,52 @@ pub(crate) fn is_default(value: &Ast) -> bool {
 
 /// Rejects clauses that `sqlparser` accepts for other SQL dialects.
 fn check_insert(insert: &ast::Insert) -> Result<()> {
-    let foreign = insert.or.is_some()
-        || insert.ignore
-        || insert.overwrite
-        || !insert.assignments.is_empty()
-        || insert.partitioned.is_some()
-        || !insert.after_columns.is_empty()
-        || insert.has_table_keyword
-        || insert.output.is_some()
-        || insert.replace_into
-        || insert.priority.is_some()
-        || insert.insert_alias.is_some()
-        || insert.settings.is_some()
-        || insert.format_clause.is_some()
-        || insert.multi_table_insert_type.is_some()
-        || !insert.multi_table_into_clauses.is_empty()
-        || !insert.multi_table_when_clauses.is_empty()
-        || insert.multi_table_else_clause.is_some();
-    if foreign || !insert.into {
+    let ast::Insert {
+        insert_token: _,
+        optimizer_hints: _,
+        or,
+        ignore,
+        into,
+        table: _,
+        table_alias: _,
+        columns: _,
+        overwrite,
+        source: _,
+        assignments,
+        partitioned,
+        after_columns,
+        has_table_keyword,
+        on: _,
+        returning: _,
+        output,
+        replace_into,
+        priority,
+        insert_alias,
+        settings,
+        format_clause,
+        multi_table_insert_type,
+        multi_table_into_clauses,
+        multi_table_when_clauses,
+        multi_table_else_clause,
+    } = insert;
+    let foreign = or.is_some()
+        || *ignore
+        || *overwrite
+        || !assignments.is_empty()
+        || partitioned.is_some()
+        || !after_columns.is_empty()
+        || *has_table_keyword
+        || output.is_some()
+        || *replace_into
+        || priority.is_some()
+        || insert_alias.is_some()
+        || settings.is_some()
+        || format_clause.is_some()
+        || multi_table_insert_type.is_some()
+        || !multi_table_into_clauses.is_empty()
+        || !multi_table_when_clauses.is_empty()
+        || multi_table_else_clause.is_some();
+    if foreign || !into {
         return Err(syntax("syntax error in INSERT"));
     }
     Ok(())

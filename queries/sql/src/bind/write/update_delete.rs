@@ -132,13 +132,18 @@ impl Binder<'_> {
                 with_ordinality: false,
                 sample: None,
                 json_path: None,
-                ..
+                with_hints,
+                partitions,
+                index_hints,
             },
             [],
         ) = (&table.relation, table.joins.as_slice())
         else {
             return Err(unsupported("this target of a data-modifying statement"));
         };
+        if !with_hints.is_empty() || !partitions.is_empty() || !index_hints.is_empty() {
+            self.remarks.ignore("a table option", "Tables have no hints or partitions.");
+        }
         let relation = self.writable(name, verb)?;
         let (plan, mut victim) = scan(&relation);
         if let Some(alias) = alias {
