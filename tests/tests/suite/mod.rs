@@ -104,6 +104,7 @@ mod schedule_files;
 mod scripts;
 mod searches;
 mod sessions;
+mod setting_effects;
 mod shapes;
 mod slt;
 mod soak;

@@ -17,8 +17,8 @@ macro_rules! transcripts {
 transcripts! {
     airplane_rotations, changes, commands, consistency, csv_files, errors, events, explain,
     fixes_and_repairs, grants, history, idempotency, idempotent_statements, known_airports, leg_details,
-    local_time, locking_queries, maintenance, message_actions, message_merging, message_times,
-    multi_leg_updates, operating_carrier, own_deletion, planning_procedures, planning_views,
+    local_time, locking_queries, maintenance, message_actions, message_merging, message_times, modes,
+    multi_leg_updates, no_effect, operating_carrier, own_deletion, planning_procedures, planning_views,
     privileges, scenario_merges, scenarios, serializable_reads, session_state, settings,
     system_columns, time_travel, transaction_blocks, transaction_conflicts, transactions, undo,
     validated_reads, view_feed,
