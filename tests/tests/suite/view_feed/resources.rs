@@ -45,7 +45,7 @@ fn view_that_exceeds_the_memory_pool_fails() {
 
 #[tokio::test]
 async fn cancellation_interrupts_a_run() {
-    let server = start_with_view("SELECT pg_sleep(3600)::text FROM airports WHERE code = 'VIE'");
+    let server = start_with_view("SELECT pg_sleep(3600) IS NULL FROM airports WHERE code = 'VIE'");
     let mut feed = Feed::open(&server, "v").await;
     server.run("INSERT INTO airports (code) VALUES ('VIE');");
     tokio::time::sleep(Duration::from_millis(300)).await;
@@ -55,7 +55,7 @@ async fn cancellation_interrupts_a_run() {
 
 #[tokio::test]
 async fn slow_query_is_followed_by_a_pause() {
-    let server = start_with_view("SELECT (SELECT count(*) FROM airports), pg_sleep(0.2)::text");
+    let server = start_with_view("SELECT (SELECT count(*) FROM airports), pg_sleep(0.2) IS NULL");
     let mut feed = Feed::open(&server, "v").await;
     let started = Instant::now();
     for code in ["FRA", "MUC"] {

@@ -81,7 +81,7 @@ async fn rows_are_encoded_as_by_a_plain_copy() {
     let server =
         start_with_view(r#"SELECT E'Zürich,\t"\n' AS a, NULL::int AS b, ARRAY[1.50] AS c"#);
     let plain = "SELECT 'snapshot' AS op, * FROM v
-                 UNION ALL SELECT unnest(ARRAY['commit', 'heartbeat']), NULL, NULL, NULL";
+                 UNION ALL SELECT op, NULL, NULL, NULL FROM unnest(ARRAY['commit', 'heartbeat']) op";
     for options in [
         "FORMAT text, DELIMITER ',', NULL 'none'",
         "FORMAT csv, HEADER, ENCODING 'LATIN1', FORCE_QUOTE (op, c)",
