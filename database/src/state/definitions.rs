@@ -7,7 +7,9 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::position::Positions;
+use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::Result;
+use rotabase_queries::sql;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
@@ -58,13 +60,15 @@ impl Pending {
         apply(&self.views, &mut objects.views);
     }
 
-    /// Returns whether this change drops or renames an object that a definition in `other` may refer to, or changes one
-    /// of its grantors.
+    /// Returns whether this change drops, renames or replaces an object that a definition in `other` may refer to, or
+    /// changes one of its grantors.
     fn may_invalidate(&self, other: &Self) -> bool {
         let drops_role = |name: &String| self.roles.get(name).is_some_and(Option::is_none);
-        // Only binding a query would show which views it reads.
+        let is_input_of = |view: &StoredView| {
+            self.views().any(|it| sql::reads_view(&Catalog::default(), &view.query, &it.name))
+        };
         let drops_view = self.views.values().any(Option::is_none);
-        other.views().any(|view| drops_view || drops_role(&view.owner))
+        other.views().any(|view| drops_view || drops_role(&view.owner) || is_input_of(view))
             || other.roles.values().flatten().any(|role| {
                 let mut grantors = role.acl.iter().filter_map(|it| it.grantor.as_ref());
                 (drops_view && !(role.grants.is_empty() && role.acl.is_empty()))

@@ -34,12 +34,14 @@ mod statement;
 mod template;
 mod utility;
 mod view_references;
+mod view_text;
 
 pub use bind::copy_schedule::selects_schedule;
 pub use bind::privileges::{RequiredPrivileges, Requirement};
 pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::remarks::{Remarks, SettingCall, no_effect};
+pub use bind::stored_view::{ResolvedQuery, resolve_view_query, view_columns};
 pub use bind::{
     bind, bind_arguments, bind_arguments_within, bind_with_privileges, bind_with_remarks,
 };
@@ -59,4 +61,4 @@ pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, Effect, Statement};
 pub use template::{Template, depends_on_values, fill_slots, suits_all_values};
 pub use utility::*;
-pub use view_references::{reads_view, rename_view_in};
+pub use view_references::{pin_columns, reads_view, rename_view_in, unpin_lost_columns};

@@ -129,7 +129,7 @@ pub(super) struct ViewNode {
     pub(super) text: String,
 }
 
-/// A statement that renames a view or sets a comment.
+/// A statement that changes the name, the owner or a comment of a view.
 #[derive(Clone, Debug)]
 pub(super) struct AlterViewNode {
     pub(super) tag: &'static str,

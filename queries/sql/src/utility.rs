@@ -136,6 +136,8 @@ pub enum Utility {
 pub enum ViewChange {
     /// `RENAME TO`, with the new name.
     Rename(String),
+    /// `OWNER TO`, with the new owner.
+    Owner(RoleName),
     /// `COMMENT ON VIEW` or `COMMENT ON COLUMN`.
     Comment {
         /// The column, or `None` for the view itself.

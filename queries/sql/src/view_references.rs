@@ -1,149 +1,212 @@
 //! Finds and rewrites the references from one user-defined view to another.
 //!
-//! A view is stored as text, so renaming a view has to change the text of the views that read it.
+//! A view is stored as text, so a change to its name or its columns has to change the text of the views that read it.
+//! *Pinning* replaces a reference with a subquery that lists the view's columns by name.
 
-use std::ops::{ControlFlow, Range};
+use std::ops::ControlFlow;
 
-use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::{Result, SqlError};
-use sqlparser::ast::{
-    Expr, Ident, ObjectName, Query, SelectItem, SelectItemQualifiedWildcardKind, SetExpr,
-    TableFactor, Visit, Visitor,
-};
+use sqlparser::ast::{AccessExpr, Expr, Ident, SetExpr, TableFactor, Visit, Visitor};
+use sqlparser::tokenizer::{Span, Token, TokenWithSpan};
 
-use super::named_relations::named_relations;
-use super::statement::Node;
-use crate::catalog::{Catalog, PUBLIC, quote};
+use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, quote};
+use crate::view_text::{Edit, Reference, ViewText, is_keyword};
 
-/// Returns whether the query of a user-defined view reads the relation `name` of schema `public`.
+/// The alias that marks a pinned reference.
+const PINNED: &str = "*pinned*";
+
+/// Returns whether the query of a user-defined view reads the relation `name` of schema `public`, which need not exist.
 pub fn reads_view(catalog: &Catalog, query: &str, name: &str) -> bool {
-    !references(catalog, query, name).is_empty()
+    // Most views do not mention the name, and need no parsing. Only a Unicode escape can hide it.
+    let lower = query.to_ascii_lowercase();
+    (lower.contains(&name.to_ascii_lowercase().replace('"', "\"\"")) || lower.contains("u&\""))
+        && ViewText::parse(query).is_ok_and(|text| !references(catalog, &text, name).is_empty())
 }
 
-/// Returns the query of a user-defined view with its references to the view `old` changed to `new`. A reference without
-/// an alias gets the old name as one, so the query's column references stay valid. `TABLE old` accepts no alias and
-/// gets none.
+/// Returns the query of a user-defined view with its references to the view `old` changed to `new`.
 pub fn rename_view_in(catalog: &Catalog, query: &str, old: &str, new: &str) -> Result<String> {
-    let references = references(catalog, query, old);
-    if references.is_empty() {
+    if !reads_view(catalog, query, old) {
         return Ok(query.to_owned());
     }
-    let statements = super::parse(query)?;
-    let Some((Node::Query(parsed), source)) = statements.first().map(|it| (&it.node, &it.source))
-    else {
-        return Err(SqlError::internal("the text of a view is not a query"));
-    };
-    let mut uses = Uses { old, aliased: Vec::new(), qualified: Vec::new() };
-    let _ = parsed.visit(&mut uses);
-    let byte = |ident: &Ident| source.positions.byte(ident.span.start);
-    // `public.old.column` becomes `old.column`, which the alias resolves.
-    let qualifiers =
-        uses.qualified.iter().map(|(first, own)| (byte(first)..byte(own), String::new()));
-    let mut edits: Vec<(Range<usize>, String)> = qualifiers.collect();
-    for range in references {
-        let has_alias = uses.aliased.iter().any(|first| byte(first) == range.start);
-        let name = format!("{PUBLIC}.{}", quote(new));
-        let keeps_name = !has_alias && !follows_table(&query[..range.start]);
-        edits.push((range, if keeps_name { format!("{name} {}", quote(old)) } else { name }));
+    let text = ViewText::parse(query)?;
+    let renamed = format!("{PUBLIC}.{}", quote(new));
+    replace_references(&text, old, &references(catalog, &text, old), (&renamed, ""))
+}
+
+/// Returns a query that reads exactly `columns` of the view `name`, in this order, whichever columns that view gets.
+/// References that are already pinned keep their columns.
+pub fn pin_columns(
+    catalog: &Catalog,
+    query: &str,
+    name: &str,
+    columns: &[String],
+) -> Result<String> {
+    let text = ViewText::parse(query)?;
+    let mut references = references(catalog, &text, name);
+    references.retain(|it| !is_pinned(it));
+    let opening = format!("(SELECT {} FROM {PUBLIC}.{}", select_list(columns), quote(name));
+    replace_references(&text, name, &references, (&opening, &format!(" {})", quote(PINNED))))
+}
+
+/// Returns a query without the pinned columns that the view `name` has lost. `columns` are its current ones. Returns
+/// `None` if the result could be a valid query with another meaning.
+pub fn unpin_lost_columns(
+    catalog: &Catalog,
+    query: &str,
+    name: &str,
+    columns: &[String],
+) -> Option<String> {
+    let text = ViewText::parse(query).ok()?;
+    if uses_column_positions(&text) {
+        return None;
     }
-    edits.sort_shared_by_key(|(range, _)| std::cmp::Reverse(range.start));
-    edits.dedup();
-    let mut text = query.to_owned();
-    for (range, replacement) in edits {
-        text.replace_range(range, &replacement);
+    let mut edits = Vec::new();
+    for reference in references(catalog, &text, name).into_iter().filter(is_pinned) {
+        let (from, before) = text.tokens_before(reference.range.start).split_last()?;
+        let select = before.iter().rposition(|it| is_keyword(it, "select"))?;
+        let items = before[select + 1..].split(|it| it.token == Token::Comma);
+        let (kept, lost): (Vec<String>, Vec<String>) = items
+            .filter_map(|item| word(item.last()?).cloned())
+            .partition(|it| columns.contains(it));
+        // Without its column, an unqualified name could resolve to a column of an outer query.
+        let names_lost_column = |pair: &[TokenWithSpan]| {
+            pair[0].token != Token::Period
+                && !is_keyword(&pair[0], "as")
+                && word(&pair[1]).is_some_and(|it| lost.contains(it))
+        };
+        if text.tokens.windows(2).any(names_lost_column) {
+            return None;
+        }
+        let list = text.range(Span::new(before[select].span.end, from.span.start));
+        edits.push((list, format!(" {} ", select_list(&kept))));
     }
-    super::parse(&text).map_err(|_| {
-        SqlError::unsupported(format!("cannot rename view \"{old}\" in a view that depends on it"))
-            .with_detail(format!("The dependent view's query is: {query}"))
-            .with_hint(format!("Give \"{old}\" an alias in that query."))
+    Some(text.edited(edits))
+}
+
+fn word(token: &TokenWithSpan) -> Option<&String> {
+    if let Token::Word(word) = &token.token { Some(&word.value) } else { None }
+}
+
+fn is_pinned(reference: &Reference) -> bool {
+    reference.alias.as_deref() == Some(PINNED)
+}
+
+fn select_list(columns: &[String]) -> String {
+    let items = columns.iter().map(|it| format!("{}.{}", quote(PINNED), quote(it)));
+    items.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns the names in `text` that denote the relation `name` of schema `public`.
+fn references(catalog: &Catalog, text: &ViewText, name: &str) -> Vec<Reference> {
+    let is_hidden = catalog.find(Some(PG_CATALOG), name, &[]).is_some();
+    let mut all = text.references();
+    all.retain(|it| it.name == name && it.schema.as_ref().map_or(!is_hidden, |it| it == PUBLIC));
+    all
+}
+
+/// Replaces each reference to the view `name` with `opening`, and inserts `closing` before its alias. A reference
+/// without an alias gets `name` as one, so the query's column references stay valid.
+fn replace_references(
+    text: &ViewText,
+    name: &str,
+    references: &[Reference],
+    (opening, closing): (&str, &str),
+) -> Result<String> {
+    let mut qualifiers = SchemaQualifiers { text, name, edits: Vec::new() };
+    let _ = text.query.visit(&mut qualifiers);
+    let mut edits = qualifiers.edits;
+    for reference in references {
+        let mut before = text.tokens_before(reference.range.start).iter().rev().peekable();
+        if let Some(only) = before.next_if(|it| is_keyword(it, "only")) {
+            edits.push((text.range(only.span), String::new()));
+        }
+        if let Some(table) = before.next_if(|it| is_keyword(it, "table")) {
+            edits.push((text.range(table.span), "SELECT * FROM".to_owned()));
+        }
+        edits.push((reference.range.clone(), opening.to_owned()));
+        let end = text.alias_offset(reference)?;
+        let alias =
+            if reference.alias.is_some() { String::new() } else { format!(" AS {}", quote(name)) };
+        edits.push((end..end, format!("{closing}{alias}")));
+    }
+    let edited = text.edited(edits);
+    ViewText::parse(&edited).map_err(|error| {
+        SqlError::unsupported(format!("cannot update a view that depends on view \"{name}\""))
+            .with_detail(format!("Its query would be invalid: {}.", error.message))
+            .with_hint("Drop the dependent view first.")
     })?;
-    Ok(text)
+    Ok(edited)
 }
 
-/// Returns the byte ranges of the names in `query` that resolve to the relation `name` of schema `public`.
-fn references(catalog: &Catalog, query: &str, name: &str) -> Vec<Range<usize>> {
-    // Most views do not mention the name, and need no parsing. Only a Unicode escape can hide it.
-    let lower = query.to_lowercase();
-    if !lower.contains(&name.to_lowercase().replace('"', "\"\"")) && !lower.contains("u&\"") {
-        return Vec::new();
-    }
-    let all = named_relations(catalog, query, &[PUBLIC.to_owned()]).into_iter();
-    all.filter(|it| it.entry.schema() == PUBLIC && it.entry.name() == name)
-        .map(|it| it.range)
-        .collect()
+/// Whether a query has a `*`, a natural join or a list of column aliases, which use columns without naming them.
+fn uses_column_positions(text: &ViewText) -> bool {
+    let uses_all_columns = |pair: &[TokenWithSpan]| match (&pair[0].token, &pair[1].token) {
+        (Token::Period, Token::Mul) | (Token::Mul, Token::Comma) => true,
+        (Token::Mul, _) => is_keyword(&pair[1], "from"),
+        _ => is_keyword(&pair[0], "table") || is_keyword(&pair[0], "natural"),
+    };
+    text.tokens.windows(2).any(uses_all_columns) || text.query.visit(&mut ColumnAliases).is_break()
 }
 
-/// Whether `text` ends with the keyword of a `TABLE name` query, which accepts no alias.
-fn follows_table(text: &str) -> bool {
-    let last = text.trim_end().rsplit(|it: char| !it.is_alphanumeric() && it != '_').next();
-    last.is_some_and(|word| word.eq_ignore_ascii_case("table"))
-}
+/// Stops at the first subquery or join that has column aliases.
+struct ColumnAliases;
 
-/// Collects the places where a query uses the name of the renamed view as a range variable.
-struct Uses<'a> {
-    old: &'a str,
-    /// The first identifier of each relation name that has an alias.
-    aliased: Vec<Ident>,
-    /// The first identifier and the view's name in each column reference that includes the schema.
-    qualified: Vec<(Ident, Ident)>,
-}
-
-impl Uses<'_> {
-    /// Notes the qualifier of a column reference or a wildcard.
-    fn note_qualifier(&mut self, parts: &[Ident]) {
-        if let [.., schema, own] = parts
-            && schema.value == PUBLIC
-            && own.value == self.old
-        {
-            self.qualified.push((parts[0].clone(), own.clone()));
-        }
-    }
-
-    fn note_wildcard(&mut self, name: &ObjectName) {
-        let parts: Vec<Ident> = name.0.iter().filter_map(|part| part.as_ident().cloned()).collect();
-        self.note_qualifier(&parts);
-    }
-
-    fn note_wildcards_of(&mut self, body: &SetExpr) {
-        match body {
-            SetExpr::Select(select) => {
-                for item in &select.projection {
-                    use SelectItemQualifiedWildcardKind::ObjectName as Named;
-                    if let SelectItem::QualifiedWildcard(Named(name), _) = item {
-                        self.note_wildcard(name);
-                    }
-                }
-            }
-            SetExpr::SetOperation { left, right, .. } => {
-                self.note_wildcards_of(left);
-                self.note_wildcards_of(right);
-            }
-            _ => {}
-        }
-    }
-}
-
-impl Visitor for Uses<'_> {
+impl Visitor for ColumnAliases {
     type Break = ();
 
-    fn pre_visit_query(&mut self, query: &Query) -> ControlFlow<()> {
-        self.note_wildcards_of(&query.body);
-        ControlFlow::Continue(())
-    }
-
     fn pre_visit_table_factor(&mut self, factor: &TableFactor) -> ControlFlow<()> {
-        if let TableFactor::Table { name, alias: Some(_), .. } = factor {
-            self.aliased.extend(name.0.first().and_then(|part| part.as_ident()).cloned());
+        match factor {
+            TableFactor::Derived { subquery, .. }
+                if matches!(*subquery.body, SetExpr::Values(_)) =>
+            {
+                ControlFlow::Continue(())
+            }
+            TableFactor::Derived { alias: Some(alias), .. }
+            | TableFactor::NestedJoin { alias: Some(alias), .. }
+                if !alias.columns.is_empty() =>
+            {
+                ControlFlow::Break(())
+            }
+            _ => ControlFlow::Continue(()),
         }
-        ControlFlow::Continue(())
     }
+}
+
+/// Collects the edits that turn `public.name.column` into `name.column`, which an alias resolves.
+struct SchemaQualifiers<'a> {
+    text: &'a ViewText,
+    name: &'a str,
+    edits: Vec<Edit>,
+}
+
+impl Visitor for SchemaQualifiers<'_> {
+    type Break = ();
 
     fn pre_visit_expr(&mut self, expr: &Expr) -> ControlFlow<()> {
-        match expr {
-            Expr::CompoundIdentifier(parts) => self.note_qualifier(&parts[..parts.len() - 1]),
-            Expr::QualifiedWildcard(name, _) => self.note_wildcard(name),
-            _ => {}
+        let parts = name_parts(expr);
+        if let [.., schema, own, _] = parts.as_slice()
+            && schema.value == PUBLIC
+            && own.value == self.name
+        {
+            let qualifier = Span::new(parts[0].span.start, own.span.start);
+            self.edits.push((self.text.range(qualifier), String::new()));
         }
         ControlFlow::Continue(())
+    }
+}
+
+/// Returns the parts of a qualified column reference, which may have subscripts.
+fn name_parts(expr: &Expr) -> Vec<&Ident> {
+    match expr {
+        Expr::CompoundIdentifier(parts) => parts.iter().collect(),
+        Expr::CompoundFieldAccess { root, access_chain } => {
+            let Expr::Identifier(first) = &**root else { return Vec::new() };
+            let rest = access_chain.iter().map_while(|access| match access {
+                AccessExpr::Dot(Expr::Identifier(part)) => Some(part),
+                _ => None,
+            });
+            std::iter::once(first).chain(rest).collect()
+        }
+        _ => Vec::new(),
     }
 }

@@ -10,7 +10,10 @@ BEGIN;
 ALTER VIEW draft_{client} RENAME TO model_{client};
 --: covers ViewChange::Comment
 COMMENT ON VIEW model_{client} IS '{unique}';
-CREATE VIEW draft_{client} AS SELECT 1 AS one;
+--: covers ViewChange::Owner
+ALTER VIEW model_{client} OWNER TO CURRENT_USER;
+CREATE VIEW draft_{client} AS SELECT *, timestamptz '2027-03-01' AS since FROM model_{client};
+CREATE OR REPLACE VIEW model_{client} AS SELECT count(*) AS legs, carrier FROM legs GROUP BY carrier;
 COMMIT;
 SELECT count(*) FROM model_{client};
 --: covers Utility::DropView

@@ -113,6 +113,7 @@ mod spreadsheets;
 mod ssim_variants;
 mod start_stop;
 mod statistics;
+mod stored_views;
 mod subscribe;
 mod tidy;
 mod time_travel;

@@ -21,7 +21,7 @@ transcripts! {
     multi_leg_updates, no_effect, operating_carrier, own_deletion, planning_procedures, planning_views,
     privileges, scenario_merges, scenarios, serializable_reads, session_state, settings,
     system_columns, time_travel, transaction_blocks, transaction_conflicts, transactions, undo,
-    validated_reads, view_feed,
+    validated_reads, view_dependents, view_feed,
     violations, whole_rows, write_privileges,
 }
 

@@ -79,7 +79,7 @@ pub struct StoredView {
     pub columns: Vec<String>,
     /// The SQL text of the view's query.
     pub query: String,
-    /// The role that created it. The view's query runs with this role's privileges.
+    /// The role that owns it. The view's query runs with this role's privileges.
     pub owner: String,
     /// Whether readers need a grant on the view. False for views of earlier releases, which are also readable with
     /// grants on their tables.

@@ -7,10 +7,10 @@ mod roles;
 pub(crate) mod settings;
 mod views;
 
-pub(crate) use roles::create_view;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::sql::Utility;
 use rotabase_raft::offload;
+pub(crate) use views::create_view;
 
 use crate::state::session::running;
 use crate::transaction::Access;

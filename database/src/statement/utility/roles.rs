@@ -1,15 +1,13 @@
-//! CREATE, ALTER and DROP ROLE, and CREATE VIEW.
+//! CREATE, ALTER and DROP ROLE.
 
-use rotabase_queries::catalog::Entry;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
-use rotabase_queries::sql::{CreateView, RoleName, RoleOptions};
+use rotabase_queries::sql::{RoleName, RoleOptions};
 use rotabase_queries::types::{Datum, PgType, text};
-use rotabase_raft::offload;
 
 use crate::state::roles;
-use crate::state::roles::{Attribute, Objects, Role, StoredView};
+use crate::state::roles::{Attribute, Objects, Role};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
-use crate::state::session::api::{Execution, Severity};
+use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::transaction::Access;
 
@@ -23,45 +21,6 @@ const UNMATCHED_VERIFIER: &str = concat!(
     "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=:",
     "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 );
-
-/// Executes CREATE VIEW.
-pub(crate) async fn create_view(
-    access: &mut Access,
-    create: &CreateView,
-    statement: &running::Statement,
-) -> Result<Execution> {
-    access.names.require_superuser("create views")?;
-    offload::rest().await;
-    let view = StoredView::of(&create.view, access.names.user());
-    let (catalog, _) = access.names.catalog();
-    // A view may shadow a built-in view, and some relations.
-    let is_built_in = matches!(catalog.find(Some(&view.schema), &view.name, &[]), Some(Entry::Relation(it)) if !it.can_be_shadowed());
-    let replace = create.replace;
-    let change = move |objects: &mut Objects| {
-        let name = &view.name;
-        let before = objects.views.get(name).cloned();
-        if is_built_in && replace {
-            bail!(WRONG_OBJECT_TYPE, "\"{name}\" is not a view");
-        }
-        if is_built_in || (before.is_some() && !replace) {
-            bail!(DUPLICATE_TABLE, "relation \"{name}\" already exists");
-        }
-        let stored = match before {
-            // A replaced view keeps its owner and its grants.
-            Some(before) => {
-                StoredView { columns: view.columns.clone(), query: view.query.clone(), ..before }
-            }
-            None => {
-                objects.remove_grants(name);
-                StoredView { oid: objects.next_oid(), ..view.clone() }
-            }
-        };
-        objects.views.insert(name.clone(), stored);
-        Ok(())
-    };
-    access.define(statement, change).await?;
-    Ok(Execution::Done("CREATE VIEW".to_owned()))
-}
 
 /// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
 /// CREATEROLE may unless `name` is a superuser.
@@ -209,7 +168,7 @@ fn check_owns_no_view(objects: &Objects, role: &str) -> Result<()> {
     let message = format!("role \"{role}\" cannot be dropped because some objects depend on it");
     Err(SqlError::new(SqlState::DEPENDENT_OBJECTS_STILL_EXIST, message)
         .with_detail(lines.join("\n"))
-        .with_hint("Drop the views and create them again as another role."))
+        .with_hint("Drop the views, or give them to another role with ALTER VIEW ... OWNER TO."))
 }
 
 /// Fails with 2BP01 if a grant names `role` as its grantor.

@@ -1,4 +1,4 @@
-//! Binds the statements that rename a view or set its comments.
+//! Binds the statements that change the name, the owner or the comments of a view.
 
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 

@@ -16,6 +16,7 @@ use super::remarks::RemarkRecorder;
 use super::scope::{Clause, Level, Scopes};
 use super::slots::Slots;
 use super::text::StatementText;
+use super::view_literals::ViewLiterals;
 use crate::catalog::{Catalog, PlanningView};
 use crate::parse::limits::{DEPTH_MAX, too_complex};
 
@@ -38,6 +39,8 @@ pub(crate) struct Binder<'a> {
     pub(crate) parameters: Parameters,
     /// The slots that replace literals, if a template is being bound. The statement then has no other parameters.
     pub(crate) slots: Option<&'a mut Slots>,
+    /// The literals to rewrite, if the query of a new view is being resolved.
+    pub(crate) view_literals: Option<&'a mut ViewLiterals>,
     /// The stack of name scopes, with the aggregates and window calls collected in each.
     pub(crate) scopes: Scopes,
     /// The CTEs in scope, and the data-modifying statements of the `WITH` clause.
@@ -95,6 +98,7 @@ impl<'a> Binder<'a> {
             text,
             parameters: Parameters::default(),
             slots: None,
+            view_literals: None,
             scopes: Scopes::default(),
             with: WithQueries::default(),
             view: ViewContext::default(),

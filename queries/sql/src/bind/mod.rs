@@ -20,11 +20,13 @@ pub(crate) mod query;
 pub(crate) mod remarks;
 mod scope;
 pub(crate) mod slots;
+pub(crate) mod stored_view;
 mod subscribe;
 mod subscribe_view;
 mod system_column;
 mod text;
 mod truncate;
+mod view_literals;
 mod write;
 
 use std::sync::Arc;

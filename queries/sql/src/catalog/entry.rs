@@ -22,9 +22,9 @@ pub struct View {
     pub name: String,
     /// The explicit column names, in order. Any further columns keep their names from the query.
     pub columns: Vec<String>,
-    /// The query text, as written.
+    /// The query text.
     pub query: String,
-    /// The role that created the view.
+    /// The role that owns the view.
     pub owner: String,
     /// The definition of a built-in view, or `None` for a user's view.
     pub built_in: Option<&'static PlanningView>,

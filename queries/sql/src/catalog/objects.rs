@@ -9,7 +9,7 @@ use rotabase_executor::names;
 use rotabase_executor::relation::{ForeignKey, Index, Relation, RelationKind};
 use rotabase_values::PgType;
 use rotabase_values::context::Settings;
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
 use super::state::{GrantRow, GrantTarget, role_oid};
@@ -259,7 +259,7 @@ impl Objects {
         let Some(view) = class.view() else { return Vec::new() };
         let path = [view.schema.clone(), PUBLIC.to_owned()];
         let named = crate::named_relations(&self.catalog, &view.query, &path);
-        named.iter().map(|named| named.entry.oid()).collect()
+        named.iter().map(Entry::oid).collect()
     }
 
     /// Returns a view's query, with relation names qualified as the search path `searched` requires.
@@ -372,17 +372,12 @@ impl Objects {
         })
     }
 
-    fn view_attributes(&self, view: &View) -> Result<Vec<Attribute>> {
+    fn view_attributes(&self, view: &Arc<View>) -> Result<Vec<Attribute>> {
         let names = Self::new(Arc::clone(&self.catalog), Vec::new());
         let settings = Settings { objects: Arc::new(names), ..Settings::default() };
-        let statements = crate::parse(&view.query)?;
-        let [statement] = statements.as_slice() else {
-            return Err(SqlError::internal("a view definition is one query"));
-        };
-        let bound = crate::bind(&self.catalog, &settings, statement, &[])?;
-        let columns = bound.columns().unwrap_or_default();
-        let attribute = |(place, column): (usize, &rotabase_executor::plan::OutputColumn)| {
-            let name = view.columns.get(place).unwrap_or(&column.name);
+        let columns = crate::view_columns(&self.catalog, &settings, view)?;
+        let attribute = |column: &rotabase_executor::plan::OutputColumn| {
+            let name = &column.name;
             Attribute {
                 name: name.clone(),
                 ty: column.ty,
@@ -393,7 +388,7 @@ impl Objects {
                 comment: view.comments.columns.get(name).cloned().unwrap_or_default(),
             }
         };
-        Ok(columns.iter().enumerate().map(attribute).collect())
+        Ok(columns.iter().map(attribute).collect())
     }
 
     /// Formats a `regclass`, qualifying the name unless it resolves through `pg_catalog` or `public`.

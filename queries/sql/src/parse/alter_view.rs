@@ -1,14 +1,16 @@
-//! Parses the statements that change an existing view: `ALTER VIEW … RENAME TO` and `COMMENT ON`.
+//! Parses the statements that change an existing view: `ALTER VIEW` and `COMMENT ON`.
 
 use rotabase_values::error::Result;
 use sqlparser::ast::ObjectName;
 
+use super::role::role_name;
 use super::token_cursor::TokenCursor;
 use super::view::unsupported_statement;
 use crate::statement::{AlterViewNode, Node};
 use crate::utility::ViewChange;
 
-/// Parses `ALTER {VIEW | TABLE} [IF EXISTS] name RENAME TO name`. As in PostgreSQL, `ALTER TABLE` accepts a view.
+/// Parses `ALTER {VIEW | TABLE} [IF EXISTS] name {RENAME | OWNER} TO name`. As in PostgreSQL, `ALTER TABLE` accepts a
+/// view.
 pub(crate) fn alter_view(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     let start = cursor.clone();
     cursor.expect("alter")?;
@@ -17,18 +19,22 @@ pub(crate) fn alter_view(cursor: &mut TokenCursor<'_>) -> Result<Node> {
     if !names_view {
         cursor.take("only");
     }
-    let name = match cursor.object_name() {
-        Ok(name) if cursor.take_all(&["rename", "to"]) => name,
+    let (name, change) = match cursor.object_name() {
+        Ok(name) if cursor.take_all(&["rename", "to"]) => {
+            (name, ViewChange::Rename(cursor.name()?))
+        }
+        Ok(name) if cursor.take_all(&["owner", "to"]) => {
+            (name, ViewChange::Owner(role_name(cursor)?))
+        }
         Err(error) if names_view => return Err(error),
         Ok(_) if names_view && cursor.at_end() => return Err(cursor.error()),
         Ok(_) if names_view => {
             return Err(cursor
-                .unsupported("ALTER VIEW supports only RENAME TO")
+                .unsupported("ALTER VIEW supports only RENAME TO and OWNER TO")
                 .with_hint("Use CREATE OR REPLACE VIEW, or drop the view and create it again."));
         }
         _ => return Err(unsupported_statement(&start)),
     };
-    let change = ViewChange::Rename(cursor.name()?);
     cursor.expect_end()?;
     let tag = if names_view { "ALTER VIEW" } else { "ALTER TABLE" };
     let refusal = (!names_view).then(|| unsupported_statement(&start));

@@ -144,10 +144,11 @@ impl Lexer {
             }
             Token::Word(word) => fold_word(word, token.span, positions)?,
             Token::SingleQuotedString(more) if self.after_newline => {
-                if let Some(TokenWithSpan { token: Token::SingleQuotedString(string), .. }) =
+                if let Some(TokenWithSpan { token: Token::SingleQuotedString(string), span }) =
                     self.tokens.last_mut()
                 {
                     string.push_str(more);
+                    span.end = token.span.end;
                     return Ok(());
                 }
             }

@@ -113,7 +113,7 @@ fn check_name(name: &str, position: Option<usize>) -> Result<()> {
     Ok(())
 }
 
-fn role_name(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
+pub(super) fn role_name(cursor: &mut TokenCursor<'_>) -> Result<RoleName> {
     if cursor.take_one_of(&["current_user", "current_role"]).is_some() {
         return Ok(RoleName::CurrentUser);
     }

@@ -205,6 +205,11 @@ impl Binder<'_> {
         let at = |error: SqlError, binder: &Self| {
             error.at(origin.and_then(|it| binder.text.at_expr(it)))
         };
+        let literal = match &mut self.view_literals {
+            Some(literals) => literals
+                .note(literal, to, self.settings, |it, context| text::read(to, it, context))?,
+            None => literal,
+        };
         let context = ReadContext { settings: self.settings, now: 0 };
         // For the pseudo-types `any` and `unknown`, the literal stays text.
         if to == PgType::Any || to == PgType::Unknown {
@@ -227,8 +232,16 @@ impl Binder<'_> {
         typmod: i32,
         origin: Option<&ast::Expr>,
     ) -> Result<Expr> {
-        let value = interval::read(text, IntervalFields::of(typmod), self.settings.interval_style)
-            .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
+        let settings = self.settings;
+        let read =
+            |text: &str| interval::read(text, IntervalFields::of(typmod), settings.interval_style);
+        let text = match &mut self.view_literals {
+            Some(literals) => literals
+                .note(text, PgType::Interval, settings, |it, _| read(it).map(Datum::Interval))?,
+            None => text,
+        };
+        let value =
+            read(text).map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
         let literal = Expr::Literal(Datum::Interval(value), PgType::Interval);
         Ok(match length_coercion(PgType::Interval, typmod, CoercionContext::Explicit) {
             Some(step) => apply_step(literal, step),

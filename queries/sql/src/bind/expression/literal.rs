@@ -17,7 +17,13 @@ impl Binder<'_> {
 
     /// Like [`Self::bind_value`], but never replaces the constant with a template's slot.
     pub(crate) fn bind_fixed_value(&mut self, value: &ast::ValueWithSpan) -> Result<Expr> {
-        let unknown = |text: &str| Ok(Expr::Literal(Datum::text(text), PgType::Unknown));
+        let mut unknown = |text: &str| {
+            let text = match &mut self.view_literals {
+                Some(literals) => literals.numbered(text, value.span),
+                None => Datum::text(text),
+            };
+            Ok(Expr::Literal(text, PgType::Unknown))
+        };
         match &value.value {
             Value::Number(digits, _) => self.bind_number(digits, value.span),
             Value::SingleQuotedString(text)

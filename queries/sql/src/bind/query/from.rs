@@ -315,7 +315,7 @@ impl Binder<'_> {
         let (schema, relation) = match parts.as_slice() {
             [relation] => (None, *relation),
             [schema, relation] => (Some(*schema), *relation),
-            [database, schema, relation] if *database == self.settings.database => {
+            [database, schema, relation] if self.is_current_database(database) => {
                 (Some(*schema), *relation)
             }
             _ => {
@@ -343,7 +343,11 @@ impl Binder<'_> {
 
     /// Expands a view: parses its definition and binds it with a new binder, which sees no names of the enclosing
     /// statement.
-    fn bind_view(&mut self, view: &Arc<View>, instant: Option<&Arc<Instant>>) -> Result<Plan> {
+    pub(crate) fn bind_view(
+        &mut self,
+        view: &Arc<View>,
+        instant: Option<&Arc<Instant>>,
+    ) -> Result<Plan> {
         if self.view.depth >= VIEW_DEPTH_MAX {
             return Err(too_complex(format!("Views may be nested {VIEW_DEPTH_MAX} levels deep.")));
         }

@@ -1,5 +1,7 @@
 //! Schemas, tables and views.
 
+use std::collections::BTreeSet;
+
 use super::{database, visible};
 use crate::catalog::cell::{text, yes_or_no};
 use crate::catalog::definitions;
@@ -25,6 +27,18 @@ pub(super) static GENERATORS: &[RowGenerator] = &[
         tables,
     ),
     RowGenerator::live("views", VIEW, views),
+    RowGenerator::live(
+        "view_table_usage",
+        &[
+            "view_catalog",
+            "view_schema",
+            "view_name",
+            "table_catalog",
+            "table_schema",
+            "table_name",
+        ],
+        view_table_usage,
+    ),
 ];
 
 fn schemata(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
@@ -74,5 +88,22 @@ fn views(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             no(),
             no(),
         ]);
+    }
+}
+
+/// Lists the relations that each visible view reads directly.
+fn view_table_usage(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
+    for view in visible(scope) {
+        let read: BTreeSet<u32> = scope.objects.view_dependencies(view).into_iter().collect();
+        for table in read.into_iter().filter_map(|oid| scope.objects.class(oid)) {
+            rows.push([
+                database(scope),
+                text(&view.schema),
+                text(&view.name),
+                database(scope),
+                text(&table.schema),
+                text(&table.name),
+            ]);
+        }
     }
 }

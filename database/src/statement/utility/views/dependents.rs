@@ -1,0 +1,205 @@
+//! Finds the views that read a relation, and preserves their meaning when its columns change.
+
+use std::sync::Arc;
+
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View};
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::exec::Settings;
+use rotabase_queries::sql;
+use rotabase_queries::types::PgType;
+
+use crate::state::roles::Objects;
+
+/// The maximum number of views that one message lists, as in PostgreSQL.
+const LISTED_VIEWS_MAX: usize = 100;
+
+/// The columns of a relation.
+#[derive(PartialEq, Eq)]
+pub(super) struct Shape {
+    names: Vec<String>,
+    /// Empty for a view whose query is invalid.
+    types: Vec<PgType>,
+}
+
+impl Shape {
+    fn type_of(&self, column: &str) -> Option<PgType> {
+        self.types.get(self.names.iter().position(|it| it == column)?).copied()
+    }
+}
+
+/// The other views that read the relation `input` directly.
+pub(super) struct Dependents<'a> {
+    built_in: &'a Catalog,
+    settings: &'a Settings,
+    input: String,
+    pub(super) names: Vec<String>,
+}
+
+impl<'a> Dependents<'a> {
+    pub(super) fn of(
+        built_in: &'a Catalog,
+        settings: &'a Settings,
+        objects: &Objects,
+        input: &str,
+    ) -> Self {
+        Self {
+            built_in,
+            settings,
+            input: input.to_owned(),
+            names: readers(built_in, objects, input),
+        }
+    }
+
+    /// Returns the columns of the input, or `None` if it does not exist or has no dependents.
+    pub(super) fn shape(&self, objects: &Objects) -> Option<Shape> {
+        if self.names.is_empty() {
+            return None;
+        }
+        let catalog = self.catalog(objects);
+        let (names, types) = match catalog.find(Some(PUBLIC), &self.input, &[])? {
+            Entry::Relation(relation) => {
+                relation.schema().columns.iter().map(|it| (it.name.to_owned(), it.ty)).unzip()
+            }
+            Entry::View(view) => match sql::view_columns(&catalog, self.settings, view) {
+                Ok(columns) => columns.iter().map(|it| (it.name.clone(), it.ty)).unzip(),
+                Err(_) => (view.columns.clone(), Vec::new()),
+            },
+        };
+        Some(Shape { names, types })
+    }
+
+    /// Makes the dependents read the columns of `shape` by name.
+    pub(super) fn pin(&self, objects: &mut Objects, shape: &Shape) -> Result<()> {
+        for name in &self.names {
+            let Some(view) = objects.views.get_mut(name) else { continue };
+            view.query = sql::pin_columns(self.built_in, &view.query, &self.input, &shape.names)?;
+        }
+        Ok(())
+    }
+
+    /// Adapts the dependents to a new definition of the input, which had the columns `before`. Returns warnings about
+    /// the effects that remain.
+    pub(super) fn adapt(
+        &self,
+        objects: &mut Objects,
+        before: Option<&Shape>,
+    ) -> Result<Vec<SqlError>> {
+        let Some(after) = self.shape(objects).filter(|it| before != Some(it)) else {
+            return Ok(Vec::new());
+        };
+        if let Some(before) = before.filter(|it| it.names != after.names) {
+            self.pin(objects, before)?;
+        }
+        let (catalog, input) = (self.catalog(objects), &self.input);
+        let check = |view: View| sql::view_columns(&catalog, self.settings, &Arc::new(view));
+        let mut failures = Vec::new();
+        for name in &self.names {
+            let Some(view) = objects.views.get_mut(name) else { continue };
+            let Err(error) = check(view.to_view()) else { continue };
+            let narrowed = sql::unpin_lost_columns(self.built_in, &view.query, input, &after.names);
+            match narrowed.filter(|it| check(View { query: it.clone(), ..view.to_view() }).is_ok())
+            {
+                Some(query) => view.query = query,
+                None => failures.push(format!("view {name}: {}", error.message)),
+            }
+        }
+        let failed = (!failures.is_empty()).then(|| {
+            error!(WARNING, "views that depend on view {input} fail with its new definition")
+                .with_detail(listed(&failures))
+                .with_hint("Replace or drop those views.")
+        });
+        Ok(failed.into_iter().chain(before.and_then(|it| self.type_warning(it, &after))).collect())
+    }
+
+    fn type_warning(&self, before: &Shape, after: &Shape) -> Option<SqlError> {
+        let (column, old, new) = before.names.iter().find_map(|column| {
+            let (old, new) = (before.type_of(column)?, after.type_of(column)?);
+            (old != new).then_some((column, old, new))
+        })?;
+        let warning = error!(
+            WARNING,
+            "column \"{column}\" of view {} changes from type {old} to {new}", self.input
+        );
+        Some(
+            warning
+                .with_detail(self.detail())
+                .with_hint("Check the results of the dependent views."),
+        )
+    }
+
+    /// Returns the warning for a new view that hides the built-in input.
+    pub(super) fn shadowing_warning(&self) -> Option<SqlError> {
+        (!self.names.is_empty()).then(|| {
+            error!(
+                WARNING,
+                "views that depend on built-in relation {} now read the new view", self.input
+            )
+            .with_detail(self.detail())
+            .with_hint("To undo this, drop the new view without CASCADE.")
+        })
+    }
+
+    /// Returns a warning if the input reads itself, directly or through its dependents.
+    pub(super) fn cycle_warning(&self, objects: &Objects) -> Option<SqlError> {
+        let input = &self.input;
+        let query = &objects.views.get(input)?.query;
+        let indirect = cascaded(self.built_in, objects, &self.names);
+        let mut all = self.names.iter().chain(&indirect).chain([input]);
+        all.any(|it| sql::reads_view(self.built_in, query, it)).then(|| {
+            error!(WARNING, "view {input} depends on itself and cannot be read")
+                .with_hint("Give the view another name, or use WITH RECURSIVE.")
+        })
+    }
+
+    /// Lists the dependents for the DETAIL of a message.
+    pub(super) fn detail(&self) -> String {
+        let lines = self.names.iter().map(|it| format!("view {it} depends on view {}", self.input));
+        listed(&lines.collect::<Vec<_>>())
+    }
+
+    fn catalog(&self, objects: &Objects) -> Catalog {
+        self.built_in.clone().with_views(objects.views.values().map(|it| Arc::new(it.to_view())))
+    }
+}
+
+fn readers(built_in: &Catalog, objects: &Objects, name: &str) -> Vec<String> {
+    let others = objects.views.values().filter(|view| view.name != name);
+    others
+        .filter(|view| sql::reads_view(built_in, &view.query, name))
+        .map(|view| view.name.clone())
+        .collect()
+}
+
+/// Returns the other views that read one of `names`, directly or through further views.
+pub(super) fn cascaded(built_in: &Catalog, objects: &Objects, names: &[String]) -> Vec<String> {
+    let (mut found, mut next) = (names.to_vec(), 0);
+    while let Some(name) = found.get(next) {
+        let mut more = readers(built_in, objects, name);
+        more.retain(|it| !found.contains(it));
+        found.extend(more);
+        next += 1;
+    }
+    found.split_off(names.len())
+}
+
+/// Returns the notice about the views that CASCADE drops.
+pub(super) fn cascade_notice(names: &[String]) -> Option<SqlError> {
+    let lines: Vec<String> = names.iter().map(|it| format!("drop cascades to view {it}")).collect();
+    match lines.as_slice() {
+        [] => None,
+        [line] => Some(error!(SUCCESSFUL_COMPLETION, "{line}")),
+        _ => Some(
+            error!(SUCCESSFUL_COMPLETION, "drop cascades to {} other objects", lines.len())
+                .with_detail(listed(&lines)),
+        ),
+    }
+}
+
+fn listed(lines: &[String]) -> String {
+    match lines.split_at_checked(LISTED_VIEWS_MAX) {
+        Some((shown, rest)) if !rest.is_empty() => {
+            format!("{}\nand {} other objects", shown.join("\n"), rest.len())
+        }
+        _ => lines.join("\n"),
+    }
+}

@@ -1,0 +1,79 @@
+//! Computes the text that a view stores, and the columns of a stored view.
+
+use std::sync::Arc;
+
+use rotabase_executor::budget::PlanningBudget;
+use rotabase_executor::exec::Settings;
+use rotabase_executor::plan::OutputColumn;
+use rotabase_values::error::{Result, SqlError, error};
+
+use super::binder::Binder;
+use super::text::StatementText;
+use super::view_literals::ViewLiterals;
+use crate::catalog::{Catalog, Entry, PUBLIC, View, quote};
+use crate::view_text::ViewText;
+
+/// A view's query in a form that has the same meaning in every session.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ResolvedQuery {
+    /// The text to store.
+    pub text: String,
+    /// The user-defined views that the query reads directly.
+    pub inputs: Vec<Arc<View>>,
+    /// The warning about a literal such as `'today'`, which has become a constant.
+    pub warning: Option<SqlError>,
+}
+
+/// Rewrites the literals and relation names of `query` whose meaning depends on `settings` or on the time `now`.
+pub fn resolve_view_query(
+    catalog: &Catalog,
+    settings: &Settings,
+    query: &str,
+    now: i64,
+) -> Result<ResolvedQuery> {
+    let text = ViewText::parse(query)?;
+    let bind = |literals: &mut ViewLiterals| {
+        let budget = PlanningBudget::default();
+        let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
+        binder.view_literals = Some(literals);
+        binder.bind_query(&text.query, true).map(drop)
+    };
+    let mut literals = ViewLiterals::new(settings, now);
+    bind(&mut literals)?;
+    if literals.begin_second_pass() {
+        bind(&mut literals)?;
+    }
+    let replacements = literals.replacements.iter();
+    let mut edits: Vec<_> =
+        replacements.map(|(span, value)| (text.range(*span), format!("'{value}'"))).collect();
+    let mut inputs = Vec::new();
+    for reference in text.references() {
+        let Some(entry) = reference.find(catalog, &settings.search_path) else { continue };
+        if reference.find(catalog, &[PUBLIC.to_owned()]).map(Entry::oid) != Some(entry.oid()) {
+            let start = reference.range.start;
+            edits.push((start..start, format!("{}.", quote(entry.schema()))));
+        }
+        if let Entry::View(view) = entry
+            && view.built_in.is_none()
+        {
+            inputs.push(Arc::clone(view));
+        }
+    }
+    let warning = literals.relative.map(|(literal, value)| {
+        error!(WARNING, "the view stores '{literal}' as the constant '{value}'")
+            .with_hint("Use current_date or now() for a value that follows the clock.")
+    });
+    Ok(ResolvedQuery { text: text.edited(edits), inputs, warning })
+}
+
+/// Returns the columns of a stored view, or the error that its readers get.
+pub fn view_columns(
+    catalog: &Catalog,
+    settings: &Settings,
+    view: &Arc<View>,
+) -> Result<Arc<[OutputColumn]>> {
+    let budget = PlanningBudget::default();
+    let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
+    Ok(Arc::clone(&binder.bind_view(view, None)?.columns))
+}

@@ -1,0 +1,134 @@
+//! Compares the meaning and the ownership of stored views with PostgreSQL 15.
+
+use rotabase_tests::postgres::Postgres;
+use rotabase_tests::server::Server;
+
+/// Runs each line on both servers, and compares its rows and its SQLSTATE. Returns the output.
+fn compare(lines: &str) -> String {
+    let (server, postgres) = (Server::start(), Postgres::start());
+    postgres.run("CREATE TABLE airports (code text); CREATE TABLE rotations (name text)");
+    let script = format!(
+        "\\set ON_ERROR_STOP off\n\\set ECHO queries\n{}",
+        lines.replace(";\n", ";\n\\echo :SQLSTATE\n")
+    );
+    let (ours, expected) = (server.psql(&script), postgres.run(&script));
+    let mut previous = "";
+    for (line, wanted) in ours.out.lines().zip(expected.lines()) {
+        assert_eq!(line, wanted, "after {previous}\n{}", ours.err);
+        previous = line;
+    }
+    assert_eq!(ours.out, expected);
+    assert!(!expected.contains("42601"), "the script has a syntax error: {expected}");
+    expected
+}
+
+#[test]
+fn a_view_keeps_the_settings_of_its_creator() {
+    let printed = compare(
+        r"
+SET TimeZone = 'Asia/Tokyo'; SET DateStyle = 'German, DMY'; SET IntervalStyle = sql_standard;
+CREATE VIEW times AS SELECT timestamptz '2027-02-28 20:00Z' AS at;
+CREATE VIEW compared AS SELECT 'é' AS e, at >= '2027-03-01' AS a, at IN ('2027-03-01 5:00', '1.1.2027') AS b,
+  (at, '2027-03-01'::text) > ('2027-03-01', '2027-03-01') AS c, at = ANY ('{2027-03-01 5:00}') AS d,
+  '2027-03-01' BETWEEN date '1.2.2027' AND at AS f FROM times;
+CREATE VIEW typed AS SELECT date'01/02/2027' AS a, $$13/02/2027 10:00$$::timestamp AS b, E'10:00'::timetz AS c,
+  interval '-1 2:00' AS d, interval '-3' hour AS e, '{01/02/2027,NULL}'::date[] AS f, 'infinity'::date AS g,
+  '2027-03-01'::text::timestamptz AS at_run_time, '1.2.0044 BC'::timestamptz AS h;
+CREATE VIEW branches AS SELECT at, 'x' AS label FROM times UNION ALL SELECT '2027-03-01', '2027-03-01';
+CREATE VIEW grouped AS SELECT at > '2027-03-01' AS later, count(*) FROM times GROUP BY at > '2027-03-01';
+CREATE VIEW continued AS SELECT at FROM times WHERE at = '2027-03-01'
+  ' 05:00';
+CREATE VIEW created AS SELECT 'now'::timestamptz AS at;
+SET search_path = information_schema;
+CREATE VIEW public.searched AS SELECT table_name FROM views WHERE table_name = 'times';
+RESET ALL; SET TimeZone = 'America/New_York';
+TABLE compared; TABLE typed; TABLE branches ORDER BY 1; TABLE grouped; TABLE continued; TABLE searched;
+SELECT at < now() FROM created;
+SELECT view_name FROM information_schema.view_table_usage WHERE table_name = 'times' ORDER BY 1;
+",
+    );
+    assert!(printed.contains("é|t|t|t|t|t\n"), "{printed}");
+}
+
+#[test]
+fn dependents_ignore_added_columns() {
+    let printed = compare(
+        r#"
+CREATE VIEW base AS SELECT 1 AS n, ARRAY[5] AS "A b";
+CREATE VIEW other AS SELECT 1 AS n, 7 AS added;
+CREATE VIEW starred AS SELECT *, 'last' AS z FROM"base"WHERE true;
+CREATE VIEW joined AS SELECT added FROM ONLY base NATURAL JOIN other;
+CREATE VIEW unambiguous AS SELECT added, public.base."A b"[1] FROM public.base, other;
+CREATE VIEW correlated AS SELECT (SELECT added FROM base b) FROM other;
+CREATE VIEW united AS TABLE base UNION ALL SELECT 2, NULL;
+CREATE OR REPLACE VIEW base AS SELECT 1 AS n, ARRAY[6] AS "A b", 2 AS added;
+SELECT * FROM starred, joined, unambiguous, correlated, united ORDER BY united.n;
+ALTER VIEW base RENAME TO renamed;
+CREATE OR REPLACE VIEW renamed AS SELECT 1 AS n, ARRAY[8] AS "A b", 2 AS added, 3 AS z;
+SELECT * FROM starred, joined, unambiguous, correlated, united ORDER BY united.n;
+CREATE VIEW generate_series AS SELECT 1;
+CREATE VIEW called AS SELECT * FROM generate_series(1, 2);
+DROP VIEW renamed, generate_series CASCADE;
+TABLE called;
+TABLE united;
+"#,
+    );
+    assert!(printed.contains("1|{8}|last|7|7|8|7|2|\n"), "{printed}");
+}
+
+#[test]
+fn a_role_with_create_manages_only_its_own_views() {
+    let printed = compare(
+        r"
+INSERT INTO airports (code) VALUES ('FRA');
+CREATE ROLE anna; CREATE ROLE ben; CREATE ROLE team ROLE anna;
+CREATE VIEW secret AS SELECT code FROM airports;
+SET ROLE anna; CREATE VIEW own AS SELECT 1;
+RESET ROLE; GRANT CREATE ON SCHEMA public TO anna, ben; GRANT SELECT ON airports TO anna;
+SET ROLE anna; CREATE VIEW own AS SELECT code FROM airports;
+CREATE VIEW of_table AS SELECT name FROM rotations;
+CREATE VIEW of_view AS TABLE secret;
+GRANT SELECT ON own, of_table TO ben;
+COMMENT ON COLUMN own.code IS 'x';
+TABLE own;
+TABLE of_table;
+TABLE of_view;
+ALTER VIEW of_table OWNER TO rotabase;
+ALTER VIEW of_table OWNER TO team;
+ALTER VIEW of_table OWNER TO absent;
+ALTER VIEW secret OWNER TO anna;
+CREATE OR REPLACE VIEW secret AS SELECT name AS code FROM rotations;
+CREATE VIEW absent.x AS SELECT 1;
+SET ROLE ben; CREATE VIEW derived AS TABLE own;
+TABLE derived;
+TABLE of_table;
+DROP VIEW derived, own;
+ALTER VIEW own RENAME TO taken;
+COMMENT ON VIEW own IS 'x';
+RESET ROLE; GRANT CREATE ON SCHEMA public TO team;
+SET ROLE anna; ALTER TABLE own OWNER TO team;
+TABLE own;
+ALTER VIEW own OWNER TO CURRENT_USER;
+ALTER VIEW own RENAME TO renamed;
+SELECT viewname, viewowner FROM pg_views WHERE viewowner <> 'rotabase' ORDER BY 1;
+RESET ROLE; REVOKE USAGE ON SCHEMA public FROM PUBLIC;
+SET ROLE anna; CREATE VIEW public.unusable AS TABLE public.airports;
+RESET ROLE; GRANT USAGE ON SCHEMA public TO PUBLIC; REVOKE CREATE ON SCHEMA public FROM anna, team;
+SET ROLE anna; ALTER VIEW renamed RENAME TO own;
+CREATE OR REPLACE VIEW renamed AS SELECT code FROM airports;
+DROP VIEW renamed;
+DROP VIEW renamed CASCADE;
+TABLE derived;
+",
+    );
+    assert!(printed.contains("derived|ben\n"), "{printed}");
+}
+
+#[test]
+fn a_view_is_readable_under_every_name_of_the_database() {
+    let script =
+        "CREATE VIEW codes AS SELECT rotabase.public.airports.code FROM rotabase.public.airports;
+                  \\connect postgres
+                  SELECT count(*) FROM codes;";
+    assert_eq!(Server::start().run(script), "0\n");
+}
