@@ -22,6 +22,11 @@ SETUP = """
     GRANT CREATE ON SCHEMA public TO modeller;
     GRANT SELECT ON airports TO modeller;
 """
+CLEANUP = """
+    REVOKE CREATE ON SCHEMA public FROM modeller;
+    REVOKE SELECT ON airports FROM modeller;
+    DROP ROLE modeller, analyst, auditor;
+"""
 VIEWS = """
     SELECT viewname, obj_description(viewname::regclass, 'pg_class'), col_description(viewname::regclass, 1),
         has_table_privilege('analyst', viewname, 'SELECT'), has_table_privilege('auditor', viewname, 'SELECT')
@@ -95,6 +100,7 @@ def main() -> None:
             show(other, "modeller", "SELECT * FROM forbidden")
     show(PORTS[0], "modeller", "DROP VIEW staged, forbidden CASCADE")
     show(PORTS[0], "modeller", VIEWS)
+    show(PORTS[0], "rotabase", CLEANUP)
 
 
 main()

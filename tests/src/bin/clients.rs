@@ -2,14 +2,16 @@
 //! PostgreSQL: `clients [--install] [--record] [NAME…]`.
 //!
 //! Each client is one file in `tests/clients/`. Its first lines list its dependencies: Debian packages (`debian:`), npm
-//! packages (`npm:`) or `Cargo.toml` lines (`cargo:`). `--install` installs them. `--record` first records the expected
-//! output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when named.
+//! packages (`npm:`), Python packages (`pip:`) or `Cargo.toml` lines (`cargo:`). `--install` installs them. `--record`
+//! first records the expected output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when
+//! named. A script with the line `# nodes: N` runs on a cluster, whose ports are in the variable `NODE_PORTS`.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
 use std::time::Instant;
 
 use rotabase_tests::binary::target_directory;
+use rotabase_tests::cluster::Cluster;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, ProgramOutput};
@@ -28,6 +30,7 @@ const SHOWN_LINES_MAX: usize = 40;
 enum Source {
     Debian,
     Npm,
+    Pip,
     Cargo,
 }
 
@@ -39,6 +42,8 @@ struct Client {
     source: Source,
     /// The required packages, starting with the client library itself.
     packages: Vec<String>,
+    /// The size of the cluster, or `None` for a single node.
+    nodes: Option<usize>,
 }
 
 /// The result of testing one client.
@@ -54,7 +59,9 @@ impl Client {
         let text = std::fs::read_to_string(&script).ok()?;
         let (source, packages) = needs(&text)?;
         let name = script.file_stem()?.to_str()?.to_owned();
-        Some(Self { name, script, source, packages })
+        let nodes = text.lines().find_map(|line| line.strip_prefix("# nodes: "));
+        let nodes = nodes.map(|it| it.parse().expect("a number of nodes"));
+        Some(Self { name, script, source, packages, nodes })
     }
 
     /// Returns the version of the client library, or `None` if its Debian package is not installed.
@@ -63,6 +70,7 @@ impl Client {
         match self.source {
             Source::Debian => debian_version(first),
             Source::Npm => npm_version(first).map(str::to_owned),
+            Source::Pip => first.split("==").nth(1).map(str::to_owned),
             Source::Cargo => first.split('"').nth(1).map(str::to_owned),
         }
     }
@@ -72,9 +80,22 @@ impl Client {
         let is_missing = |package: &&str| match self.source {
             Source::Debian => debian_version(package).is_none(),
             Source::Npm => !has_npm_package(package),
+            Source::Pip => !self.has_pip_package(package),
             Source::Cargo => false,
         };
         self.packages.iter().map(String::as_str).filter(is_missing).collect()
+    }
+
+    /// Returns the client's own virtual environment for Python.
+    fn environment(&self) -> PathBuf {
+        packages_directory().join(&self.name)
+    }
+
+    fn has_pip_package(&self, package: &str) -> bool {
+        let (name, version) = package.split_once("==").expect("a package with ==VERSION");
+        let query = format!("from importlib.metadata import version; print(version({name:?}))");
+        let output = Command::new(self.program("python3")).args(["-c", &query]).output();
+        output.is_ok_and(|it| it.stdout.trim_ascii() == version.as_bytes())
     }
 
     /// Builds the command that runs the script, without environment variables.
@@ -96,13 +117,16 @@ impl Client {
         command.arg(seconds.to_string()).arg(self.program(program[0])).args(&program[1..]);
         match self.source {
             Source::Cargo => command.arg(self.cargo_project()),
-            Source::Debian | Source::Npm => command.arg(&self.script),
+            Source::Debian | Source::Npm | Source::Pip => command.arg(&self.script),
         };
         command
     }
 
     /// Prefers Debian's interpreter, because another one earlier in `PATH` would not find Debian's packages.
     fn program(&self, name: &str) -> PathBuf {
+        if self.source == Source::Pip {
+            return self.environment().join("bin").join(name);
+        }
         let debian = Path::new("/usr/bin").join(name);
         if self.source == Source::Debian && debian.exists() { debian } else { PathBuf::from(name) }
     }
@@ -123,8 +147,10 @@ impl Client {
         path
     }
 
-    /// Runs the script against the server on a loopback port.
-    fn run(&self, port: u16) -> ProgramOutput {
+    /// Runs the script against the nodes on these loopback ports. Connections go to the first by default.
+    fn run(&self, ports: &[u16]) -> ProgramOutput {
+        let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
+        let port = &ports[0];
         let mut command = self.command();
         for (name, _) in std::env::vars_os().filter(|(name, _)| is_of_libpq(name)) {
             command.env_remove(name);
@@ -132,7 +158,8 @@ impl Client {
         let url = format!("postgresql://rotabase@127.0.0.1:{port}/rotabase");
         command
             .envs([("PGHOST", "127.0.0.1"), ("PGUSER", "rotabase"), ("PGDATABASE", "rotabase")])
-            .env("PGPORT", port.to_string())
+            .env("PGPORT", port)
+            .env("NODE_PORTS", ports.join(" "))
             .env("DATABASE_URL", url)
             .envs([("TZ", "UTC"), ("PGTZ", "UTC"), ("LC_ALL", "C.UTF-8")])
             .env("NODE_PATH", packages_directory().join("node_modules"))
@@ -152,7 +179,7 @@ impl Client {
             let schema = std::fs::read_to_string(schema).expect("the schema is there");
             postgres.psql(&schema).expect_success();
         }
-        let printed = self.run(postgres.port);
+        let printed = self.run(&[postgres.port]);
         if !printed.success {
             return Err(format!("it fails on PostgreSQL\n{}", last_lines(&printed.err)));
         }
@@ -162,8 +189,13 @@ impl Client {
 
     /// Compares the script's output on a new Rotabase server with the expected output.
     fn compare(&self) -> Result<(), String> {
-        let server = Server::start();
-        let printed = self.run(server.port);
+        let printed = if let Some(nodes) = self.nodes {
+            let cluster = Cluster::start(nodes);
+            self.run(&(1..=nodes).map(|number| cluster.node(number).port).collect::<Vec<_>>())
+        } else {
+            let server = Server::start();
+            self.run(&[server.port])
+        };
         let mut diff = Command::new("diff");
         diff.args(["-U1", "--label", "PostgreSQL", "--label", "Rotabase"]).arg(self.expected());
         let difference = tool::run(diff.arg("-"), &printed.out);
@@ -203,6 +235,9 @@ fn needs(text: &str) -> Option<(Source, Vec<String>)> {
     if let Some(packages) = find("npm: ") {
         return Some((Source::Npm, words(packages)));
     }
+    if let Some(packages) = find("pip: ") {
+        return Some((Source::Pip, words(packages)));
+    }
     let lines = text.lines().map_while(|line| line.strip_prefix("// cargo: "));
     let packages: Vec<String> = lines.map(str::to_owned).collect();
     (!packages.is_empty()).then_some((Source::Cargo, packages))
@@ -213,7 +248,7 @@ fn scripts() -> PathBuf {
     PathBuf::from(tests).join("clients")
 }
 
-/// Returns the directory for npm and Cargo packages, inside Cargo's target directory.
+/// Returns the directory for npm, Python and Cargo packages, inside Cargo's target directory.
 fn packages_directory() -> PathBuf {
     target_directory().join("clients")
 }
@@ -250,7 +285,7 @@ fn last_lines(text: &str) -> String {
     lines[lines.len().saturating_sub(SHOWN_LINES_MAX)..].join("\n")
 }
 
-/// Installs the missing Debian packages, then the missing npm packages.
+/// Installs the missing Debian packages, then the missing npm and Python packages.
 fn install(clients: &[Client]) {
     let missing = |source: Source| {
         let clients = clients.iter().filter(move |client| client.source == source);
@@ -273,6 +308,11 @@ fn install(clients: &[Client]) {
         std::fs::create_dir_all(&directory).expect("a directory for packages");
         let options = ["install", "--no-audit", "--no-fund", "--loglevel=error", "--prefix"];
         succeed(Command::new("npm").args(options).arg(directory).args(npm));
+    }
+    for client in clients.iter().filter(|it| it.source == Source::Pip && !it.missing().is_empty()) {
+        succeed(Command::new("python3").args(["-m", "venv"]).arg(client.environment()));
+        let options = ["-m", "pip", "install", "--quiet", "--only-binary", ":all:"];
+        succeed(Command::new(client.program("python3")).args(options).args(&client.packages));
     }
 }
 
