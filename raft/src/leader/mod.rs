@@ -8,6 +8,7 @@
 //! `leadership.rs` handles gaining and losing leadership, and `blocked.rs` holds blocked statements. `parts.rs` and
 //! `two_phase.rs` implement the shard's role in two-phase commit.
 
+mod barriers;
 pub(crate) mod batching;
 mod blocked;
 mod leadership;
@@ -130,6 +131,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             self.take_queued();
             self.let_others_join().await;
+            let had_barriers = self.pass_barriers(leader);
             if !self.backlog.is_empty() && self.may_propose() {
                 let timestamp = self.shard.clock.tick();
                 if self.has_gone_back(timestamp) {
@@ -148,7 +150,8 @@ impl<D: Domain> LeaderTask<D> {
                 continue;
             }
             self.settle_speculation();
-            if !self.wait_for_work(leader).await {
+            // A barrier that waited for reservations has now released them, which can unblock other jobs.
+            if !had_barriers && !self.wait_for_work(leader).await {
                 return;
             }
         }
@@ -361,7 +364,7 @@ impl<D: Domain> LeaderTask<D> {
             result.is_ok() || self.entry.len() <= events_before,
             "a rejected statement leaves no event in the entry"
         );
-        let Statement { requests, metadata, transaction, reply, proven, .. } = statement;
+        let Statement { requests, metadata, transaction, reply, .. } = statement;
         let verdict = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
@@ -375,7 +378,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(undecided) => Err(self.explain(undecided)),
         };
-        self.responses.push(Response::Statement { reply, verdict, proven });
+        self.responses.push(Response::Statement { reply, verdict, proven: None });
     }
 
     /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has

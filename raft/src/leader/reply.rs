@@ -54,7 +54,7 @@ pub(crate) struct Statement<D: Domain> {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether to fail instead of waiting when other statements hold its aggregates.
     pub(crate) nowait: bool,
-    /// The leadership that has been proven since the request arrived, if any.
+    /// Set only for a barrier: the leadership that has been proven since its request arrived.
     pub(crate) proven: Option<LeaderId>,
     /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
@@ -81,6 +81,11 @@ impl<D: Domain> Job<D> {
             Self::Statement(statement) => &statement.requests,
             Self::Part(part) => &part.requests,
         }
+    }
+
+    /// Returns whether the job is a barrier's statement, which has no commands.
+    pub(crate) fn is_barrier(&self) -> bool {
+        matches!(self, Self::Statement(statement) if statement.proven.is_some())
     }
 
     /// Returns whether later pipelined statements wait for this job to reach the log writer.

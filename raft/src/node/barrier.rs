@@ -1,9 +1,9 @@
 //! Read barriers: the log positions that a reader must reach for a consistent read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use futures::future::try_join_all;
+use futures::future::{try_join, try_join_all};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
@@ -81,7 +81,7 @@ impl<D: Domain> Node<D> {
     /// Returns positions that cover every write that any node acknowledged before the call. A read at these positions
     /// is linearizable.
     pub async fn read_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
-        self.barrier(None, deadline).await
+        self.barrier(None, None, deadline).await
     }
 
     /// Returns positions that cover all events up to a timestamp, acknowledged or not. Events decided after the call
@@ -92,13 +92,22 @@ impl<D: Domain> Node<D> {
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let instant = instant.min(self.inner.clock.tick());
-        self.barrier(Some(instant), deadline).await
+        self.barrier(Some(instant), None, deadline).await
     }
 
     /// Returns positions that cover every write decided before the call, acknowledged or not. It does not constrain the
     /// timestamps of later writes.
     pub async fn settled_barrier(&self, deadline: Duration) -> Result<Positions, WriteError<D>> {
-        self.barrier(Some(Timestamp::default()), deadline).await
+        self.barrier(Some(Timestamp::default()), None, deadline).await
+    }
+
+    /// Like [`Self::settled_barrier`] in `shards`, and like [`Self::read_barrier`] in the others.
+    pub async fn settled_barrier_in(
+        &self,
+        shards: &BTreeSet<ShardId>,
+        deadline: Duration,
+    ) -> Result<Positions, WriteError<D>> {
+        self.barrier(Some(Timestamp::default()), Some(shards), deadline).await
     }
 
     /// Waits until the node has applied all entries that are committed in the shards that it stores. The error is the
@@ -142,13 +151,14 @@ impl<D: Domain> Node<D> {
     async fn barrier(
         &self,
         instant: Option<Timestamp>,
+        only: Option<&BTreeSet<ShardId>>,
         deadline: Duration,
     ) -> Result<Positions, WriteError<D>> {
         let until = tokio::time::Instant::now() + deadline;
         let leader_deadline = until.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
         let barrier = Barrier::at(instant);
         loop {
-            let read = self.pass_barrier(&barrier, leader_deadline);
+            let read = self.pass_barrier(&barrier, only, leader_deadline);
             let read = tokio::time::timeout_at(until, read).await;
             match read.unwrap_or(Err(WriteError::Deadline)) {
                 Err(WriteError::NotLeader { .. } | WriteError::Unavailable { .. })
@@ -163,10 +173,12 @@ impl<D: Domain> Node<D> {
     }
 
     /// Passes a barrier in all shards, with one request per leader node. Requests and responses carry their senders'
-    /// votes, so with three nodes the proofs of leadership need no further message.
+    /// votes, so with three nodes the proofs of leadership need no further message. With `only`, the barrier's conditions
+    /// need not hold in other shards.
     pub(crate) async fn pass_barrier(
         &self,
         barrier: &Barrier<D>,
+        only: Option<&BTreeSet<ShardId>>,
         leader_deadline: tokio::time::Instant,
     ) -> Result<Positions, WriteError<D>> {
         let (mut here, mut there) =
@@ -180,7 +192,10 @@ impl<D: Domain> Node<D> {
                 }
             }
         }
+        let applies = move |shard: &ShardId| only.is_none_or(|only| only.contains(shard));
+        let plain = &Barrier::at(None);
         let elsewhere = there.into_values().map(|(leader, shards)| async move {
+            let barrier = if shards.iter().any(applies) { barrier } else { plain };
             let passed = leader.pass_barrier(shards.clone(), barrier, self.inner.votes()).await;
             passed.map(|(indexes, votes)| (shards, indexes, votes))
         });
@@ -189,8 +204,13 @@ impl<D: Domain> Node<D> {
             passed.push((shards, indexes));
             votes.extend(peer_votes);
         }
-        let indexes = self.pass_locally(&here, barrier, &votes).await?;
-        passed.push((here, indexes));
+        let (here, others): (Vec<_>, Vec<_>) = here.into_iter().partition(applies);
+        let (indexes, other_indexes) = try_join(
+            self.pass_locally(&here, barrier, &votes),
+            self.pass_locally(&others, plain, &votes),
+        )
+        .await?;
+        passed.extend([(here, indexes), (others, other_indexes)]);
         let mut positions = Positions::start(self.shards());
         for (shards, indexes) in passed {
             if shards.len() != indexes.len() {

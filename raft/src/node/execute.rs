@@ -36,7 +36,7 @@ pub(crate) struct QueueOptions {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether later statements wait for this one to reach the log writer.
     pub(crate) has_followers: bool,
-    /// The leadership that has been proven since the request arrived, if any.
+    /// Set only for a barrier: the leadership that has been proven since its request arrived.
     pub(crate) proven: Option<LeaderId>,
 }
 

@@ -112,7 +112,7 @@ impl<D: Domain> Write<D> {
             own_shards: shards().filter(|shard| self.deciding_leader(*shard).is_some()).collect(),
         };
         let until = || tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
-        Box::pin(following_leader(node, || node.pass_barrier(&probe, until()))).await
+        Box::pin(following_leader(node, || node.pass_barrier(&probe, None, until()))).await
     }
 }
 

@@ -1,0 +1,43 @@
+//! Responds to [barriers](crate::node::barrier) ahead of the statements that wait for their batch.
+//!
+//! A barrier covers only what has been decided, and adds nothing to an entry. Waiting for a batch or a wave would only
+//! delay it. One barrier would also count as a statement in every shard, and so release the others' wave too early.
+
+use rotabase_engine::domain::Domain;
+
+use super::LeaderTask;
+use super::proposal::{Accepted, Response};
+use super::reply::{Job, Statement};
+use crate::replica::type_config::LeaderId;
+use crate::request::Decided;
+
+impl<D: Domain> LeaderTask<D> {
+    /// Takes the barriers out of the backlog, and returns whether it had any. A blocked one moves to the wait queue. The
+    /// others get their responses once the entries in flight have committed.
+    pub(super) fn pass_barriers(&mut self, leader: LeaderId) -> bool {
+        if !self.backlog.iter().any(Job::is_barrier) {
+            return false;
+        }
+        let mut responses = Vec::new();
+        for _ in 0..self.backlog.len() {
+            let Some(mut job) = self.backlog.pop_front() else { break };
+            if !job.is_barrier() {
+                self.backlog.push_back(job);
+            } else if self.must_wait(&mut job) {
+                self.let_wait(job);
+            } else {
+                self.shard.queue.count_down(job.commands());
+                responses.extend(response_to(job));
+            }
+        }
+        self.confirm(leader, self.shard.clock.tick(), responses);
+        true
+    }
+}
+
+/// Returns the response to a barrier, unless its requester has stopped waiting.
+fn response_to<D: Domain>(barrier: Job<D>) -> Option<Response<D>> {
+    let Job::Statement(Statement { transaction, reply, proven, .. }) = barrier else { return None };
+    let verdict = Ok(Accepted { decided: Decided::default(), transaction, last_ordinal: None });
+    reply.take_up().then_some(Response::Statement { reply, verdict, proven })
+}
