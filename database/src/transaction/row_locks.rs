@@ -5,8 +5,9 @@ use std::time::Duration;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::catalog::setting_unit::{SettingUnit, read_integer};
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_raft::{LockError, RowLock};
+use rotabase_raft::{LockError, Row, RowLock};
 
+use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::sqlstate;
 use crate::transaction::Access;
@@ -60,6 +61,22 @@ fn lock_timeout(access: &Access) -> Option<Duration> {
 pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
     let newest = access.database.settled_barrier();
     let newest = statement.wait(newest).await??;
+    access.visibility.note_seen(&newest);
+    access.visibility.wait_for(&newest, statement).await
+}
+
+/// Waits until the session sees every acknowledged write, and every decided write to `rows`, which it has just locked.
+/// A former holder keeps its locks until its commit has ended, so the session also sees all of that holder's writes.
+pub(crate) async fn read_after_locking(
+    access: &mut Access,
+    rows: &[Row<Schedule>],
+    statement: &running::Statement,
+) -> Result<()> {
+    let node = access.database.node();
+    let shards = rows.iter().map(|(id, _)| node.shard_of(id)).collect();
+    let newest =
+        statement.wait(Box::pin(node.settled_barrier_in(&shards, COMMAND_DEADLINE))).await?;
+    let newest = newest.map_err(sqlstate::write_error)?;
     access.visibility.note_seen(&newest);
     access.visibility.wait_for(&newest, statement).await
 }

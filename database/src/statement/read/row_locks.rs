@@ -28,7 +28,7 @@ use crate::statement::bind::plan_part;
 use crate::transaction::Access;
 use crate::transaction::check_writable;
 use crate::transaction::open::OpenTransaction;
-use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_newest};
+use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_after_locking, read_newest};
 
 /// The rows that a statement has locked.
 pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;
@@ -145,7 +145,8 @@ async fn lock_and_read(
         }
         if skipped.is_empty() {
             locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
-            read_newest(access, statement).await?;
+            let new: Vec<_> = wanted.iter().map(|wanted| wanted.lock.row).collect();
+            read_after_locking(access, &new, statement).await?;
             if !have_changed(access, locked.iter().map(|(row, _)| row), &context.snapshot)? {
                 note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
                 return Ok(rows);

@@ -15,7 +15,7 @@ use rotabase_raft::{LockError, RowLock, WriteError};
 use uuid::Uuid;
 
 use super::references::airplanes;
-use super::{Contender, Written, read_newest, refused, write_failed};
+use super::{Contender, Written, catch_up, refused, write_failed};
 use crate::clients::{DEADLINE, World, metadata};
 use crate::counting::{increment, lost};
 use crate::history::History;
@@ -92,7 +92,8 @@ impl Locker {
             node.wait_for_writers(vec![AggregateId::Airport(counter)]).await.map_err(refused)
         };
         tokio::time::timeout(DEADLINE, locking).await.map_err(refused)??;
-        read_newest(&process).await?;
+        let settled = node.settled_barrier_in(&[shard(counter)].into(), DEADLINE).await;
+        catch_up(&process, &settled.map_err(refused)?).await?;
         let request = increment(&process.projections().snapshot(), counter)?;
         tokio::time::sleep(self.pause).await;
         let stored = node.execute(vec![request], metadata(transaction), DEADLINE).await;
