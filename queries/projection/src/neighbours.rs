@@ -41,6 +41,23 @@ impl Snapshot {
         Ok(legs)
     }
 
+    /// Returns the legs of a rotation that depart during `block`. Its forward scan is faster than the backward one of
+    /// [`Self::legs_overlapping`].
+    pub fn legs_departing(
+        &self,
+        rotation: RotationId,
+        block: BlockTime,
+    ) -> Result<Vec<RotationLeg>> {
+        let from = Key::legs_of(rotation).int8(block.departure().0);
+        let to = Some(Key::legs_of(rotation).int8(block.arrival().0));
+        let mut legs = Vec::new();
+        self.visit(&Range { from, to }, Direction::Forward, &mut |key, value| {
+            legs.push(RotationLeg::decode(key, value)?);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(legs)
+    }
+
     /// Returns up to `rows_max` of the legs that follow `leg` in its rotation.
     pub fn legs_after(
         &self,

@@ -51,6 +51,7 @@ impl PartialAggregate {
     /// Loads an aggregate's own row, periods and rules from `base`, without its legs and assignments.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
         let (mut state, mut unloaded, mut span) = (Schedule::initial(id), 0, None);
+        let version = base.version(id)?;
         let mut evolve = |event: Event| Schedule::evolve(&mut state, &event);
         match id {
             AggregateId::Airport(code) => {
@@ -87,6 +88,8 @@ impl PartialAggregate {
                     evolve(Event::ScenarioCreated(Box::new(row.attributes)));
                 }
             }
+            // A flight without events has neither a filing nor legs.
+            AggregateId::Flight(_) if version == Version(0) => {}
             AggregateId::Flight(flight) => {
                 evolve(Event::FlightFiled(base.filing(*flight)?));
                 unloaded = u64::MAX;
@@ -96,7 +99,7 @@ impl PartialAggregate {
         Ok(Self {
             id: *id,
             state,
-            version: base.version(id)?,
+            version,
             looked_up: FxHashMap::default(),
             unloaded,
             span,
@@ -280,29 +283,35 @@ impl PartialAggregate {
         else {
             return Ok(());
         };
-        let covers = |current: &Leg| {
-            current.block.departure() <= leg.block.departure()
-                && leg.block.arrival() <= current.block.arrival()
-        };
+        // The leg's current times, if they contain its new departure. No unloaded leg overlaps them.
+        let current = rotation.leg(leg.id).map(|current| current.block);
+        let free =
+            current.filter(|it| (it.departure()..it.arrival()).contains(&leg.block.departure()));
+        let is_covered = free.is_some_and(|free| leg.block.arrival() <= free.arrival());
         let is_outside = self.span.is_some_and(|span| !span.overlaps(leg.block));
-        if self.unloaded == 0 || is_outside || rotation.leg(leg.id).is_some_and(covers) {
+        if self.unloaded == 0 || is_outside || is_covered {
             return Ok(());
         }
-        let found = self.stored_overlapping(id, leg.block, base)?;
+        let found = self.stored_overlapping(id, leg.block, free.is_some(), base)?;
         found.iter().try_for_each(|other| self.look_up(other.id, base))
     }
 
-    /// Returns the base's legs that overlap `block`.
+    /// Returns the base's legs that overlap `block`. With `starts_free`, it may omit one that departs before `block`.
     fn stored_overlapping(
         &mut self,
         rotation: RotationId,
         block: BlockTime,
+        starts_free: bool,
         base: &Snapshot,
     ) -> Result<Vec<RotationLeg>> {
         if self.order.is_empty() {
             self.searches += 1;
             if self.searches * LEGS_PER_SEARCH < self.unloaded {
-                return Ok(base.legs_overlapping(rotation, block)?);
+                return Ok(if starts_free {
+                    base.legs_departing(rotation, block)?
+                } else {
+                    base.legs_overlapping(rotation, block)?
+                });
             }
             self.order = base.rotation_legs(rotation)?;
         }
