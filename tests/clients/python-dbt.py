@@ -4,13 +4,13 @@
 
 import json
 import os
-import subprocess
 import sys
 import tempfile
-from contextlib import closing
+from contextlib import closing, redirect_stdout
 from pathlib import Path
 
 import psycopg2
+from dbt.cli.main import dbtRunner
 
 PORTS = [int(port) for port in os.environ["NODE_PORTS"].split()]
 CODES = ["FRA", "JFK", "LAX", "MUC"]
@@ -80,9 +80,12 @@ def write_project(directory: Path, port: int, run: int, reader: str) -> None:
 
 
 def dbt(directory: Path, command: str) -> None:
-    program = Path(sys.executable).with_name("dbt")
-    environment = {**os.environ, "DO_NOT_TRACK": "1"}
-    subprocess.run([program, command], cwd=directory, env=environment, stdout=sys.stderr, check=True)
+    """Runs a command of dbt in this process, which saves seconds of imports."""
+    directories = ["--project-dir", str(directory), "--profiles-dir", str(directory)]
+    with redirect_stdout(sys.stderr):
+        outcome = dbtRunner().invoke([command, "--no-send-anonymous-usage-stats", *directories])
+    if outcome.exception:
+        raise outcome.exception
     results = json.loads((directory / "target/run_results.json").read_text())["results"]
     print("dbt", command, sorted(result["status"] for result in results))
 
