@@ -58,7 +58,8 @@ fn examples(page: &Page) -> Vec<Example> {
     examples
 }
 
-fn line_matches(pattern: &str, line: &str) -> bool {
+/// Compares a line with a pattern in which `…` matches any text.
+pub(super) fn line_matches(pattern: &str, line: &str) -> bool {
     let Some((prefix, pattern)) = pattern.split_once('…') else { return pattern == line };
     let Some(rest) = line.strip_prefix(prefix) else { return false };
     (0..=rest.len()).filter_map(|at| rest.get(at..)).any(|tail| line_matches(pattern, tail))

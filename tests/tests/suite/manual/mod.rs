@@ -2,10 +2,12 @@
 //!
 //! With `UPDATE_MANUAL=1`, the tests rewrite stale example output and reference tables instead of failing.
 
+mod applications;
 mod examples;
 mod links;
 mod lists;
 mod page;
 mod programs;
+mod readme;
 mod reference;
 mod walkthroughs;
