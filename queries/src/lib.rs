@@ -24,7 +24,9 @@
 //! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
 //! such as `SqlError` and `Datum`. That crate's documentation states the promise for them.
 
-pub use rotabase_executor::{as_of, budget, exec, optimize, plan, relation, subscription, tables};
+pub use rotabase_executor::{
+    as_of, budget, exec, optimize, plan, relation, subscription, tables, temporary,
+};
 pub use rotabase_planning::{self as planning, undo};
 pub use rotabase_projection::{column, memory_pool, statistics};
 pub use rotabase_sql::{self as sql, catalog};

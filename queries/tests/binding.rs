@@ -60,7 +60,7 @@ fn table(name: &'static str, key: &[usize], columns: &'static str) -> Arc<dyn Re
     Arc::new(Table(Arc::new(RelationSchema {
         oid: 16000,
         schema: "public",
-        name,
+        name: name.into(),
         kind: RelationKind::Table,
         columns: columns.collect(),
         indexes: if key.is_empty() { vec![] } else { vec![primary] },

@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{self, Bound, BoundQuery};
+use rotabase_queries::sql::{self, Bound, BoundQuery, TemporaryStatement};
 use rotabase_queries::types::Datum;
 
 use super::server_defaults::AdoptedDefaults;
@@ -40,13 +40,13 @@ use crate::statement::procedures::call;
 use crate::statement::read::{
     begin_at_latest, declare_cursor, query, query_locking, run_locking_queries,
 };
-use crate::statement::scope;
 use crate::statement::utility::create_view;
 use crate::statement::utility::settings::set_config;
 use crate::statement::write::{
     can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, truncate, update_or_delete,
 };
+use crate::statement::{scope, temporary};
 use crate::transaction::Access;
 use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
@@ -205,6 +205,7 @@ impl Session {
         in_sequence: bool,
     ) -> Result<Execution> {
         self.access.database.check_data_directory()?;
+        self.access.temporary.begin_statement();
         self.access.follow_role();
         scope::check_supported(&self.access, bound)?;
         check_may_write(&self.access, &bound.bound)?;
@@ -251,7 +252,14 @@ impl Session {
                 self.list_open(bound);
                 query(&mut self.access, bound, statement, parameters).await
             }
-            Bound::Insert(rows) => {
+            Bound::Temporary(TemporaryStatement::Copy(copy)) => {
+let (input, format) = CopyIn::to_temporary(access, copy);
+self.copy = Some(input);
+Ok(Execution::CopyIn(format))
+}
+Bound::Temporary(_) => Box::pin(temporary::execute(access, bound, &statement, parameters)).await,
+write if write.temporary_target().is_some() => Box::pin(temporary::execute(access, bound, &statement, parameters)).await,
+Bound::Insert(rows) => {
                 let written = insert(access, rows, bound, &statement, parameters).await;
                 recompute_if_stale(access, bound, &statement, written).await
             }
@@ -455,7 +463,11 @@ impl Session {
 
     async fn carry_out_copy(&mut self) -> Result<String> {
         let none = || error!(PROTOCOL_VIOLATION, "no COPY is in progress");
-        let copy = self.copy.take().ok_or_else(none)?;
+        let mut copy = self.copy.take().ok_or_else(none)?;
+        if let Some(input) = copy.take_temporary()? {
+            let statement = self.running.begin(self.access.settings.statement_timeout());
+            return input.store(&mut self.access, &statement).await;
+        }
         idempotency::begin_write(&mut self.access)?;
         let statement = self.running.begin(self.access.settings.statement_timeout());
         scope::open_scenario(&mut self.access, true, &statement).await?;
@@ -527,6 +539,7 @@ pub(super) fn accesses_data(bound: &Bound) -> bool {
             | Bound::Update(_)
             | Bound::Delete(_)
             | Bound::With(_)
+            | Bound::Temporary(_)
             | Bound::Truncate(_)
             | Bound::Call(_)
             | Bound::CopyFrom(_)

@@ -28,6 +28,7 @@ use crate::transaction::Access;
 use crate::transaction::current::Transaction;
 use crate::transaction::follow_defaults;
 use crate::transaction::open::ReportedConflicts;
+use crate::transaction::temporary::TemporaryVersions;
 
 /// The connection details of a client that uses a protocol other than PostgreSQL's, such as HTTP.
 #[derive(Clone, Debug, Default)]
@@ -153,6 +154,7 @@ impl Session {
             visibility: Visibility::new(database.clone()),
             transaction: Transaction::new(shared.advisory.of_session(start.pid)),
             parts: StatementParts::default(),
+            temporary: TemporaryVersions::default(),
             measuring: None,
             stored: None,
             reported_conflicts: ReportedConflicts::default(),

@@ -109,7 +109,7 @@ impl Session {
     pub fn replay(&mut self, edit: Replay) -> BoxFuture<'_, Result<()>> {
         Box::pin(async move {
             // A write of no rows enters the scenario with all checks of a statement.
-            self.run_text("DELETE FROM legs WHERE false", &[], 0).await?;
+            self.run_text("DELETE FROM public.legs WHERE false", &[], 0).await?;
             let statement = self.running.begin(self.access.settings.statement_timeout());
             replay(&mut self.access, edit, &statement).await
         })

@@ -133,6 +133,7 @@ impl Session {
     /// Commits or rolls back the session's transactional state and releases its locks.
     fn transaction_ended(&mut self, committed: bool) {
         self.access.forget_definitions();
+        self.access.end_temporary_changes(committed);
         self.access.settings.leave_transaction(committed);
         self.access.visibility.end_write(committed);
         self.access.key.transaction_writes = false;
@@ -183,6 +184,7 @@ impl Session {
     pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
         let before = SavepointState {
             settings: self.access.settings.save(),
+            temporary: self.access.temporary.current().clone(),
             cursors: self.portals.opened(),
             definitions: self.access.names.changes(),
         };
@@ -210,6 +212,7 @@ impl Session {
         self.access.settings.restore(&before.settings);
         show_modes(&mut self.access);
         self.portals.close_since(before.cursors);
+        self.access.restore_temporary(before.temporary);
         self.listening.roll_back_to(name);
         self.access.transaction.recover();
         Ok(())

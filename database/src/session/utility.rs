@@ -11,6 +11,7 @@ use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
 use crate::state::session::portals::no_cursor;
 use crate::state::session::running;
+use crate::state::session::temporary::TemporarySchema;
 use crate::statement::ignored::{warn_about_maintenance, warn_outside_transaction};
 use crate::statement::utility::{define, settings};
 use crate::transaction::Access;
@@ -92,6 +93,9 @@ impl Session {
     }
 
     fn discard(&mut self, what: Discard) -> Result<()> {
+        if what == Discard::Temp {
+            self.access.change_temporary(|schema| *schema = TemporarySchema::default());
+        }
         if what != Discard::All {
             return Ok(());
         }
@@ -100,6 +104,7 @@ impl Session {
         }
         self.portals.clear();
         self.statements.clear();
+        self.access.restore_temporary(TemporarySchema::default());
         self.listening.unlisten(None)?;
         self.access.transaction.unlock_all_advisory();
         self.access.settings.reset("session_authorization")?;

@@ -19,6 +19,7 @@ use uuid::Uuid;
 
 use super::current::Transaction;
 use super::open::ReportedConflicts;
+use super::temporary::TemporaryVersions;
 use crate::state::node::Database;
 use crate::state::roles::Objects;
 use crate::state::session::catalog::SessionCatalog;
@@ -45,6 +46,8 @@ pub(crate) struct Access {
     pub(crate) transaction: Transaction,
     /// State shared by the data-modifying parts of the running statement.
     pub(crate) parts: StatementParts,
+    /// The session's temporary tables and views.
+    pub(crate) temporary: TemporaryVersions,
     /// Receives the plan statistics of a write that runs under `EXPLAIN ANALYZE`.
     pub(crate) measuring: Option<Measuring>,
     /// The id and the timestamp of the change whose verdict is still to be reported.

@@ -19,6 +19,7 @@ pub(crate) mod row_locks;
 mod snapshot;
 pub(crate) mod store;
 mod submit;
+pub(crate) mod temporary;
 mod text_limits;
 mod time_zone_names;
 pub(crate) mod unique_keys;

@@ -22,3 +22,4 @@ pub mod plan;
 pub mod relation;
 pub mod subscription;
 pub mod tables;
+pub mod temporary;

@@ -1,6 +1,7 @@
 //! The [`Relation`] trait, through which SQL reads projections and virtual tables, and the types that describe a
 //! relation's schema.
 
+use std::borrow::Cow;
 use std::fmt::Debug;
 use std::sync::Arc;
 
@@ -12,21 +13,29 @@ use rotabase_values::{Datum, PgType};
 
 use crate::exec::{ExecContext, Reservation};
 use crate::instant::Instant;
+use crate::plan::Expr;
+use crate::temporary::TemporaryTable;
 
 /// The schema of user-visible projections and of views.
 pub const PUBLIC: &str = "public";
+/// The schema of a session's temporary tables and views. Each session sees only its own, so all use the same name.
+pub const TEMPORARY: &str = "pg_temp_1";
 
 /// A column of a relation.
 #[derive(Clone, Debug)]
 pub struct Column {
     /// The column name.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// The column type.
     pub ty: PgType,
+    /// The type modifier, or -1 if there is none.
+    pub typmod: i32,
     /// Whether the column is `NOT NULL`.
     pub not_null: bool,
     /// The default expression, if any, as `\d` shows it.
-    pub default: Option<&'static str>,
+    pub default: Option<Cow<'static, str>>,
+    /// The default of a temporary table's column. It is bound once, so that later settings do not change its literals.
+    pub bound_default: Option<Arc<Expr>>,
     /// The description that `\d+` shows. May be empty.
     pub comment: &'static str,
     /// Whether the database computes the value, so that statements cannot assign it. Clients see a generated column.
@@ -36,7 +45,16 @@ pub struct Column {
 impl Column {
     /// Creates a `NOT NULL` column.
     pub fn required(name: &'static str, ty: PgType) -> Self {
-        Self { name, ty, not_null: true, default: None, comment: "", maintained: false }
+        Self {
+            name: name.into(),
+            ty,
+            typmod: -1,
+            not_null: true,
+            default: None,
+            bound_default: None,
+            comment: "",
+            maintained: false,
+        }
     }
 
     /// Creates a nullable column.
@@ -141,10 +159,10 @@ pub enum RelationKind {
 pub struct RelationSchema {
     /// The OID, which is fixed for built-in relations.
     pub oid: u32,
-    /// The schema name: `public`, `rotabase`, `pg_catalog` or `information_schema`.
+    /// The schema name: `public`, `rotabase`, `pg_catalog`, `information_schema` or [`TEMPORARY`].
     pub schema: &'static str,
     /// The relation name.
-    pub name: &'static str,
+    pub name: Cow<'static, str>,
     /// Whether the relation is writable or read-only.
     pub kind: RelationKind,
     /// The columns.
@@ -164,13 +182,23 @@ impl RelationSchema {
     pub fn table(oid: u32, name: &'static str, columns: Vec<Column>) -> Self {
         let (indexes, foreign_keys) = (Vec::new(), Vec::new());
         let (schema, kind) = ("public", RelationKind::Table);
-        let (comment, read_as) = ("", None);
+        let (name, comment, read_as) = (name.into(), "", None);
         Self { oid, schema, name, kind, columns, indexes, foreign_keys, comment, read_as }
     }
 
     /// Creates the schema of a read-only view in `public`, without indexes.
     pub fn view(oid: u32, name: &'static str, columns: Vec<Column>) -> Self {
         Self { kind: RelationKind::View, ..Self::table(oid, name, columns) }
+    }
+
+    /// Whether this is a temporary table, whose last column is its `ctid`.
+    pub fn is_temporary(&self) -> bool {
+        self.schema == TEMPORARY
+    }
+
+    /// Returns the columns that clients see, which exclude the `ctid` of a temporary table.
+    pub fn declared_columns(&self) -> &[Column] {
+        &self.columns[..self.columns.len() - usize::from(self.is_temporary())]
     }
 }
 
@@ -326,6 +354,11 @@ pub trait Relation: Debug + Send + Sync {
     /// Whether a user's view may have this relation's name, because earlier releases left that name free.
     fn can_be_shadowed(&self) -> bool {
         false
+    }
+
+    /// Returns the relation as a temporary table, if it is one.
+    fn as_temporary(&self) -> Option<&TemporaryTable> {
+        None
     }
 
     /// Whether the relation supports time travel with `FOR SYSTEM_TIME` or `rotabase.as_of`.

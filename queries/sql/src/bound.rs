@@ -13,6 +13,7 @@ use rotabase_values::error::SqlError;
 use super::bind::query::row_locking::RowLocking;
 use super::copy_options::CopyOptions;
 use super::statement::{Statement, SubscribeNode};
+use super::temporary::TemporaryStatement;
 use super::utility::Utility;
 use crate::catalog::View;
 
@@ -47,6 +48,8 @@ pub enum Bound {
     Execute(Execute),
     /// `CREATE VIEW`.
     CreateView(CreateView),
+    /// A statement that defines or loads a temporary relation.
+    Temporary(TemporaryStatement),
     /// `TRUNCATE`.
     Truncate(Truncate),
     /// `CALL procedure(..)`.
@@ -170,7 +173,7 @@ pub struct Update {
     /// The assigned columns that are set to `DEFAULT`.
     pub defaulted: Vec<usize>,
     /// The rows to update. Each has the table's current columns, then the columns of `FROM`, then one new value for
-    /// each of `columns`, coerced to that column's type. Each table row appears at most once.
+    /// each of `columns`, coerced to that column's type. Only a temporary row can repeat.
     pub source: Plan,
     /// The version that the row's aggregate must have, taken from `WHERE version = ..`. The expression refers to no
     /// columns. A null matches no row.
@@ -186,7 +189,7 @@ pub struct Update {
 pub struct Delete {
     /// The table.
     pub table: Arc<dyn Relation>,
-    /// The rows to delete: the table's columns, then the columns of `USING`. Each table row appears at most once.
+    /// The rows to delete: the table's columns, then the columns of `USING`. Only a temporary row can repeat.
     pub source: Plan,
     /// As for [`Update::expected_version`].
     pub expected_version: Option<Expr>,
@@ -271,7 +274,7 @@ pub enum CopySource {
 #[derive(Clone, Debug)]
 pub enum Followed {
     /// The events, as the relation `events` shows them.
-    Events(Arc<dyn Relation>),
+    Events,
     /// The net changes of legs, by transaction (`leg_changes`).
     LegChanges {
         /// Whether the current legs precede the changes.
@@ -417,6 +420,7 @@ impl Bound {
             Self::Explain(explain) => explain.statement.parameters(),
             Self::DeclareCursor(declare) => &declare.query.parameters,
             Self::Call(call) => &call.parameters,
+            Self::Temporary(statement) => statement.parameters(),
             Self::Empty
             | Self::CopyFrom(_)
             | Self::CopyTo(_)
@@ -453,23 +457,25 @@ impl Bound {
             | Self::Truncate(_)
             | Self::Call(_)
             | Self::Skipped(_)
+            | Self::Temporary(_)
             | Self::CreateView(_) => None,
         }
     }
 
     /// Whether the statement may change the schedule, views or roles. Read replicas and read-only transactions reject
-    /// such statements.
+    /// such statements. Changes to temporary relations do not count.
     pub fn writes(&self) -> bool {
         match self {
-            Self::Insert(_)
-            | Self::Update(_)
-            | Self::Delete(_)
-            | Self::With(_)
-            | Self::CopyFrom(_)
-            | Self::Truncate(_)
-            | Self::Call(_)
-            | Self::Skipped(_)
-            | Self::CreateView(_) => true,
+            Self::Insert(_) | Self::Update(_) | Self::Delete(_) => {
+                self.temporary_target().is_none()
+            }
+            Self::With(with) => {
+                with.body.writes() || with.writes.iter().any(|it| it.statement.writes())
+            }
+            Self::Truncate(truncate) => {
+                truncate.deletes.iter().any(|it| !it.table.schema().is_temporary())
+            }
+            Self::CopyFrom(_) | Self::Call(_) | Self::Skipped(_) | Self::CreateView(_) => true,
             Self::Explain(explain) => explain.options.analyze && explain.statement.writes(),
             Self::Utility(utility) => utility.writes(),
             Self::Empty
@@ -478,6 +484,7 @@ impl Bound {
             | Self::Subscribe(_)
             | Self::DeclareCursor(_)
             | Self::Prepare(_)
+            | Self::Temporary(_)
             | Self::Execute(_) => false,
         }
     }
@@ -500,6 +507,7 @@ impl Bound {
             Self::CreateView(_) => "CREATE VIEW",
             Self::Truncate(_) => "TRUNCATE TABLE",
             Self::Call(_) => "CALL",
+            Self::Temporary(statement) => statement.tag(),
             Self::Skipped(skipped) => skipped.tag,
             Self::Utility(utility) => utility.tag(),
         }

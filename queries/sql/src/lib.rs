@@ -32,6 +32,7 @@ mod pgbench;
 mod shape;
 mod statement;
 mod template;
+mod temporary;
 mod utility;
 mod view_references;
 mod view_text;
@@ -42,6 +43,7 @@ pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::remarks::{Remarks, SettingCall, no_effect};
 pub use bind::stored_view::{ResolvedQuery, resolve_view_query, view_columns};
+pub use bind::temporary_view::with_temporary_dependents;
 pub use bind::{
     bind, bind_arguments, bind_arguments_within, bind_with_privileges, bind_with_remarks,
 };
@@ -60,5 +62,8 @@ pub use pgbench::pgbench_hint;
 pub use shape::{SHAPE_BYTES_MAX, Shape};
 pub use statement::{Arguments, Effect, Statement};
 pub use template::{Template, depends_on_values, fill_slots, suits_all_values};
+pub use temporary::{
+    CreateTable, CreateTemporaryView, OnCommit, TemporaryCopy, TemporaryStatement,
+};
 pub use utility::*;
 pub use view_references::{pin_columns, reads_view, rename_view_in, unpin_lost_columns};

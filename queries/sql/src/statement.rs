@@ -10,6 +10,7 @@ use sqlparser::ast;
 
 use super::copy_options::{CopyOptions, ScheduleLoad};
 use super::parse::position::Positions;
+use super::temporary::OnCommit;
 use super::utility::{ExplainOptions, Utility, ViewChange};
 
 /// A parsed statement. It is immutable and can be shared.
@@ -57,6 +58,7 @@ pub(super) enum Node {
         name: String,
         arguments: Arc<Arguments>,
     },
+    CreateTable(Box<TableNode>),
     CreateView(Box<ViewNode>),
     AlterView(Box<AlterViewNode>),
     Truncate(Box<TruncateNode>),
@@ -124,9 +126,50 @@ pub(super) struct ViewNode {
     pub(super) name: ast::ObjectName,
     pub(super) columns: Vec<ast::Ident>,
     pub(super) replace: bool,
+    pub(super) temporary: bool,
     pub(super) query: Box<ast::Query>,
     /// The query as it was written.
     pub(super) text: String,
+}
+
+/// `CREATE TEMP TABLE`.
+#[derive(Clone, Debug)]
+pub(super) struct TableNode {
+    pub(super) name: ast::ObjectName,
+    pub(super) if_not_exists: bool,
+    pub(super) on_commit: OnCommit,
+    pub(super) content: TableContent,
+}
+
+impl TableNode {
+    pub(super) fn tag(&self) -> &'static str {
+        match self.content {
+            TableContent::Elements(_) => "CREATE TABLE",
+            TableContent::Query { .. } => "CREATE TABLE AS",
+        }
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum TableContent {
+    Elements(Vec<TableElement>),
+    Query { columns: Vec<ast::Ident>, query: Box<ast::Query>, with_data: bool },
+}
+
+#[derive(Clone, Debug)]
+pub(super) enum TableElement {
+    Column(Box<ColumnNode>),
+    /// `LIKE`, with the lower-case keywords of the included properties.
+    Like(ast::ObjectName, Vec<&'static str>),
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct ColumnNode {
+    pub(super) name: String,
+    pub(super) ty: ast::DataType,
+    pub(super) not_null: bool,
+    /// The default, and its text as it was written.
+    pub(super) default: Option<(ast::Expr, String)>,
 }
 
 /// A statement that changes the name, the owner or a comment of a view.
@@ -166,7 +209,10 @@ pub(super) enum Definition {
         name: ast::ObjectName,
         table: Option<ast::ObjectName>,
     },
-    Drop(Vec<ast::ObjectName>),
+    Drop {
+        names: Vec<ast::ObjectName>,
+        cascade: bool,
+    },
     DropOfTable {
         name: String,
         table: ast::ObjectName,
@@ -259,6 +305,7 @@ impl Statement {
             Node::DeclareCursor(_) => "DECLARE CURSOR",
             Node::Prepare { .. } => "PREPARE",
             Node::Execute { .. } => "EXECUTE",
+            Node::CreateTable(table) => table.tag(),
             Node::CreateView(_) => "CREATE VIEW",
             Node::AlterView(alter) => alter.tag,
             Node::Truncate(_) => "TRUNCATE TABLE",
@@ -276,6 +323,16 @@ impl Statement {
     /// modifies data, and so is `EXECUTE` (see [`Self::executes`]).
     pub fn effect(&self) -> Effect {
         effect(&self.node)
+    }
+
+    /// Whether the statement is a definition that can only affect temporary relations.
+    pub fn defines_temporary(&self) -> bool {
+        match &self.node {
+            Node::CreateTable(_) => true,
+            Node::CreateView(view) => view.temporary,
+            Node::Definition(definition) => definition.kind.noun == "table",
+            _ => false,
+        }
     }
 
     /// Returns the name of the prepared statement if this is an `EXECUTE`.
@@ -326,6 +383,7 @@ fn effect(node: &Node) -> Effect {
         Node::Explain(options, explained) if options.analyze => effect(explained),
         Node::Prepare { statement, .. } => statement.effect(),
         Node::CreateView(_) | Node::AlterView(_) | Node::Definition(_) => Effect::Definition,
+        Node::CreateTable(_) => Effect::Definition,
         Node::Utility(utility) if utility.writes() => Effect::Definition,
         _ => Effect::None,
     }

@@ -21,6 +21,7 @@ use rotabase_queries::exec::{
 use rotabase_queries::optimize::optimize;
 use rotabase_queries::projection::{ProjectionOptions, Projections, Snapshot};
 use rotabase_queries::sql::{self, Bound};
+use rotabase_queries::temporary::TemporaryRows;
 use rotabase_queries::types::{Datum, PgType, text};
 
 /// A feed without any entries.
@@ -229,6 +230,7 @@ impl Database {
             snapshot: Snapshot::empty(),
             reads: None,
             past: PastSnapshots::default(),
+            temporary: TemporaryRows::default(),
         };
         let plan = Arc::new(optimize(query.plan));
         let columns = plan.columns.iter().map(|column| (column.name.clone(), column.ty)).collect();

@@ -22,6 +22,7 @@ use rotabase_queries::relation::{
     AccessPath, Bound, Column, Index, Relation, RelationKind, RelationSchema, RowScan,
 };
 use rotabase_queries::sql::{self, Bound as Statement};
+use rotabase_queries::temporary::TemporaryRows;
 use rotabase_queries::types::{Datum, PgType, compare, text};
 
 /// A clock fixed at 2026-04-01 12:00 UTC.
@@ -87,7 +88,7 @@ impl MemoryRelation {
         let schema = RelationSchema {
             oid: 16384 + u32::try_from(name.len()).unwrap(),
             schema: "public",
-            name,
+            name: name.into(),
             kind: RelationKind::Table,
             columns: columns.collect(),
             indexes: indexes.collect(),
@@ -211,6 +212,7 @@ pub(crate) fn context() -> ExecContext {
         snapshot: Snapshot::empty(),
         reads: None,
         past: PastSnapshots::default(),
+        temporary: TemporaryRows::default(),
     }
 }
 

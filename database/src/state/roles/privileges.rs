@@ -105,7 +105,7 @@ impl<'a> StatementCheck<'a> {
                 self.objects.check_granted(role, Privilege::Select, &view.name)
             }
             Requirement::View(view) => self.view(role, view),
-            Requirement::Function("scenario_changes") => {
+            Requirement::Function(name) if name == "scenario_changes" => {
                 self.objects.check_granted(role, Privilege::Select, "scenarios")
             }
             Requirement::Function(_) if self.objects.allows(role, Privilege::Select, "legs") => {
@@ -123,7 +123,7 @@ impl<'a> StatementCheck<'a> {
         schema: &RelationSchema,
     ) -> Result<()> {
         let privilege =
-            Privilege::from_sql(privilege).ok_or_else(|| denied("table", schema.name))?;
+            Privilege::from_sql(privilege).ok_or_else(|| denied("table", &schema.name))?;
         if privilege == Privilege::Select && schema.name == KNOWN_AIRPORTS {
             return Ok(());
         }
@@ -131,7 +131,7 @@ impl<'a> StatementCheck<'a> {
         if read_as.is_some_and(|table| self.objects.allows(role, privilege, table)) {
             return Ok(());
         }
-        self.objects.check_granted(role, privilege, schema.name)
+        self.objects.check_granted(role, privilege, &schema.name)
     }
 
     fn view(&mut self, role: &'a str, view: &'a View) -> Result<()> {

@@ -309,6 +309,7 @@ fn plan_of(bound: &Bound) -> Option<&Plan> {
             sql::CopySource::Ssim(selection) => selection.as_ref().map(|(plan, _)| plan),
             sql::CopySource::Messages(_) | sql::CopySource::Subscribe(_) => None,
         },
+        Bound::Temporary(statement) => statement.source(),
         Bound::Explain(explain) => plan_of(&explain.statement),
         Bound::DeclareCursor(declare) => Some(&declare.query.plan),
         Bound::Empty

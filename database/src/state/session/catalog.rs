@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_queries::catalog::{Catalog, PUBLIC, System};
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, System};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::tables::Target;
@@ -38,9 +38,26 @@ pub(crate) struct SessionCatalog {
     superuser: Mutex<Option<(u64, bool)>>,
     /// The transaction's uncommitted catalog changes.
     changed: Option<CatalogChanges>,
+    temporary: Option<TemporaryCatalog>,
     /// Whether the running statement is in a scenario. UPDATE on `scenarios` then replaces the privileges to write a
     /// table, and [`crate::transaction::submit()`] refuses commands for the plan.
     pub(crate) in_scenario: bool,
+}
+
+/// A session's temporary relations, and their latest combination with the other relations.
+#[derive(Debug)]
+struct TemporaryCatalog {
+    entries: Arc<[Entry]>,
+    combined: Mutex<Option<CombinedCatalog>>,
+}
+
+#[derive(Debug)]
+struct CombinedCatalog {
+    catalog: Arc<Catalog>,
+    /// A generation that no other catalog of the node has, so that no other session can use a plan for this one.
+    generation: u64,
+    /// The generation of the catalog without the temporary relations.
+    base_generation: u64,
 }
 
 /// A transaction's uncommitted changes to roles and views, and the private catalog that results from them.
@@ -49,6 +66,7 @@ pub(crate) struct CatalogChanges {
     changes: Vec<CatalogChange>,
     objects: Arc<Objects>,
     catalog: Arc<Catalog>,
+    system: Arc<System>,
     generation: u64,
 }
 
@@ -78,6 +96,7 @@ impl SessionCatalog {
             may_follow,
             superuser: Mutex::default(),
             changed: None,
+            temporary: None,
             in_scenario: false,
         }
     }
@@ -87,10 +106,14 @@ impl SessionCatalog {
         &self.user
     }
 
-    /// Returns a view of the committed catalog with the same role, for a stream that cannot borrow its session.
+    /// Returns a view of the committed catalog with the same role and temporary relations, for a stream that cannot borrow
+    /// its session.
     pub(crate) fn for_stream(&self) -> Self {
         let mut names = Self::new(self.database.clone(), self.authenticated.clone(), false);
         names.act_as(&self.user, &self.session_user);
+        if let Some(temporary) = &self.temporary {
+            names.set_temporary(Arc::clone(&temporary.entries));
+        }
         names
     }
 
@@ -162,14 +185,53 @@ impl SessionCatalog {
         self.changed.as_ref().map_or_else(shared, |own| Arc::clone(&own.objects))
     }
 
-    /// Returns the catalog of tables and views, and its generation number.
+    /// Returns the catalog of tables and views without the temporary ones, and its generation number.
     pub(crate) fn catalog(&self) -> (Arc<Catalog>, u64) {
         let shared = || self.database.shared().catalog();
         self.changed.as_ref().map_or_else(shared, |own| (Arc::clone(&own.catalog), own.generation))
     }
 
+    /// Returns the catalog in which a statement's names are resolved, and its generation number.
+    pub(crate) fn catalog_with_temporary(&self) -> (Arc<Catalog>, u64) {
+        let (base, base_generation) = self.catalog();
+        let Some(temporary) = &self.temporary else { return (base, base_generation) };
+        let mut combined = temporary.combined.lock();
+        combined.take_if(|it| it.base_generation != base_generation);
+        let combined = combined.get_or_insert_with(|| CombinedCatalog {
+            catalog: Arc::new(base.with_temporary(&temporary.entries)),
+            generation: self.database.shared().private_generation(),
+            base_generation,
+        });
+        (Arc::clone(&combined.catalog), combined.generation)
+    }
+
+    /// Returns whether the session has temporary relations.
+    pub(crate) fn has_temporary(&self) -> bool {
+        self.temporary.is_some()
+    }
+
+    /// Replaces the session's temporary relations. Returns the system catalog that statements now see.
+    pub(crate) fn set_temporary(&mut self, entries: Arc<[Entry]>) -> Arc<System> {
+        self.temporary =
+            (!entries.is_empty()).then(|| TemporaryCatalog { entries, combined: Mutex::default() });
+        self.system()
+    }
+
+    fn system(&self) -> Arc<System> {
+        let base = self.changed.as_ref().map_or(&self.database.shared().system, |own| &own.system);
+        match &self.temporary {
+            Some(temporary) => {
+                Arc::new(Arc::clone(base).with_temporary(Arc::clone(&temporary.entries)))
+            }
+            None => Arc::clone(base),
+        }
+    }
+
     /// Returns the catalog's generation number, which changes whenever the catalog does.
     pub(crate) fn generation(&self) -> u64 {
+        if self.has_temporary() {
+            return self.catalog_with_temporary().1;
+        }
         let shared = || self.database.shared().generation();
         self.changed.as_ref().map_or_else(shared, |own| own.generation)
     }
@@ -301,7 +363,7 @@ impl SessionCatalog {
     /// Discards the transaction's catalog changes. Returns the shared system catalog, or `None` if there were no
     /// changes.
     pub(crate) fn forget_changes(&mut self) -> Option<Arc<System>> {
-        self.changed.take().map(|_| Arc::clone(&self.database.shared().system))
+        self.changed.take().map(|_| self.system())
     }
 
     fn see(&mut self, changes: Vec<CatalogChange>, objects: Objects) -> Arc<System> {
@@ -309,7 +371,8 @@ impl SessionCatalog {
         let (catalog, generation) = (shared.catalog_of(&objects), shared.private_generation());
         let system = System::new(Arc::new(shared.running.with_objects(Arc::clone(&objects))));
         system.publish(Arc::clone(&catalog));
-        self.changed = Some(CatalogChanges { changes, objects, catalog, generation });
-        Arc::new(system)
+        let system = Arc::new(system);
+        self.changed = Some(CatalogChanges { changes, objects, catalog, system, generation });
+        self.system()
     }
 }

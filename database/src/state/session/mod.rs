@@ -14,5 +14,6 @@ pub(crate) mod redaction;
 pub(crate) mod running;
 pub(crate) mod settings;
 pub(crate) mod submit_error;
+pub(crate) mod temporary;
 pub(crate) mod visibility;
 pub(crate) mod wakeup;

@@ -298,6 +298,8 @@ impl<S> Portals<S> {
     pub(crate) fn end_transaction(&mut self, committed: bool) {
         let before_transaction = if committed { u64::MAX } else { self.before_transaction };
         self.by_name.retain(|_, it| it.is_held() && it.number < before_transaction);
+        // An implicit transaction that reads no data starts without `begin_transaction`.
+        self.before_transaction = self.opened;
     }
 
     /// Closes all portals but held cursors at the end of an implicit transaction.

@@ -58,6 +58,11 @@ fn reads_schedule(statement: &BoundStatement) -> bool {
 /// Returns the reason why a statement needs projections even if it names no relation to read.
 fn reason_to_refuse(bound: &Bound) -> Option<&'static str> {
     match bound {
+        Bound::Insert(_) | Bound::Update(_) | Bound::Delete(_) | Bound::Truncate(_)
+            if !bound.writes() =>
+        {
+            None
+        }
         Bound::Insert(insert) => reason_to_refuse_insert(insert),
         Bound::With(with) => {
             let writes = with.writes.iter().find_map(|it| reason_to_refuse(&it.statement));
@@ -84,6 +89,7 @@ fn reason_to_refuse(bound: &Bound) -> Option<&'static str> {
         | Bound::Prepare(_)
         | Bound::Execute(_)
         | Bound::CreateView(_)
+        | Bound::Temporary(_)
         | Bound::Skipped(_)
         | Bound::Utility(_) => None,
     }
@@ -93,7 +99,7 @@ fn reason_to_refuse_insert(insert: &Insert) -> Option<&'static str> {
     if insert.on_conflict.is_some() {
         return Some("ON CONFLICT looks up existing rows.");
     }
-    match Target::of_table(insert.table.schema().name)? {
+    match Target::of_relation(insert.table.schema())? {
         Target::Legs if insert.columns.contains(&legs::ID) => Some(
             "Leg ids from a client must be checked against all legs. Omit \"id\", and read it with RETURNING.",
         ),

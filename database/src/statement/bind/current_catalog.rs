@@ -16,7 +16,7 @@ pub(crate) fn needs_current_catalog(access: &Access, statement: &Statement) -> b
     if !database.has_replicated_catalog() {
         return false;
     }
-    let effect = statement.effect();
+    let effect = if statement.defines_temporary() { Effect::None } else { statement.effect() };
     if effect == Effect::Definition {
         // A replica rejects the statement anyway.
         return database.replica().is_none();
@@ -35,7 +35,7 @@ pub(crate) fn needs_current_catalog(access: &Access, statement: &Statement) -> b
     match effect {
         // A write node's queries show only its own state, which an operator needs without a quorum too.
         Effect::None => !database.is_write_node() || database.reaches_catalog(),
-        _ => database.replica().is_none(),
+        _ => database.replica().is_none() || access.names.has_temporary(),
     }
 }
 

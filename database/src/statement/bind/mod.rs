@@ -30,7 +30,7 @@ pub(crate) async fn bind(
     statement: &Arc<Statement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
-    let (catalog, generation) = access.names.catalog();
+    let (catalog, generation) = access.names.catalog_with_temporary();
     let names = BindingNames { catalog, generation, settings: access.settings.shared() };
     if let Some(bound) = briefly(|budget| names.bind(statement, declared, budget, || access.now()))
     {

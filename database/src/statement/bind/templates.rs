@@ -18,7 +18,8 @@ pub(crate) async fn parse_query_string(
     text: &str,
 ) -> Result<Vec<SessionStatement>> {
     let (templates, generation) = (&access.database.shared().templates, access.names.generation());
-    let shape = Shape::of(text);
+    // The cache is shared, and must not get a plan that names a temporary relation.
+    let shape = if access.names.has_temporary() { None } else { Shape::of(text) };
     let found = shape.as_ref().and_then(|shape| {
         templates.find((text, shape), &access.settings.shared(), generation, &[])
     });
@@ -84,6 +85,7 @@ pub(crate) fn remember_verbatim(
 ) {
     let templates = &access.database.shared().templates;
     if !bound.is_large
+        && !access.names.has_temporary()
         && let Some(shape) = Shape::verbatim(text)
         && templates.note_miss(&shape, access.names.generation())
         && let Some(template) = Template::verbatim(statement, &bound.bound)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::planning::check::ImportTrace;
-use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget, dump};
+use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget, TemporaryCopy, dump};
 use rotabase_sheets::in_sheet;
 
 use super::conversion::converter::ReadRows;
@@ -14,6 +14,7 @@ use super::schedule_file;
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges, table_of};
 use super::storing::store::store;
 use super::storing::stream::CommandSource;
+use super::storing::temporary::TemporaryInput;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::state::session::api::{CopyInFormat, Notice, Severity};
@@ -28,9 +29,27 @@ pub(crate) struct CopyIn {
     copy: CopyFrom,
     spool: Spool,
     entry: Arc<Entry>,
+    /// The whole statement, if its table is temporary.
+    temporary: Option<Arc<TemporaryCopy>>,
 }
 
 impl CopyIn {
+    /// Starts a COPY into a temporary table, which needs no privilege.
+    pub(crate) fn to_temporary(
+        access: &Access,
+        bound: &Arc<TemporaryCopy>,
+    ) -> (Self, CopyInFormat) {
+        let (input, format) = start_input(access, &bound.copy);
+        (Self { temporary: Some(Arc::clone(bound)), ..input }, format)
+    }
+
+    /// Ends the input and returns it, if the table is temporary.
+    pub(crate) fn take_temporary(&mut self) -> Result<Option<TemporaryInput>> {
+        let Some(bound) = self.temporary.take() else { return Ok(None) };
+        let spooled = std::mem::take(&mut self.spool).complete()?;
+        Ok(Some(TemporaryInput { bound, spooled, entry: Arc::clone(&self.entry) }))
+    }
+
     /// Appends a chunk of input to the spool.
     pub(crate) fn spool(&mut self, data: &[u8]) -> Result<()> {
         self.spool.write(data)?;
@@ -46,8 +65,12 @@ pub(crate) fn copy_from(access: &mut Access, copy: &CopyFrom) -> Result<(CopyIn,
         traces.clear();
     }
     check_privileges(access, copy)?;
+    Ok(start_input(access, copy))
+}
+
+fn start_input(access: &Access, copy: &CopyFrom) -> (CopyIn, CopyInFormat) {
     let (name, columns) = match &copy.target {
-        CopyTarget::Table { table, columns } => (table.schema().name, columns.len()),
+        CopyTarget::Table { columns, .. } => (table_of(&copy.target), columns.len()),
         CopyTarget::Schedule(_) => ("schedule", 1),
         CopyTarget::Ssim => ("ssim", 1),
         CopyTarget::Messages => ("schedule_messages", 1),
@@ -61,13 +84,13 @@ pub(crate) fn copy_from(access: &mut Access, copy: &CopyFrom) -> Result<(CopyIn,
     let shared = access.database.shared();
     let entry = shared.copies.begin(pid, name, "COPY FROM");
     let spool = Spool::sparing(shared.spill_reserve.clone());
-    Ok((CopyIn { copy: copy.clone(), spool, entry }, CopyInFormat { binary, columns }))
+    (CopyIn { copy: copy.clone(), spool, entry, temporary: None }, CopyInFormat { binary, columns })
 }
 
 /// Ends the input of a COPY. `COPY schedule` also reads its sheets.
 pub(crate) async fn complete_copy(
     access: &mut Access,
-    CopyIn { copy, spool, entry }: CopyIn,
+    CopyIn { copy, spool, entry, .. }: CopyIn,
     statement: &running::Statement,
 ) -> Result<CompleteCopy> {
     let spooled = spool.complete()?;

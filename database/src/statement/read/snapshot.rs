@@ -119,6 +119,7 @@ pub(crate) fn exec_context_on(
         snapshot,
         reads: txn.and_then(OpenTransaction::reads),
         past: PastSnapshots::default(),
+        temporary: access.temporary.visible_rows(),
     }
 }
 

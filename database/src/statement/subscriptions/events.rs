@@ -23,7 +23,6 @@ use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, ExecContext};
 use rotabase_queries::projection::Snapshot;
-use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
 use rotabase_queries::subscription::EventRows;
 use rotabase_raft::Subscription;
@@ -54,11 +53,9 @@ pub(crate) async fn copy_subscription(
     access: &mut Access,
     copy: &CopyTo,
     subscribe: &Subscribe,
-    events: &Arc<dyn Relation>,
     statement: running::Statement,
 ) -> Result<Execution> {
-    let schema = events.schema();
-    let privilege = RequiredSelect::new(access, schema.name)?;
+    let privilege = RequiredSelect::new(access, "events")?;
     // Delivery is at least once, so the ranges in a token of the leg feed can be sent again.
     let after = resume_token(access, subscribe.after.as_deref(), &statement).await?.prefix;
     let context = exec_context(access, &statement, Vec::new())?;
@@ -76,7 +73,7 @@ pub(crate) async fn copy_subscription(
         from: 0,
         rows: Arc::new(rows),
         encoder: Some(Encoder::new(copy.options.clone(), columns, access.settings.shared())),
-        entry: shared.copies.begin(pid, schema.name, "COPY TO"),
+        entry: shared.copies.begin(pid, "events", "COPY TO"),
         count: 0,
         clock: Arc::clone(&shared.config.clock),
         database: access.database.clone(),

@@ -14,6 +14,6 @@ pub(super) fn is_time_zone(target: Target, column: usize) -> bool {
 /// Returns the target table of a write.
 pub(crate) fn target_of(table: &Arc<dyn Relation>) -> Result<Target> {
     let schema = table.schema();
-    Target::of_table(schema.name)
+    Target::of_relation(schema)
         .ok_or_else(|| error!(WRONG_OBJECT_TYPE, "cannot change \"{}\"", schema.name))
 }

@@ -23,6 +23,7 @@ use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::statement::bind::plan_part;
 use crate::statement::read::{locks_written, wait_until_latest};
+use crate::statement::temporary;
 use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
 use crate::transaction::{Access, Commands, newest_snapshot, submit};
 
@@ -35,6 +36,10 @@ pub(crate) async fn truncate(
 ) -> Result<Execution> {
     access.notices.add_all(&truncate.notices);
     for delete in &truncate.deletes {
+        if delete.table.schema().is_temporary() {
+            temporary::truncate(access, delete.table.schema())?;
+            continue;
+        }
         let table = plan_part(access, bound, statement, Bound::Delete(delete.clone())).await?;
         if delete.table.schema().name == Target::Legs.table() {
             wait_until_latest(access, statement).await?;

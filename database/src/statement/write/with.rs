@@ -19,7 +19,8 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
-use crate::statement::read::{query, read_snapshot, wait_until_latest};
+use crate::statement::read::{query, read_snapshot, wait_until_latest, wait_until_readable};
+use crate::statement::temporary;
 use crate::transaction::Access;
 use crate::transaction::cascade::cascade_in_transaction;
 use crate::transaction::open::OpenTransaction;
@@ -30,6 +31,7 @@ type MaterializedCte = (usize, Arc<Plan>);
 /// Whether a statement outside a transaction has work left between deciding its commands and committing them.
 pub(crate) fn needs_open_write(bound: &Bound) -> bool {
     match bound {
+        _ if !bound.writes() => false,
         Bound::With(_) => true,
         // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
@@ -56,7 +58,12 @@ pub(crate) async fn run_all_parts(
     let Bound::With(with) = &bound.bound else {
         return run_part(access, bound, parameters.to_vec(), statement).await;
     };
-    wait_until_latest(access, statement).await?;
+    if bound.bound.writes() {
+        wait_until_latest(access, statement).await?;
+    } else {
+        wait_until_readable(access, statement).await?;
+    }
+    access.begin_temporary_parts();
     let snapshot = read_snapshot(access)?;
     access.parts.begin(snapshot);
     let events = access.transaction.open().map_or(0, OpenTransaction::events);
@@ -110,6 +117,9 @@ async fn run_part(
 ) -> Result<Execution> {
     match &bound.bound {
         Bound::Query(_) => query(access, bound, statement.begin_part(), parameters).await,
+        part if matches!(part, Bound::Temporary(_)) || part.temporary_target().is_some() => {
+            Box::pin(temporary::execute(access, bound, statement, parameters)).await
+        }
         Bound::Insert(of_part) => insert(access, of_part, bound, statement, parameters).await,
         Bound::Update(_) | Bound::Delete(_) => {
             update_or_delete(access, bound, statement, parameters).await
@@ -141,6 +151,7 @@ fn source_mut(bound: &mut Bound) -> Option<&mut Plan> {
         Bound::Insert(insert) => Some(&mut insert.source),
         Bound::Update(update) => Some(&mut update.source),
         Bound::Delete(delete) => Some(&mut delete.source),
+        Bound::Temporary(statement) => statement.source_mut(),
         _ => None,
     }
 }

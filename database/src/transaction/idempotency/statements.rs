@@ -25,6 +25,7 @@ use crate::transaction::unique_keys;
 /// Records the start of a statement. Fails a write early if this node knows that its key is used.
 pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
     match bound {
+        _ if !bound.writes() => Ok(()),
         Bound::Insert(_)
         | Bound::Update(_)
         | Bound::Delete(_)
@@ -34,7 +35,7 @@ pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
         // A COPY starts to write after its input has arrived. If it failed earlier, psql would run the input as SQL.
         Bound::CopyFrom(_) | Bound::Explain(_) => Ok(()),
         _ => {
-            if bound.writes() && access.in_transaction() {
+            if access.in_transaction() {
                 access.key.running = Some(RunningWrite::Catalog);
             }
             Ok(())

@@ -54,6 +54,7 @@ use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::settings::SettingsSnapshot;
 use crate::state::session::submit_error::SubmitError;
+use crate::state::session::temporary::TemporarySchema;
 
 /// The maximum number of savepoints in a transaction.
 pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
@@ -118,6 +119,7 @@ struct Savepoint {
 #[derive(Clone, Debug)]
 pub(crate) struct SavepointState {
     pub(crate) settings: SettingsSnapshot,
+    pub(crate) temporary: TemporarySchema,
     /// The number of portals that the session had ever created.
     pub(crate) cursors: u64,
     /// The number of catalog changes in the transaction.

@@ -8,6 +8,7 @@ use rotabase_model::plain_leg;
 
 use super::partial::PartialAggregate;
 use super::*;
+use crate::state::session::temporary::TemporarySchema;
 
 const ROTATION: AggregateId = AggregateId::Rotation(RotationId(Uuid::nil()));
 
@@ -128,8 +129,12 @@ fn transaction(base: &Snapshot) -> OpenTransaction {
 }
 
 fn savepoint(txn: &mut OpenTransaction) {
-    let state =
-        SavepointState { settings: SettingsSnapshot::default(), cursors: 0, definitions: 0 };
+    let state = SavepointState {
+        settings: SettingsSnapshot::default(),
+        temporary: TemporarySchema::default(),
+        cursors: 0,
+        definitions: 0,
+    };
     txn.savepoint("s".to_owned(), state).unwrap();
 }
 

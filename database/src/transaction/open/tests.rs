@@ -1,6 +1,7 @@
 use rotabase_engine::schedule::{AirportCode, Command, Event, MinimumGroundTime, Refusal};
 
 use super::*;
+use crate::state::session::temporary::TemporarySchema;
 
 fn modes() -> Modes {
     Modes { isolation: Isolation::ReadCommitted, read_only: false, deferrable: false }
@@ -25,7 +26,12 @@ fn rename(id: RotationId, name: &str) -> Request<Schedule> {
 }
 
 fn before() -> SavepointState {
-    SavepointState { settings: SettingsSnapshot::default(), cursors: 0, definitions: 0 }
+    SavepointState {
+        settings: SettingsSnapshot::default(),
+        temporary: TemporarySchema::default(),
+        cursors: 0,
+        definitions: 0,
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@ use super::context::ExecContext;
 use super::tracked::Tracked;
 use crate::plan::{Expr, references, walk};
 use crate::relation::{AccessPath, Relation};
+use crate::temporary::TemporaryRows;
 
 /// The maximum number of index ranges in one condition. Beyond it, the condition covers the whole relation.
 const ACCESSES_MAX: usize = 1000;
@@ -51,6 +52,7 @@ impl Condition {
         let context = ExecContext {
             snapshot: Snapshot::empty(),
             reads: None,
+            temporary: TemporaryRows::default(),
             eval: EvalContext { cancel: Cancel::default(), ..context.eval.clone() },
             ..context.clone()
         };

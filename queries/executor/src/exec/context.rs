@@ -14,6 +14,7 @@ use rotabase_values::context::{EvalContext, Sources};
 use rotabase_values::size::bytes_of;
 
 use crate::instant::PastSnapshots;
+use crate::temporary::TemporaryRows;
 
 /// The target number of rows per batch.
 pub const BATCH_ROWS: usize = 1024;
@@ -37,6 +38,8 @@ pub struct ExecContext {
     pub reads: Option<Arc<super::Reads>>,
     /// The historical snapshots for relations that are read at their own point in time.
     pub past: PastSnapshots,
+    /// The rows that the session's temporary tables had when the statement began.
+    pub temporary: TemporaryRows,
 }
 
 /// The clock, random source and resource limits of a statement.

@@ -49,7 +49,7 @@ impl Tracked {
         if schema.schema != crate::relation::PUBLIC && schema.read_as.is_none() {
             return None;
         }
-        if let Some(target) = Target::of_table(schema.name) {
+        if let Some(target) = Target::of_table(&schema.name) {
             return Some(match target {
                 Target::Airports => Self::Airports,
                 Target::Airplanes => Self::Airplanes,
@@ -59,7 +59,7 @@ impl Tracked {
                 child => Self::Children(child),
             });
         }
-        Some(match schema.name {
+        Some(match &*schema.name {
             "continuity_violations" => Self::ContinuityViolations,
             "ground_time_violations" => Self::GroundTimeViolations,
             "designator_violations" => Self::DesignatorViolations,

@@ -32,6 +32,18 @@ pub(super) fn by_keys(conditions: Vec<Expr>, budget: &PlanningBudget) -> Vec<Exp
     rewritten
 }
 
+/// Rewrites a join condition `ctid = value` on a table with a single-column key. The join would otherwise number every row
+/// of the table, which can evict the numbers that it looks for.
+pub(super) fn joined_by_key(condition: Expr) -> Expr {
+    let Expr::Call(call) = &condition else { return condition };
+    let mut places = call.arguments.iter().filter_map(place);
+    let has_one_key = places.next().is_some_and(|it| it.key.len() == 1) && places.next().is_none();
+    if call.function.name != "tideq" || !has_one_key {
+        return condition;
+    }
+    by_key(&condition).and_then(|mut keys| keys.pop()).unwrap_or(condition)
+}
+
 /// Returns the primary key predicates equivalent to a `ctid` predicate, or `None` if it cannot be rewritten.
 fn by_key(condition: &Expr) -> Option<Vec<Expr>> {
     match condition {

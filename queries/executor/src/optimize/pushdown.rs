@@ -46,6 +46,7 @@ pub(super) fn push(plan: Plan, conditions: Vec<Expr>, budget: &PlanningBudget) -
             project(*input, expressions, columns, movable, budget)
         }
         PlanNode::Join { left, right, kind, on, lateral } => {
+            let movable = movable.into_iter().map(super::ctid::joined_by_key).collect();
             push_join(JoinParts { left, right, kind, on, lateral }, columns, movable, budget)
         }
         PlanNode::SetOperation { kind, all, left, right } => {

@@ -100,7 +100,14 @@ impl Definition {
         let not_null = self.missing != Missing::Null;
         let maintained = self.written == Written::Never;
         let (name, ty, comment) = (self.name, self.ty, self.comment);
-        relation::Column { name, ty, not_null, default, comment, maintained }
+        let default = default.map(Into::into);
+        relation::Column {
+            not_null,
+            default,
+            comment,
+            maintained,
+            ..relation::Column::required(name, ty)
+        }
     }
 }
 

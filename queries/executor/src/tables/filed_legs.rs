@@ -42,7 +42,7 @@ fn schema() -> Arc<RelationSchema> {
     for column in &mut columns {
         column.default = None;
     }
-    columns[0].name = "leg_id";
+    columns[0].name = "leg_id".into();
     Arc::new(RelationSchema {
         indexes: vec![Index::plain(16466, "filed_legs_flight_idx", &[1, 2, 3])],
         comment: "Legs as filed in the most recent SSIM import, without later edits by planners.",

@@ -6,7 +6,7 @@ use rotabase_values::Datum;
 use super::column::{Definition, Written, names};
 use super::{airplane_rotations, airplanes, airports, children, legs, rotations};
 use crate::exec::AggregateKind::{self, Airplane, Airport, Flight, Rotation};
-use crate::relation::{Column, RelationSchema};
+use crate::relation::{Column, PUBLIC, RelationSchema};
 
 /// A writable table.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -165,6 +165,11 @@ impl Target {
         Self::MaintenancePeriods,
         Self::GroundTimeRules,
     ];
+
+    /// Returns the table of the schedule that a relation is, if any. A temporary table can have the same name.
+    pub fn of_relation(schema: &RelationSchema) -> Option<Self> {
+        Self::of_table(&schema.name).filter(|_| schema.schema == PUBLIC)
+    }
 
     /// Returns the writable table with this name, if any.
     pub fn of_table(name: &str) -> Option<Self> {

@@ -18,6 +18,7 @@ use super::{airplane_rotations, airplanes, airports, legs, rotations, violations
 use crate::exec::{Cancel, EvalContext, ExecContext, Resources};
 use crate::instant::PastSnapshots;
 use crate::relation::{AccessPath, Bound, Relation};
+use crate::temporary::TemporaryRows;
 
 pub(super) fn snapshot(
     actions: &[Action],
@@ -70,7 +71,15 @@ fn context(snapshot: &Snapshot) -> ExecContext {
     let eval =
         EvalContext { settings, transaction_time: now, statement_time: now, sources, cancel };
     let (snapshot, past) = (snapshot.clone(), PastSnapshots::default());
-    ExecContext { eval, resources, parameters: Arc::new([]), snapshot, reads: None, past }
+    ExecContext {
+        eval,
+        resources,
+        parameters: Arc::new([]),
+        snapshot,
+        reads: None,
+        past,
+        temporary: TemporaryRows::default(),
+    }
 }
 
 fn all_relations() -> Vec<Box<dyn Relation>> {
@@ -226,12 +235,12 @@ fn names_and_oids_are_unique() {
     let mut oids = BTreeSet::new();
     for relation in all_relations() {
         let schema = relation.schema();
-        let mut add = |name: &'static str, oid: u32| {
-            assert!(names.insert(name), "{name}");
+        let mut add = |name: &str, oid: u32| {
+            assert!(names.insert(name.to_owned()), "{name}");
             assert!(oids.insert(oid) && oid >= 16384, "{name}");
             assert!(name.len() < 64, "{name} exceeds PostgreSQL's name length");
         };
-        add(schema.name, schema.oid);
+        add(&schema.name, schema.oid);
         schema.indexes.iter().for_each(|index| add(index.name, index.oid));
         schema.foreign_keys.iter().for_each(|key| add(key.name, key.oid));
     }

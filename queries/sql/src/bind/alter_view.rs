@@ -19,6 +19,13 @@ impl Binder<'_> {
             }
             Err(error) => return Err(SqlError { position: None, ..error }),
         };
+        if entry.is_temporary() {
+            let message =
+                format!("{tag} is not supported for temporary relation \"{}\"", entry.name());
+            return Err(
+                SqlError::unsupported(message).with_hint("Drop the relation and create it again.")
+            );
+        }
         let view = match (&entry, refusal) {
             (Entry::View(view), _) if view.built_in.is_none() => view,
             (_, Some(refusal)) => return Err(refusal.clone()),

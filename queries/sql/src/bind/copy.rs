@@ -15,6 +15,7 @@ use super::parameters::Parameters;
 use super::query::from::scan;
 use super::query::with_queries::WithContext;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
+use super::temporary_table::bind_temporary_copy;
 use super::write::writable::check_insertable;
 use crate::bound::{
     Bound, CopyFilter, CopyFrom, CopySource, CopyTarget, CopyTo, LEG_ROTATIONS_COLUMNS,
@@ -103,6 +104,9 @@ impl Binder<'_> {
         };
         // COPY can neither read nor write a view, so a user's view named `schedule` need not hide the statement.
         let relation = self.catalog.find(None, &ident.value, &self.settings.search_path);
+        if relation.is_some_and(Entry::is_temporary) {
+            return None;
+        }
         (relation.is_none() || special == PseudoTable::Schedule && from).then_some(special)
     }
 
@@ -172,19 +176,28 @@ impl Binder<'_> {
         self.check_options(name, &options)?;
         let places = if columns.is_empty() {
             // The default column list omits generated columns.
-            (0..schema.columns.len())
+            (0..schema.declared_columns().len())
                 .filter(|place| check_insertable(&schema, *place).is_ok())
                 .collect()
         } else {
             self.column_positions(&schema, columns)?
         };
         let names: Vec<String> =
-            places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
-        resolve_force_columns(&mut options, node, &names, schema.name)?;
+            places.iter().map(|place| schema.columns[*place].name.to_string()).collect();
+        resolve_force_columns(&mut options, node, &names, &schema.name)?;
         let filter = match &node.predicate {
             Some(predicate) => Some(self.bind_copy_filter(&table, predicate)?),
             None => None,
         };
+        if schema.is_temporary() {
+            let row = self.complete_row(&schema, &places)?;
+            let target = CopyTarget::Table { table, columns: places };
+            return bind_temporary_copy(
+                node,
+                CopyFrom { target, named: true, filter, options },
+                row,
+            );
+        }
         Ok(Bound::CopyFrom(CopyFrom {
             target: CopyTarget::Table { table, columns: places },
             named: !columns.is_empty(),
@@ -234,12 +247,13 @@ impl Binder<'_> {
             level.uses.iter().find(|(place, _)| check_insertable(&schema, *place).is_err());
         if let Some((place, at)) = maintained {
             let message = "generated columns are not supported in COPY FROM WHERE conditions";
-            let name = schema.columns[*place].name;
+            let name = &schema.columns[*place].name;
             return Err(SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
                 .with_detail(format!("Column \"{name}\" is a generated column."))
                 .at(*at));
         }
-        let defaults = (0..schema.columns.len()).map(|place| self.default_value(&schema, place));
+        let defaults =
+            (0..schema.declared_columns().len()).map(|place| self.default_value(&schema, place));
         Ok(CopyFilter { predicate: bound, defaults: defaults.collect::<Result<_>>()? })
     }
 
@@ -261,13 +275,13 @@ impl Binder<'_> {
         self.view.privileges.read(&relation);
         let (plan, _) = scan(&relation);
         let places: Vec<usize> = if columns.is_empty() {
-            (0..schema.columns.len()).collect()
+            (0..schema.declared_columns().len()).collect()
         } else {
             self.column_positions(&schema, columns)?
         };
         let names: Vec<String> =
-            places.iter().map(|place| schema.columns[*place].name.to_owned()).collect();
-        resolve_force_columns(&mut options, node, &names, schema.name)?;
+            places.iter().map(|place| schema.columns[*place].name.to_string()).collect();
+        resolve_force_columns(&mut options, node, &names, &schema.name)?;
         let expressions =
             places.iter().map(|place| Expr::Column(*place, schema.columns[*place].ty)).collect();
         let output: Vec<_> = places.iter().map(|place| plan.columns[*place].clone()).collect();

@@ -34,12 +34,18 @@ impl Binder<'_> {
                 }
                 kind.create
             }
-            Definition::Drop(names) => {
+            Definition::Drop { names, cascade } => {
+                let (is_table, mut dropped) = (kind.noun == "table", Vec::new());
                 for name in names {
-                    match self.missing(kind, self.name_parts(name)?)? {
-                        Some(reason) => skip(reason)?,
-                        None => return Err(refusal.clone()),
+                    let name = self.name_parts(name)?;
+                    match (self.missing(kind, name)?, self.find_temporary(name)) {
+                        (Some(reason), _) => skip(reason)?,
+                        (None, Some(table)) if is_table => dropped.push(table),
+                        (None, _) => return Err(refusal.clone()),
                     }
+                }
+                if is_table {
+                    return self.bind_temporary_drop(kind.drop, &dropped, *cascade, notices);
                 }
                 kind.drop
             }
@@ -86,9 +92,22 @@ impl Binder<'_> {
                 None => left.push((schema.clone(), name.clone())),
             }
         }
-        let rest = Utility::DropView { views: left.clone(), if_exists, cascade };
-        let rest = (!left.is_empty()).then_some(rest);
-        Ok(Bound::Skipped(Skipped { tag: VIEW.drop, notices, rest }))
+        let temporary: Vec<Entry> = left
+            .iter()
+            .filter_map(|(schema, name)| self.find_temporary((schema.as_deref(), name)))
+            .collect();
+        // Dropping nothing is no write, so a script can replace its temporary view on a replica too.
+        if !temporary.is_empty() || left.is_empty() {
+            if temporary.len() < left.len() {
+                return Err(SqlError::unsupported(
+                    "cannot drop temporary and stored views in one statement",
+                )
+                .with_hint("Use one DROP VIEW for each kind."));
+            }
+            return self.bind_temporary_drop(VIEW.drop, &temporary, cascade, notices);
+        }
+        let rest = Utility::DropView { views: left, if_exists, cascade };
+        Ok(Bound::Skipped(Skipped { tag: VIEW.drop, notices, rest: Some(rest) }))
     }
 
     /// Returns the "already exists" error for an object to be created, or `None` if the object does not exist. Fails

@@ -145,7 +145,7 @@ impl Binder<'_> {
         let Some(column) = self.scopes.plain_column(other) else { return error };
         let mut relations = self.scopes.relations().filter_map(|it| it.relation.as_ref());
         let table = relations.find(|it| it.schema().oid == column.origin.0);
-        let table = table.map_or("", |relation| relation.schema().name);
+        let table = table.map_or("", |relation| &relation.schema().name);
         with_name_hint(error, table, &column.name)
     }
 }

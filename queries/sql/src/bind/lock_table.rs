@@ -13,7 +13,7 @@ impl Binder<'_> {
     pub(super) fn bind_lock_table(&self, names: &[ObjectName]) -> Result<Bound> {
         for name in names {
             let reason = match self.find_entry(name) {
-                Ok(entry @ Entry::View(_)) if !entry.is_built_in() => {
+                Ok(entry @ Entry::View(_)) if !entry.is_built_in() && !entry.is_temporary() => {
                     "Other sessions can still replace or drop the view."
                 }
                 Ok(_) => continue,

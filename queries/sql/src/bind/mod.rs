@@ -24,6 +24,8 @@ pub(crate) mod stored_view;
 mod subscribe;
 mod subscribe_view;
 mod system_column;
+mod temporary_table;
+pub(crate) mod temporary_view;
 mod text;
 mod truncate;
 mod view_literals;
@@ -57,7 +59,7 @@ use super::parse::parse_within;
 use super::shape::Shape;
 use super::statement::{DeclareNode, Node, Source, Statement, ViewNode};
 use super::utility::Utility;
-use crate::catalog::{Catalog, PUBLIC, View, ViewComments};
+use crate::catalog::{Catalog, PUBLIC, TEMPORARY, View, ViewComments};
 
 /// Binds a statement: resolves relations, columns and functions, and infers parameter types.
 ///
@@ -199,6 +201,7 @@ fn bind_node(mut binder: Binder<'_>, node: &Node, source: &Source) -> Result<Bou
         }
         Node::Utility(utility) => Ok(Bound::Utility(utility.clone())),
         Node::AlterView(alter) => binder.bind_alter_view(alter),
+        Node::CreateTable(table) => binder.bind_create_table(table),
         Node::Truncate(truncate) => binder.bind_truncate(truncate),
         Node::LockTable(names) => binder.bind_lock_table(names),
         Node::Call(function) => binder.bind_call_statement(function),
@@ -314,8 +317,8 @@ fn bind_write_with_ctes(mut binder: Binder<'_>, query: &ast::Query) -> Result<Bo
     finish_statement(binder, bound)
 }
 
-fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) -> Result<Bound> {
-    binder.parameters = Parameters::forbidden();
+/// Returns the schema and the name of a new stored view.
+fn stored_view_name<'n>(binder: &Binder<'_>, node: &'n ViewNode) -> Result<(String, &'n str)> {
     let (schema, name) =
         binder.name_parts(&node.name).map_err(|error| error.at(binder.text.at_name(&node.name)))?;
     let path = binder.settings.search_path.iter();
@@ -331,6 +334,17 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
         return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for schema {schema}")
             .at(binder.text.at_name(&node.name)));
     }
+    Ok((schema, name))
+}
+
+fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) -> Result<Bound> {
+    binder.parameters = Parameters::forbidden();
+    let (schema, name) = if binder.is_temporary_view(node) {
+        (TEMPORARY.to_owned(), binder.temporary_name(&node.name)?)
+    } else {
+        binder.catalog = binder.catalog.permanent();
+        stored_view_name(&binder, node)?
+    };
     binder.with.expect(WithContext::View);
     let plan = binder.bind_query(&node.query, true)?;
     let mut columns = plan.columns.to_vec();
@@ -356,7 +370,11 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
         built_in: None,
         comments: ViewComments::default(),
     };
-    Ok(Bound::CreateView(CreateView { view, replace: node.replace, columns: Arc::from(columns) }))
+    let create = CreateView { view, replace: node.replace, columns: Arc::from(columns) };
+    if create.view.is_temporary() {
+        return binder.finish_temporary_view(node, create);
+    }
+    Ok(Bound::CreateView(create))
 }
 
 impl Binder<'_> {

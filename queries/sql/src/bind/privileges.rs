@@ -3,6 +3,7 @@
 //! The binder records each relation when it resolves the name. The optimised plan cannot provide this list: it has no
 //! views, it omits scans that the optimiser has removed, and it lacks the subqueries of clauses such as `ON CONFLICT`.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -12,6 +13,7 @@ use rotabase_executor::relation::{Relation, RelationSchema};
 
 use crate::bound::{Bound, ConflictAction, Insert};
 use crate::catalog::{PUBLIC, View};
+use crate::temporary::TemporaryStatement;
 use crate::utility::Privilege;
 
 /// An object that a statement or a view accesses.
@@ -22,7 +24,7 @@ pub enum Requirement {
     /// `SELECT` on a view.
     View(Arc<View>),
     /// A call of the named function, which reads the schedule.
-    Function(&'static str),
+    Function(Cow<'static, str>),
 }
 
 impl Requirement {
@@ -65,11 +67,13 @@ impl RequiredPrivileges {
     /// Adds the privileges on the tables that a statement changes.
     fn add_targets(&mut self, bound: &Bound) {
         let (table, privileges): (_, &[Privilege]) = match bound {
+            _ if bound.temporary_target().is_some() => return,
             Bound::Insert(insert) => (&insert.table, privileges_of_insert(insert)),
             Bound::Update(update) => (&update.table, &[Privilege::Update, Privilege::Select]),
             Bound::Delete(delete) => (&delete.table, &[Privilege::Delete, Privilege::Select]),
             Bound::Truncate(truncate) => {
-                for delete in &truncate.deletes {
+                for delete in truncate.deletes.iter().filter(|it| !it.table.schema().is_temporary())
+                {
                     let table = Arc::clone(delete.table.schema());
                     add(&mut self.of_caller, Requirement::Relation(Privilege::Truncate, table));
                 }
@@ -132,13 +136,17 @@ impl PrivilegeRecorder {
 
     /// Records a read of a view, and returns the recorder for the view's query.
     pub(crate) fn enter_view(&self, view: &Arc<View>) -> Self {
+        // Only its own session can read a temporary view, so its query needs the privileges of the current role.
+        if view.is_temporary() {
+            return self.clone();
+        }
         self.record(Requirement::View(Arc::clone(view)));
         Self { required: Rc::clone(&self.required), view: Some(Arc::clone(view)) }
     }
 
     /// Records a call of a function that reads the schedule. As in PostgreSQL, a function runs with the privileges of
     /// the caller even inside a view.
-    pub(crate) fn call(&self, function: &'static str) {
+    pub(crate) fn call(&self, function: Cow<'static, str>) {
         add(&mut self.required.borrow_mut().of_caller, Requirement::Function(function));
     }
 
@@ -155,7 +163,10 @@ impl PrivilegeRecorder {
     /// Returns all requirements of the bound statement.
     pub(crate) fn finish(self, bound: &Bound) -> RequiredPrivileges {
         // CREATE VIEW stores its query without running it.
-        if matches!(bound, Bound::CreateView(_)) {
+        if matches!(
+            bound,
+            Bound::CreateView(_) | Bound::Temporary(TemporaryStatement::CreateView(_))
+        ) {
             return RequiredPrivileges::default();
         }
         let mut required = self.required.take();

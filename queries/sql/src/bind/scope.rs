@@ -14,6 +14,8 @@ use rotabase_executor::relation::Relation;
 use rotabase_values::PgType;
 use rotabase_values::functions::row_fields::RowFields;
 
+use crate::catalog::real_schema;
+
 /// The first placeholder column number for a level's aggregate calls. Placeholders are replaced when the query's plan
 /// is built.
 pub(crate) const AGGREGATES: usize = 1 << 28;
@@ -50,7 +52,7 @@ pub(crate) struct NamedRelation {
     /// a row.
     pub(crate) scalar: bool,
     /// On the nullable side of an outer join, a column that is null exactly when the row is null-extended. For a join's
-    /// alias, it is a constant that is never null.
+    /// alias, it is a constant that is never null. For a temporary table, it is always its `ctid`.
     pub(crate) presence: Option<Expr>,
 }
 
@@ -327,7 +329,7 @@ impl Scopes {
         let is_meant = |relation: &&NamedRelation| match (schema, &relation.table) {
             (None, _) => relation.name == name,
             (Some(schema), Some(table)) => {
-                !table.aliased && table.schema == schema && table.name == name
+                !table.aliased && table.schema == real_schema(schema) && table.name == name
             }
             (Some(_), None) => false,
         };
@@ -409,7 +411,8 @@ impl Namespace {
     /// Creates a namespace whose row consists of one relation.
     pub(crate) fn of(relation: NamedRelation) -> Self {
         let columns = relation.columns.clone();
-        Self { width: columns.len(), relations: vec![relation], columns }
+        let width = columns.len() + usize::from(relation.is_temporary_table());
+        Self { width, relations: vec![relation], columns }
     }
 
     /// The named column at an offset in the row.

@@ -45,12 +45,12 @@ impl Binder<'_> {
                 .at(self.text.at_name(&node.relation)));
         }
         if schema.schema != PUBLIC || schema.name != "events" {
-            return self.bind_view_subscription(node, schema.name);
+            return self.bind_view_subscription(node, &schema.name);
         }
         self.reject_snapshot(node)?;
         let columns = super::query::from::scan(&relation).0.columns;
         let predicate = self.bind_subscription_condition(&relation, node.predicate.as_ref())?;
-        Ok(Subscribe { followed: Followed::Events(relation), after, predicate, columns })
+        Ok(Subscribe { followed: Followed::Events, after, predicate, columns })
     }
 
     fn reject_snapshot(&self, node: &SubscribeNode) -> Result<()> {

@@ -21,6 +21,7 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
     let oid = relation.schema().oid;
     let key = key(&**relation);
     match column.name {
+        "ctid" if named.is_temporary_table() => named.presence.clone(),
         "ctid" => {
             let key = key.into_iter().map(at).collect::<Option<_>>()?;
             let table = Expr::Literal(Datum::Oid(oid), PgType::Oid);
@@ -35,7 +36,9 @@ pub(super) fn value(column: &SystemColumn, named: &NamedRelation) -> Option<Expr
         name => {
             let value = Datum::Oid(if name == "tableoid" { oid } else { 0 });
             // The value must be null in a null-extended row of an outer join.
-            let is_there = Expr::IsNotNull(Box::new(at(key[0])?));
+            let not_null =
+                if named.is_temporary_table() { named.presence.clone() } else { at(key[0]) };
+            let is_there = Expr::IsNotNull(Box::new(not_null?));
             Some(Expr::Case {
                 branches: vec![(is_there, Expr::Literal(value, column.ty))],
                 otherwise: Box::new(Expr::Literal(Datum::Null, column.ty)),

@@ -19,13 +19,13 @@ impl Binder<'_> {
         let mut tables: Vec<Arc<dyn Relation>> = Vec::with_capacity(node.tables.len());
         for name in &node.tables {
             let table = self.truncated(name)?;
-            if !has(&tables, table.schema().name) {
+            if tables.iter().all(|it| it.schema().oid != table.schema().oid) {
                 tables.push(table);
             }
         }
         let mut notices = Vec::new();
         while let Some((referring, referred)) = self.referring(&tables) {
-            let name = referring.schema().name;
+            let name = &referring.schema().name;
             if !node.cascade {
                 let message = "cannot truncate a table referenced in a foreign key constraint";
                 return Err(SqlError::unsupported(message)
@@ -77,11 +77,11 @@ impl Binder<'_> {
             // A table with `ON DELETE CASCADE` need not be listed, because its rows are deleted anyway.
             let mut keys = schema.foreign_keys.iter().filter(|key| !key.cascades);
             let key = keys.find(|key| has(tables, key.table))?;
-            (!has(tables, schema.name)).then(|| (Arc::clone(relation), key.table))
+            (!has(tables, &schema.name)).then(|| (Arc::clone(relation), key.table))
         })
     }
 }
 
 fn has(tables: &[Arc<dyn Relation>], name: &str) -> bool {
-    tables.iter().any(|table| table.schema().name == name)
+    tables.iter().any(|table| table.schema().schema == PUBLIC && table.schema().name == name)
 }

@@ -28,7 +28,7 @@ pub fn with_system_relations(relations: Vec<Arc<dyn Relation>>) -> Catalog {
 impl Default for Catalog {
     fn default() -> Self {
         let (schemas, covered) = (BTreeMap::new(), BTreeMap::new());
-        Self { schemas, covered, functions: all_functions() }
+        Self { schemas, covered, functions: all_functions(), permanent: None }
     }
 }
 
@@ -44,7 +44,7 @@ impl Catalog {
                 .schemas
                 .entry(schema.schema.to_owned())
                 .or_default()
-                .insert(schema.name.to_owned(), Entry::Relation(relation));
+                .insert(schema.name.to_string(), Entry::Relation(relation));
         }
         catalog
     }

@@ -3,13 +3,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use rotabase_executor::relation::Relation;
+use rotabase_executor::relation::{Relation, TEMPORARY};
 use rotabase_values::functions::Functions;
 
 use super::planning_views::PlanningView;
 
 /// The system catalog schema, which is searched first unless the search path lists it.
 pub const PG_CATALOG: &str = "pg_catalog";
+
+/// Resolves the alias `pg_temp`, and returns any other schema name unchanged.
+pub(crate) fn real_schema(name: &str) -> &str {
+    if name == "pg_temp" { TEMPORARY } else { name }
+}
 
 /// A view: a named query text that is bound again on each use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,6 +35,13 @@ pub struct View {
     pub built_in: Option<&'static PlanningView>,
     /// The comments that `COMMENT` has set.
     pub comments: ViewComments,
+}
+
+impl View {
+    /// Whether the view belongs to one session.
+    pub fn is_temporary(&self) -> bool {
+        self.schema == TEMPORARY
+    }
 }
 
 /// The comments of a user-defined view.
@@ -58,6 +70,8 @@ pub struct Catalog {
     pub(super) covered: BTreeMap<String, Entry>,
     /// The functions available to calls.
     pub(super) functions: &'static Functions,
+    /// The catalog without the session's temporary relations, if this one has any.
+    pub(super) permanent: Option<Arc<Catalog>>,
 }
 
 impl Catalog {
@@ -87,6 +101,25 @@ impl Catalog {
         self
     }
 
+    /// Returns a copy with a session's temporary relations.
+    #[must_use]
+    pub fn with_temporary(self: &Arc<Self>, entries: &[Entry]) -> Self {
+        let mut catalog = Self { permanent: Some(Arc::clone(self)), ..Self::clone(self) };
+        let entries = entries.iter().map(|entry| (entry.name().to_owned(), entry.clone()));
+        catalog.schemas.insert(TEMPORARY.to_owned(), entries.collect());
+        catalog
+    }
+
+    /// Returns the catalog without temporary relations.
+    pub fn permanent(&self) -> &Self {
+        self.permanent.as_deref().unwrap_or(self)
+    }
+
+    /// Returns the catalog in which a view's query is bound. A stored view never reads a temporary relation.
+    pub(crate) fn for_view(&self, view: &View) -> &Self {
+        if view.is_temporary() { self } else { self.permanent() }
+    }
+
     /// The functions that a statement may call.
     pub fn functions(&self) -> &'static Functions {
         self.functions
@@ -99,7 +132,7 @@ impl Catalog {
 
     /// Whether the schema exists.
     pub fn has_schema(&self, schema: &str) -> bool {
-        self.schemas.contains_key(schema)
+        self.schemas.contains_key(real_schema(schema))
     }
 
     /// Returns the schema names in sorted order.
@@ -112,12 +145,18 @@ impl Catalog {
         self.schemas.get(schema).into_iter().flat_map(BTreeMap::values)
     }
 
-    /// Looks up a name in the given schema, or else along the search path. `pg_catalog` is searched first unless the
-    /// path lists it.
+    /// Looks up a name in the given schema, or else along the search path. The temporary schema and then
+    /// `pg_catalog` are searched first, unless the path lists them.
     pub fn find(&self, schema: Option<&str>, name: &str, search_path: &[String]) -> Option<&Entry> {
-        let within = |schema: &str| self.schemas.get(schema).and_then(|entries| entries.get(name));
+        let within = |schema: &str| self.schemas.get(real_schema(schema))?.get(name);
         if let Some(schema) = schema {
             return within(schema);
+        }
+        if self.permanent.is_some()
+            && !search_path.iter().any(|schema| real_schema(schema) == TEMPORARY)
+            && let Some(entry) = within(TEMPORARY)
+        {
+            return Some(entry);
         }
         let implicit = !search_path.iter().any(|schema| schema == PG_CATALOG);
         let first = if implicit { within(PG_CATALOG) } else { None };
@@ -139,12 +178,17 @@ impl Catalog {
 }
 
 impl Entry {
-    /// Whether the entry is built in, as opposed to a user's view.
+    /// Whether the entry is built in, as opposed to a user's view or temporary table.
     pub fn is_built_in(&self) -> bool {
         match self {
-            Self::Relation(_) => true,
+            Self::Relation(relation) => !relation.schema().is_temporary(),
             Self::View(view) => view.built_in.is_some(),
         }
+    }
+
+    /// Whether the entry belongs to one session.
+    pub fn is_temporary(&self) -> bool {
+        self.schema() == TEMPORARY
     }
 
     /// Returns the name of the entry's schema.
@@ -158,7 +202,7 @@ impl Entry {
     /// Returns the entry's name.
     pub fn name(&self) -> &str {
         match self {
-            Self::Relation(relation) => relation.schema().name,
+            Self::Relation(relation) => &relation.schema().name,
             Self::View(view) => &view.name,
         }
     }

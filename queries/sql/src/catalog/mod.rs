@@ -34,6 +34,7 @@ mod table;
 
 pub use advisory::{AdvisoryKey, AdvisoryLock, AdvisoryRow};
 pub use built_in::with_system_relations;
+pub(crate) use entry::real_schema;
 pub use entry::{Catalog, Entry, PG_CATALOG, View, ViewComments};
 pub use functions::all_functions;
 pub(crate) use objects::is_table;
@@ -42,7 +43,7 @@ pub use privileges::KNOWN_AIRPORTS;
 pub(crate) use procedures::{FIX_PARAMETERS, PROCEDURES};
 pub use procedures::{ProcedureDefinition, ProcedureId, Upgrade};
 pub use rotabase_executor::names::quote;
-pub use rotabase_executor::relation::PUBLIC;
+pub use rotabase_executor::relation::{PUBLIC, TEMPORARY};
 pub use state::{
     ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, GrantTarget, NoState, NodeRow,
     PreparedRow, ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow,

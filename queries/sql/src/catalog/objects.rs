@@ -7,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_executor::names;
 use rotabase_executor::relation::{ForeignKey, Index, Relation, RelationKind};
+use rotabase_executor::temporary::TemporaryTable;
 use rotabase_values::PgType;
 use rotabase_values::context::Settings;
 use rotabase_values::error::Result;
@@ -31,7 +32,7 @@ pub(crate) struct Attribute {
     pub(crate) ty: PgType,
     pub(crate) typmod: i32,
     pub(crate) not_null: bool,
-    pub(crate) default: Option<&'static str>,
+    pub(crate) default: Option<String>,
     /// For a column that the database maintains, the placeholder expression that presents it as a generated column.
     pub(crate) generated: Option<String>,
     pub(crate) comment: String,
@@ -79,7 +80,11 @@ impl Class {
     fn new(entry: &Entry) -> Self {
         let (kind, owner) = match entry {
             Entry::View(view) => (b'v', role_oid(&view.owner)),
-            Entry::Relation(relation) => (relation_kind(relation), state::BOOTSTRAP_ROLE.1),
+            Entry::Relation(relation) => {
+                let owner =
+                    relation.as_temporary().map_or(state::BOOTSTRAP_ROLE.0, TemporaryTable::owner);
+                (relation_kind(relation), role_oid(owner))
+            }
         };
         Self {
             oid: entry.oid(),
@@ -243,6 +248,11 @@ impl Objects {
         Self { catalog, namespaces, classes, by_oid, grants, tables, dumped, is_dump }
     }
 
+    /// Returns these objects together with a session's temporary relations.
+    pub(crate) fn with_temporary(&self, entries: &[Entry]) -> Self {
+        Self::new(Arc::new(self.catalog.with_temporary(entries)), self.grants.clone())
+    }
+
     /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump. It has a read-only
     /// relation only if a view needs it.
     pub(crate) fn dumped(&self) -> Arc<Self> {
@@ -258,14 +268,14 @@ impl Objects {
     pub(crate) fn view_dependencies(&self, class: &Class) -> Vec<u32> {
         let Some(view) = class.view() else { return Vec::new() };
         let path = [view.schema.clone(), PUBLIC.to_owned()];
-        let named = crate::named_relations(&self.catalog, &view.query, &path);
+        let named = crate::named_relations(self.catalog.for_view(view), &view.query, &path);
         named.iter().map(Entry::oid).collect()
     }
 
     /// Returns a view's query, with relation names qualified as the search path `searched` requires.
     pub(crate) fn view_query(&self, view: &View, searched: &[String]) -> String {
         let path = [view.schema.clone(), PUBLIC.to_owned()];
-        crate::qualified(&self.catalog, &view.query, &path, searched)
+        crate::qualified(self.catalog.for_view(view), &view.query, &path, searched)
     }
 
     /// Returns the cached rows of the virtual relation at position `place` in `shapes::all()`, calling `make` on first
@@ -355,14 +365,18 @@ impl Objects {
         class.attributes.get_or_init(|| match &class.entry {
             Entry::Relation(relation) => relation
                 .schema()
-                .columns
+                .declared_columns()
                 .iter()
                 .map(|column| Attribute {
-                    name: column.name.to_owned(),
+                    name: column.name.to_string(),
                     ty: column.ty,
-                    typmod: -1,
+                    typmod: column.typmod,
                     not_null: column.not_null && class.kind == b'r',
-                    default: column.default.filter(|_| !column.maintained || self.is_dump),
+                    default: column
+                        .default
+                        .as_deref()
+                        .filter(|_| !column.maintained || self.is_dump)
+                        .map(str::to_owned),
                     generated: (column.maintained && !self.is_dump)
                         .then(|| format!("NULL::{}", column.ty)),
                     comment: column.comment.to_owned(),

@@ -72,7 +72,7 @@ pub(crate) fn allows(
     class: &Class,
     privilege: &str,
 ) -> bool {
-    if is_superuser(state, user) {
+    if is_superuser(state, user) || class.entry.is_temporary() {
         return true;
     }
     if class.schema != PUBLIC || (class.name == KNOWN_AIRPORTS && class.entry.is_built_in()) {

@@ -73,7 +73,7 @@ impl SystemRelation {
             None => objects.table(self.place, || {
                 let mut rows = TableBuilder::new(schema, &[]);
                 if schema.schema == "pg_catalog" {
-                    rows.push_text(static_rows::of(schema.name));
+                    rows.push_text(static_rows::of(&schema.name));
                 }
                 rows.finish()
             }),
@@ -109,7 +109,7 @@ impl Relation for SystemRelation {
     }
 
     fn estimate(&self) -> u64 {
-        match self.shape.schema.name {
+        match &*self.shape.schema.name {
             "pg_attribute" | "pg_proc" | "columns" | "pg_depend" => 3000,
             "pg_class" | "pg_operator" | "pg_index" | "pg_cast" | "tables" => 400,
             _ if self.maker.is_some() => 100,

@@ -68,7 +68,7 @@ fn head(schema: &'static str, line: &'static str) -> (u8, RelationSchema) {
     let relation = RelationSchema {
         oid,
         schema,
-        name: word(),
+        name: word().into(),
         kind: RelationKind::View,
         columns: Vec::new(),
         indexes: Vec::new(),

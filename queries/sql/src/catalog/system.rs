@@ -6,12 +6,12 @@
 
 use std::sync::Arc;
 
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rotabase_values::context::Settings;
 use rotabase_values::error::{Result, bail};
 use rotabase_values::{ObjectNames, PgType};
 
-use super::entry::Catalog;
+use super::entry::{Catalog, Entry};
 use super::objects::Objects;
 use super::state::{SystemState, role_oid};
 
@@ -20,12 +20,34 @@ use super::state::{SystemState, role_oid};
 pub struct System {
     objects: RwLock<Arc<Objects>>,
     state: Arc<dyn SystemState>,
+    temporary: Option<TemporaryLayer>,
+}
+
+/// The temporary relations that one session sees on top of another system.
+#[derive(Debug)]
+struct TemporaryLayer {
+    base: Arc<System>,
+    entries: Arc<[Entry]>,
+    /// The objects of `base` that were last combined with `entries`.
+    combined_with: Mutex<Option<Arc<Objects>>>,
 }
 
 impl System {
     /// Creates a system with an empty catalog.
     pub fn new(state: Arc<dyn SystemState>) -> Self {
-        Self { objects: RwLock::new(Arc::new(Objects::new(Arc::default(), Vec::new()))), state }
+        Self {
+            objects: RwLock::new(Arc::new(Objects::new(Arc::default(), Vec::new()))),
+            state,
+            temporary: None,
+        }
+    }
+
+    /// Returns a system that follows this one, and also has a session's temporary relations.
+    #[must_use]
+    pub fn with_temporary(self: Arc<Self>, entries: Arc<[Entry]>) -> Self {
+        let (objects, state) = (RwLock::new(self.objects()), Arc::clone(&self.state));
+        let layer = TemporaryLayer { base: self, entries, combined_with: Mutex::default() };
+        Self { objects, state, temporary: Some(layer) }
     }
 
     /// Makes `catalog` current and takes a snapshot of the grants. Call this whenever a view, role or grant changes.
@@ -42,6 +64,13 @@ impl System {
 
     /// Returns the objects of the current catalog.
     pub(crate) fn objects(&self) -> Arc<Objects> {
+        if let Some(layer) = &self.temporary {
+            let (base, mut combined_with) = (layer.base.objects(), layer.combined_with.lock());
+            if !combined_with.as_ref().is_some_and(|it| Arc::ptr_eq(it, &base)) {
+                *self.objects.write() = Arc::new(base.with_temporary(&layer.entries));
+                *combined_with = Some(base);
+            }
+        }
         Arc::clone(&self.objects.read())
     }
 

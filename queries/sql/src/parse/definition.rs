@@ -188,7 +188,10 @@ fn dropped(
             cursor.expect("on")?;
             Definition::DropOfTable { name, table: cursor.object_name()? }
         }
-        _ => Definition::Drop(cursor.list(TokenCursor::object_name)?),
+        _ => {
+            let names = cursor.list(TokenCursor::object_name)?;
+            Definition::Drop { names, cascade: cursor.is_word("cascade") }
+        }
     };
     cursor.take_one_of(&["cascade", "restrict"]);
     cursor.expect_end()?;

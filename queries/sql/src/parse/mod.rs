@@ -23,6 +23,7 @@ pub(crate) mod rewrite;
 mod role;
 mod scan;
 mod setting;
+mod temporary_table;
 pub(crate) mod token_cursor;
 pub(crate) mod tokenize;
 mod transaction;
@@ -123,7 +124,7 @@ pub(crate) fn parse_statement(mut cursor: TokenCursor<'_>, source: &Source) -> R
     };
     match word {
         "select" | "values" | "with" | "table" | "insert" | "update" | "delete" => {
-            parse_tree(&cursor)
+            parse_tree(&cursor).map(temporary_table::select_into)
         }
         "copy" => copy::copy(&mut cursor),
         "subscribe" => copy::subscribe(&mut cursor).map(|node| Node::Subscribe(Box::new(node))),
@@ -165,7 +166,12 @@ fn definition(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
             Some(utility) => Ok(Node::Utility(utility)),
             None => Err(view::unsupported_statement(cursor)),
         },
-        ("create", "view" | "or" | "recursive") => view::create_view(cursor, source),
+        ("create", _) if temporary_table::is_next(cursor) => {
+            temporary_table::create_table(cursor, source)
+        }
+        ("create", "view" | "or" | "recursive" | "temp" | "temporary" | "local" | "global") => {
+            view::create_view(cursor, source)
+        }
         ("alter", "view" | "table") => alter_view::alter_view(cursor),
         ("drop", "view") => view::drop_view(cursor).map(Node::Utility),
         ("create" | "drop", _) => definition::definition(cursor),

@@ -5,19 +5,18 @@ use rotabase_values::error::{Result, SqlError};
 use sqlparser::tokenizer::Token;
 
 use super::parse_query;
+use super::temporary_table::take_temporary;
 use super::token_cursor::TokenCursor;
 use crate::pgbench::pgbench_hint;
 use crate::statement::{Node, Source, ViewNode};
 use crate::utility::Utility;
 
-/// Parses `CREATE [OR REPLACE] VIEW name [(columns)] AS query`.
+/// Parses `CREATE [OR REPLACE] [TEMP] VIEW name [(columns)] AS query`.
 pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<Node> {
     let start = cursor.clone();
     cursor.expect("create")?;
     let replace = cursor.take_all(&["or", "replace"]);
-    if matches!(cursor.word(), Some("temp" | "temporary")) {
-        return Err(cursor.unsupported("temporary views are not supported"));
-    }
+    let temporary = take_temporary(cursor);
     if cursor.is_word("recursive") {
         return Err(cursor
             .unsupported("CREATE RECURSIVE VIEW is not supported")
@@ -38,7 +37,7 @@ pub(crate) fn create_view(cursor: &mut TokenCursor<'_>, source: &Source) -> Resu
     cursor.expect("as")?;
     let text = source.text[cursor.byte()..source.range.end].to_owned();
     let query = parse_query(cursor)?;
-    Ok(Node::CreateView(Box::new(ViewNode { name, columns, replace, query, text })))
+    Ok(Node::CreateView(Box::new(ViewNode { name, columns, replace, temporary, query, text })))
 }
 
 /// Parses `DROP VIEW [IF EXISTS] names [CASCADE|RESTRICT]`.
@@ -90,7 +89,11 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         return error;
     }
     let tables = Target::list(Target::ALL);
-    error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW."))
+    if (verb, noun) == ("create", "table") {
+        return error.with_hint(format!("The tables are fixed: {tables}. Stage data in a temporary table with CREATE TEMP TABLE, \
+or keep it in PostgreSQL and read the schedule there through postgres_fdw. Define views with CREATE VIEW."));
+    }
+    error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW. Temporary tables cannot be altered or indexed."))
 }
 
 /// Returns the kind of object that a `CREATE`, `ALTER` or `DROP` names, or an empty string if it is unknown.

@@ -31,7 +31,7 @@ type Input = Box<dyn Read + Send>;
 struct RecordInput {
     reader: Input,
     table: &'static str,
-    shape: InputShape,
+    shape: InputShape<'static>,
 }
 
 impl CopyConverter {
@@ -47,9 +47,9 @@ impl CopyConverter {
             // Sheets have been read by now, and an SSIM file needs no time zones.
             CopyTarget::Schedule(_) => self.load_messages(reader, true)?,
             CopyTarget::Table { table, columns } => {
-                let (name, target) = (table.schema().name, target_of(&table)?);
+                let target = target_of(&table)?;
                 let layouts = if self.copy.named { vec![columns.clone()] } else { layouts(target) };
-                let text = self.begin(reader, (name, target.columns()), layouts)?;
+                let text = self.begin(reader, (target.table(), target.columns()), layouts)?;
                 let mut rows = TableRecords::new(&table, target, &columns, &text.shape, &mut self)?;
                 let count = self.read_records(text, entry, &mut |this, record, layout| {
                     rows.record(this, record, layout)

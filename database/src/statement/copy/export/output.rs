@@ -45,9 +45,7 @@ pub(crate) async fn copy_to(
         }
         sql::CopySource::Subscribe(subscribe) => {
             return match &subscribe.followed {
-                Followed::Events(events) => {
-                    copy_subscription(access, copy, subscribe, events, statement).await
-                }
+                Followed::Events => copy_subscription(access, copy, subscribe, statement).await,
                 Followed::LegChanges { with_snapshot } => {
                     let start =
                         copy_leg_changes(access, copy, subscribe, *with_snapshot, statement);

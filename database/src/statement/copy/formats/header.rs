@@ -24,9 +24,9 @@ impl InputHead {
 }
 
 /// The column layouts that input records may have.
-pub(crate) struct InputShape {
+pub(crate) struct InputShape<'n> {
     /// The names of all columns of the table.
-    names: &'static [&'static str],
+    names: &'n [&'n str],
     /// The possible layouts, each a list of column indexes in record order. The number of fields selects among several.
     pub(crate) layouts: Vec<Vec<usize>>,
     /// Whether the first line is a header, which is skipped.
@@ -39,10 +39,10 @@ pub(crate) struct InputShape {
     beginning: InputHead,
 }
 
-impl InputShape {
+impl<'n> InputShape<'n> {
     /// Determines the columns of the input. A header line defines them, unless the statement lists them.
     pub(crate) fn of(
-        (table, names): (&str, &'static [&'static str]),
+        (table, names): (&str, &'n [&'n str]),
         layouts: Vec<Vec<usize>>,
         copy: &CopyFrom,
         beginning: InputHead,

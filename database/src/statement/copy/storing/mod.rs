@@ -3,3 +3,4 @@
 pub(super) mod parts;
 pub(super) mod store;
 pub(super) mod stream;
+pub(super) mod temporary;

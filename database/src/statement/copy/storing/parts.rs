@@ -53,7 +53,7 @@ pub(crate) fn check_privileges(access: &Access, copy: &CopyFrom) -> Result<()> {
                 names.check_privilege(
                     Privilege::Update,
                     table.schema().schema,
-                    table.schema().name,
+                    &table.schema().name,
                 )?;
             }
             Ok(())
@@ -77,10 +77,12 @@ pub(crate) fn check_privileges(access: &Access, copy: &CopyFrom) -> Result<()> {
     }
 }
 
-/// Returns the table that a COPY writes to.
+/// Returns the table of the schedule that a COPY writes to, or an empty name for a temporary table.
 pub(crate) fn table_of(target: &CopyTarget) -> &'static str {
     match target {
-        CopyTarget::Table { table, .. } => table.schema().name,
+        CopyTarget::Table { table, .. } => {
+            Target::of_relation(table.schema()).map_or("", Target::table)
+        }
         CopyTarget::Schedule(_)
         | CopyTarget::Ssim
         | CopyTarget::Messages

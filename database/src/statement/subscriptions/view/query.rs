@@ -79,7 +79,7 @@ impl ViewQuery {
     }
 
     async fn bind(&self, statement: &running::Statement) -> Result<(Arc<BoundStatement>, u64)> {
-        let (catalog, generation) = self.names.catalog();
+        let (catalog, generation) = self.names.catalog_with_temporary();
         let (view, settings) = (self.view.clone(), Arc::clone(&self.context.eval.settings));
         let clock = Arc::clone(&self.context.resources.clock);
         let budget = PlanningBudget::full(statement.cancel(), &self.context.resources.memory_pool);

@@ -159,12 +159,17 @@ impl Resolver<'_> {
     }
 
     fn relation(&mut self, schema: Option<&str>, name: &str) -> Result<Option<AclObject>> {
-        let (catalog, _) = self.access.names.catalog();
+        let (catalog, _) = self.access.names.catalog_with_temporary();
         let settings = self.access.settings.shared();
         let entry = catalog.find(schema, name, &settings.search_path).ok_or_else(|| SqlError {
             hint: pgbench_hint(name),
             ..error!(UNDEFINED_TABLE, "relation \"{name}\" does not exist")
         })?;
+        if entry.is_temporary() {
+            let message = format!("privileges on temporary relation \"{name}\" are not supported");
+            return Err(SqlError::unsupported(message)
+                .with_detail("Every role of its session can use it, and no other session can."));
+        }
         let (target, part) = (restricted(entry), format!("on \"{name}\""));
         if target.is_none() {
             self.warn(&part, "The privileges on relations outside schema public are fixed.");

@@ -58,7 +58,7 @@ impl<'a> Dependents<'a> {
         let catalog = self.catalog(objects);
         let (names, types) = match catalog.find(Some(PUBLIC), &self.input, &[])? {
             Entry::Relation(relation) => {
-                relation.schema().columns.iter().map(|it| (it.name.to_owned(), it.ty)).unzip()
+                relation.schema().columns.iter().map(|it| (it.name.to_string(), it.ty)).unzip()
             }
             Entry::View(view) => match sql::view_columns(&catalog, self.settings, view) {
                 Ok(columns) => columns.iter().map(|it| (it.name.clone(), it.ty)).unzip(),

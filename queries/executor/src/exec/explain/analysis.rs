@@ -1,5 +1,6 @@
 //! Runtime statistics of operators for `EXPLAIN ANALYZE`.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,7 +30,7 @@ pub(crate) struct Counters {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SearchCounters {
     /// The column names of each index used.
-    pub(crate) indexes: BTreeSet<Vec<&'static str>>,
+    pub(crate) indexes: BTreeSet<Vec<Cow<'static, str>>>,
     /// The number of rows examined in all loops.
     pub(crate) examined: u64,
 }
@@ -61,7 +62,7 @@ impl Counters {
     /// Records that a scan has examined rows of a packed table, through indexes with the given column names.
     pub(crate) fn record_search(
         &self,
-        indexes: impl Iterator<Item = Vec<&'static str>>,
+        indexes: impl Iterator<Item = Vec<Cow<'static, str>>>,
         examined: usize,
     ) {
         let mut search = self.search.lock();

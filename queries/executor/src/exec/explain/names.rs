@@ -64,7 +64,7 @@ impl Aliases {
 fn own_name(plan: &Plan) -> Option<String> {
     match &plan.node {
         PlanNode::Scan { relation, alias, .. } => {
-            Some(alias.as_deref().unwrap_or(relation.schema().name).to_owned())
+            Some(alias.as_deref().unwrap_or(&relation.schema().name).to_owned())
         }
         PlanNode::CteScan { name, .. } => Some(name.to_string()),
         PlanNode::FunctionScan { calls, .. } => calls.first().map(|it| it.function.name.to_owned()),
@@ -176,7 +176,7 @@ impl<'a> Names<'a> {
             return Self::none(around);
         };
         let schema = relation.schema();
-        let name = |place: &usize| schema.columns.get(*place).map_or("?", |it| it.name);
+        let name = |place: &usize| schema.columns.get(*place).map_or("?", |it| &*it.name);
         let columns = columns.iter().map(|place| around.aliases.column(plan, name(place)));
         Self { columns: columns.collect(), around }
     }

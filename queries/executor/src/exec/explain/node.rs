@@ -43,9 +43,9 @@ impl NodeDescription {
     pub(super) fn command(command: &str, table: &RelationSchema, verbose: bool) -> Self {
         let title = format!("{command} on {}", table_name(table, verbose));
         let shape = Self::titled(title, "ModifyTable").with("Operation", command);
-        let shape = shape.with("Relation Name", table.name);
+        let shape = shape.with("Relation Name", &table.name);
         let shape = if verbose { shape.with("Schema", table.schema) } else { shape };
-        shape.with("Alias", table.name)
+        shape.with("Alias", &table.name)
     }
 
     fn titled(title: String, node_type: &str) -> Self {
@@ -194,7 +194,7 @@ fn scan(
     } else {
         shape
     };
-    let shape = shape.with("Relation Name", schema.name);
+    let shape = shape.with("Relation Name", &schema.name);
     if around.aliases.verbose { shape.with("Schema", schema.schema) } else { shape }
 }
 
@@ -218,7 +218,7 @@ fn without_index_condition(
 
 /// Returns the table name that follows `on`. `VERBOSE` qualifies it with its schema.
 fn table_name(schema: &RelationSchema, verbose: bool) -> String {
-    if verbose { qualified(schema.schema, schema.name) } else { quote(schema.name) }
+    if verbose { qualified(schema.schema, &schema.name) } else { quote(&schema.name) }
 }
 
 fn index_scan(
@@ -234,9 +234,9 @@ fn index_scan(
         .with("Index Name", name)
 }
 
-fn index_column(schema: &RelationSchema, index: usize, place: usize) -> &'static str {
+fn index_column(schema: &RelationSchema, index: usize, place: usize) -> &str {
     let column = schema.indexes.get(index).and_then(|index| index.columns.get(place));
-    column.and_then(|column| schema.columns.get(*column)).map_or("?", |column| column.name)
+    column.and_then(|column| schema.columns.get(*column)).map_or("?", |column| &column.name)
 }
 
 const INDEX_CONDITION: &str = "Index Cond";

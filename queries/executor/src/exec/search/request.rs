@@ -137,7 +137,10 @@ impl Search {
     pub(crate) fn measure(&self, matches: &mut Matches) {
         let Some(counters) = &self.counters else { return };
         let names = |columns: Vec<usize>| {
-            columns.iter().map(|it| self.relation.schema().columns[*it].name).collect::<Vec<_>>()
+            columns
+                .iter()
+                .map(|it| self.relation.schema().columns[*it].name.clone())
+                .collect::<Vec<_>>()
         };
         let examined = matches.take_examined();
         counters.record_search(matches.indexes().map(names), examined);

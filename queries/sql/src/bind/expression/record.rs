@@ -192,7 +192,7 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         let at = self.text.at_expr(origin);
         let fields: RowFields =
-            table.columns.iter().map(|it| plain_field(it.name, it.ty)).collect();
+            table.declared_columns().iter().map(|it| plain_field(&it.name, it.ty)).collect();
         let cannot_cast = |detail: &str| {
             let message = format!("cannot cast type record to {}", table.name);
             SqlError::new(SqlState::CANNOT_COERCE, message).with_detail(detail).at(at)

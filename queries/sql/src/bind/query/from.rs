@@ -8,8 +8,9 @@ use std::sync::Arc;
 
 use rotabase_executor::instant::Instant;
 use rotabase_executor::plan::references::remove_lateral_level;
-use rotabase_executor::plan::{JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
+use rotabase_executor::plan::{Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess};
 use rotabase_executor::relation::Relation;
+use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, SqlState, bail, syntax};
 use rotabase_values::functions::row_fields::RowFields;
 use sqlparser::ast::{
@@ -362,7 +363,12 @@ impl Binder<'_> {
         // Resolve names in the view's own schema, regardless of the session's search path.
         let mut settings = self.settings.clone();
         settings.search_path = vec![view.schema.clone(), PUBLIC.to_owned()];
-        let mut inner = Binder::new(self.catalog, &settings, self.budget, StatementText::default());
+        let mut inner = Binder::new(
+            self.catalog.for_view(view),
+            &settings,
+            self.budget,
+            StatementText::default(),
+        );
         inner.parameters = Parameters::forbidden();
         inner.with = self.with.nested_for_view();
         inner.view = ViewContext {
@@ -457,11 +463,11 @@ impl Binder<'_> {
 pub(crate) fn scan(relation: &Arc<dyn Relation>) -> (Plan, NamedRelation) {
     let schema = relation.schema();
     let named = NamedRelation::of_relation(relation);
-    let columns = schema.columns.iter().zip(&named.columns).map(|(column, named)| OutputColumn {
-        name: column.name.to_owned(),
+    let columns = schema.columns.iter().enumerate().map(|(place, column)| OutputColumn {
+        name: column.name.to_string(),
         ty: column.ty,
-        typmod: -1,
-        origin: named.origin,
+        typmod: column.typmod,
+        origin: named.columns.get(place).map_or((0, 0), |named| named.origin),
     });
     let node = PlanNode::Scan {
         relation: Arc::clone(relation),
@@ -477,14 +483,16 @@ impl NamedRelation {
     /// Creates the scope entry for a table or other catalog relation, with all its columns.
     pub(crate) fn of_relation(relation: &Arc<dyn Relation>) -> Self {
         let schema = relation.schema();
-        let columns = schema.columns.iter().enumerate().map(|(place, column)| {
+        let declared = schema.declared_columns();
+        let columns = declared.iter().enumerate().map(|(place, column)| {
             let number = i16::try_from(place + 1).unwrap_or(0);
             NamedColumn {
                 origin: (schema.oid, number),
-                ..NamedColumn::new(column.name, place, column.ty)
+                typmod: column.typmod,
+                ..NamedColumn::new(&*column.name, place, column.ty)
             }
         });
-        let (schema_name, name) = (schema.schema.to_owned(), schema.name.to_owned());
+        let (schema_name, name) = (schema.schema.to_owned(), schema.name.to_string());
         Self {
             name: name.clone(),
             table: Some(TableName {
@@ -496,8 +504,13 @@ impl NamedRelation {
             columns: columns.collect(),
             relation: Some(Arc::clone(relation)),
             scalar: false,
-            presence: None,
+            presence: schema.is_temporary().then_some(Expr::Column(declared.len(), PgType::Tid)),
         }
+    }
+
+    /// Whether this is a temporary table, whose row has its `ctid` after the named columns.
+    pub(crate) fn is_temporary_table(&self) -> bool {
+        self.relation.as_ref().is_some_and(|relation| relation.schema().is_temporary())
     }
 
     /// Creates a scope entry with the output columns of a plan.

@@ -270,6 +270,7 @@ impl Bound {
             Self::Insert(insert) => visit(&insert.source),
             Self::Update(update) => visit(&update.source),
             Self::Delete(delete) => visit(&delete.source),
+            Self::Temporary(statement) => statement.source().into_iter().for_each(visit),
             Self::CopyTo(copy) => {
                 if let CopySource::Plan(plan) = &copy.source {
                     visit(plan);
@@ -291,6 +292,7 @@ impl Bound {
             Self::Insert(insert) => (&mut insert.source, insert.returning.as_mut()),
             Self::Update(update) => (&mut update.source, update.returning.as_mut()),
             Self::Delete(delete) => (&mut delete.source, delete.returning.as_mut()),
+            Self::Temporary(statement) => return statement.source_mut().into_iter().for_each(edit),
             Self::CopyTo(copy) => match &mut copy.source {
                 CopySource::Plan(plan) => (plan, None),
                 _ => return,

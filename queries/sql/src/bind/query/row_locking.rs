@@ -213,7 +213,7 @@ impl LockedItems {
 fn scanned_table(plan: &Plan) -> Option<Target> {
     let PlanNode::Scan { relation, .. } = &plan.node else { return None };
     let schema = relation.schema();
-    Target::of_table(schema.name)
+    Target::of_table(&schema.name)
         .filter(|_| schema.schema == PUBLIC && relation.instant().is_none())
 }
 

@@ -248,7 +248,7 @@ impl Binder<'_> {
         if ordinality {
             return Err(unsupported("WITH ORDINALITY of this function"));
         }
-        self.view.privileges.call(relation.schema().name);
+        self.view.privileges.call(relation.schema().name.clone());
         let (mut plan, mut named) = scan(relation);
         // The relation's first columns hold the arguments and are not part of the result.
         let skipped = relation.schema().indexes[0].columns.len();

@@ -8,7 +8,7 @@ use rotabase_values::error::{Result, SqlError, syntax};
 use sqlparser::ast::{self, Assignment, AssignmentTarget, Expr as Ast, ObjectNamePart, Spanned};
 
 use super::insert::is_default;
-use super::writable::is_maintained;
+use super::writable::{is_maintained, with_typmod};
 use crate::bind::binder::{Binder, unsupported};
 use crate::bind::expression::strip;
 
@@ -38,7 +38,7 @@ impl Binder<'_> {
                     self.default_value(schema, place)?
                 }
             };
-            assigned.push((place, value));
+            assigned.push((place, with_typmod(value, &schema.columns[place])));
         }
         Ok((assigned, defaulted))
     }
@@ -118,7 +118,7 @@ impl Binder<'_> {
         }
         let column = &schema.columns[*place];
         let bound = self.bind_expr(value)?;
-        Ok(Value::Expr(self.assign(bound, column.ty, column.name, Some(value))?))
+        Ok(Value::Expr(self.assign(bound, column.ty, &column.name, Some(value))?))
     }
 
     /// Binds a multi-column assignment: `(a, b) = (x, y)`, `= ROW(x, y)` or `= (SELECT ..)`.
@@ -179,7 +179,7 @@ impl Binder<'_> {
             let subquery = Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty };
             let column = &schema.columns[*place];
             let bound = Expr::Subquery(Box::new(subquery));
-            values.push(Value::Expr(self.assign(bound, column.ty, column.name, Some(value))?));
+            values.push(Value::Expr(self.assign(bound, column.ty, &column.name, Some(value))?));
         }
         Ok(values)
     }

@@ -54,16 +54,20 @@ impl Binder<'_> {
             }
         }
         let places = if listed.is_empty() {
-            (0..schema.columns.len()).collect()
+            (0..schema.declared_columns().len()).collect()
         } else {
             self.column_positions(&schema, &listed)?
         };
-        let InsertSource { columns, source, defaulted } = match &insert.source {
+        let mut rows = match &insert.source {
             None => {
                 InsertSource::new(Vec::new(), Plan::new(PlanNode::Values(vec![vec![]]), Vec::new()))
             }
             Some(query) => self.bind_source(query, &schema, &places, &listed)?,
         };
+        if schema.is_temporary() {
+            rows = self.with_all_columns(rows, &schema)?;
+        }
+        let InsertSource { columns, source, defaulted } = rows;
         let mut named = NamedRelation::of_relation(&table);
         if let Some(alias) = &insert.table_alias {
             named.name.clone_from(&alias.alias.value);
@@ -79,6 +83,22 @@ impl Binder<'_> {
         let returning = self.bind_returning(insert.returning.as_deref(), Namespace::of(named))?;
         let parameters = Vec::new();
         Ok(Insert { table, columns, source, defaulted, on_conflict, returning, parameters })
+    }
+
+    /// Extends a source to whole rows of a temporary table.
+    fn with_all_columns(
+        &mut self,
+        rows: InsertSource,
+        schema: &RelationSchema,
+    ) -> Result<InsertSource> {
+        let expressions = self.complete_row(schema, &rows.columns)?;
+        let output: Vec<_> = schema
+            .declared_columns()
+            .iter()
+            .map(|it| OutputColumn::computed(&*it.name, it.ty))
+            .collect();
+        let node = PlanNode::Project { input: Box::new(rows.source), expressions };
+        Ok(InsertSource::new((0..output.len()).collect(), Plan::new(node, output)))
     }
 
     /// Binds the source of an INSERT and coerces its rows to the types of the target columns.
@@ -158,7 +178,7 @@ impl Binder<'_> {
                     } else {
                         let column = &schema.columns[place];
                         let value = binder.bind_expr(ast)?;
-                        binder.assign(value, column.ty, column.name, Some(ast))?
+                        binder.assign(value, column.ty, &column.name, Some(ast))?
                     });
                 }
                 bound.push(values);
@@ -169,7 +189,7 @@ impl Binder<'_> {
         let output: Vec<OutputColumn> = columns
             .iter()
             .map(|place| {
-                OutputColumn::computed(schema.columns[*place].name, schema.columns[*place].ty)
+                OutputColumn::computed(&*schema.columns[*place].name, schema.columns[*place].ty)
             })
             .collect();
         let source = Plan::new(PlanNode::Values(bound), output);
@@ -187,12 +207,12 @@ impl Binder<'_> {
         let assign = |binder: &mut Self, expr: Expr, n: usize| {
             let column = &schema.columns[places[n]];
             let at = given.position(n);
-            binder.assign(expr, column.ty, column.name, None).map_err(|error| error.at(at))
+            binder.assign(expr, column.ty, &column.name, None).map_err(|error| error.at(at))
         };
         let output: Vec<OutputColumn> = places
             .iter()
             .map(|place| {
-                OutputColumn::computed(schema.columns[*place].name, schema.columns[*place].ty)
+                OutputColumn::computed(&*schema.columns[*place].name, schema.columns[*place].ty)
             })
             .collect();
         if let PlanNode::Project { expressions, .. } = &mut plan.node {

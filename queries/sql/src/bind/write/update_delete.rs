@@ -176,6 +176,9 @@ impl Binder<'_> {
         schema: &RelationSchema,
     ) -> Result<(Plan, Option<Expr>)> {
         let Some(predicate) = predicate else { return Ok((plan, None)) };
+        if schema.is_temporary() {
+            return Ok((filtered(plan, predicate), None));
+        }
         let mut conjuncts = match predicate {
             Expr::And(parts) => parts,
             one => vec![one],

@@ -3,13 +3,15 @@
 use std::sync::Arc;
 
 use rotabase_executor::plan::Expr;
-use rotabase_executor::relation::{Relation, RelationKind, RelationSchema};
+use rotabase_executor::relation::{Column, Relation, RelationKind, RelationSchema};
 use rotabase_executor::tables::Target;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
+use rotabase_values::functions::{CoercionContext, length_coercion};
 use sqlparser::ast;
 
 use crate::bind::binder::Binder;
+use crate::bind::expression::coerce::apply_step;
 use crate::bind::scope::{Clause, Level, Namespace};
 use crate::catalog::{Entry, PG_CATALOG, PUBLIC};
 use crate::dump;
@@ -32,7 +34,7 @@ impl Binder<'_> {
         }
         match schema.kind {
             RelationKind::Table => Ok(Arc::clone(relation)),
-            RelationKind::View => Err(cannot_write(verb, schema.name)),
+            RelationKind::View => Err(cannot_write(verb, &schema.name)),
         }
     }
 
@@ -50,13 +52,15 @@ impl Binder<'_> {
         schema: &RelationSchema,
         ident: &ast::Ident,
     ) -> Result<usize> {
-        schema.columns.iter().position(|column| column.name == ident.value).ok_or_else(|| {
-            let message = format!(
-                "column \"{}\" of relation \"{}\" does not exist",
-                ident.value, schema.name
-            );
-            SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(ident))
-        })
+        schema.declared_columns().iter().position(|column| column.name == ident.value).ok_or_else(
+            || {
+                let message = format!(
+                    "column \"{}\" of relation \"{}\" does not exist",
+                    ident.value, schema.name
+                );
+                SqlError::new(SqlState::UNDEFINED_COLUMN, message).at(self.text.at_ident(ident))
+            },
+        )
     }
 
     /// Resolves a target column list to positions. Rejects duplicates.
@@ -78,10 +82,32 @@ impl Binder<'_> {
         Ok(places)
     }
 
+    /// Returns the expressions that turn values for the `given` columns into a whole row, with defaults and type modifiers.
+    pub(crate) fn complete_row(
+        &mut self,
+        schema: &RelationSchema,
+        given: &[usize],
+    ) -> Result<Vec<Expr>> {
+        let mut row = Vec::new();
+        for (place, column) in schema.declared_columns().iter().enumerate() {
+            let value = match given.iter().position(|it| *it == place) {
+                Some(at) => Expr::Column(at, column.ty),
+                None => self.default_value(schema, place)?,
+            };
+            row.push(with_typmod(value, column));
+        }
+        Ok(row)
+    }
+
     /// Parses and binds a column's default expression. Returns null if the column has none.
     pub(crate) fn default_value(&mut self, schema: &RelationSchema, place: usize) -> Result<Expr> {
         let column = &schema.columns[place];
-        let Some(text) = column.default else { return Ok(Expr::Literal(Datum::Null, column.ty)) };
+        if let Some(bound) = &column.bound_default {
+            return Ok(Expr::clone(bound));
+        }
+        let Some(text) = column.default.as_deref() else {
+            return Ok(Expr::Literal(Datum::Null, column.ty));
+        };
         let text: Arc<str> = Arc::from(text);
         let lexed = crate::parse::lex::lex(&text, self.budget)?;
         let parsed =
@@ -91,11 +117,18 @@ impl Binder<'_> {
         let level = Level::new(Namespace::default(), Clause::Default);
         let bound = self.with_level(level, |binder| {
             let bound = binder.bind_expr(ast)?;
-            binder.assign(bound, column.ty, column.name, None)
+            binder.assign(bound, column.ty, &column.name, None)
         });
         self.text = text;
         Ok(bound?.0)
     }
+}
+
+/// Rounds an assigned value, or checks its length, as the column's type modifier requires.
+pub(super) fn with_typmod(value: Expr, column: &Column) -> Expr {
+    length_coercion(column.ty, column.typmod, CoercionContext::Assignment)
+        .into_iter()
+        .fold(value, apply_step)
 }
 
 /// Returns the error for writing to a read-only relation.
@@ -108,7 +141,7 @@ fn cannot_write(verb: &str, name: &str) -> SqlError {
 }
 
 fn target(schema: &RelationSchema) -> Option<Target> {
-    (schema.schema == PUBLIC).then(|| Target::of_table(schema.name)).flatten()
+    (schema.schema == PUBLIC).then(|| Target::of_table(&schema.name)).flatten()
 }
 
 /// Whether a column is generated, so that statements cannot assign it.
@@ -121,7 +154,7 @@ pub(crate) fn check_insertable(schema: &RelationSchema, place: usize) -> Result<
     if !is_maintained(schema, place) {
         return Ok(());
     }
-    let name = schema.columns[place].name;
+    let name = &schema.columns[place].name;
     Err(error!(GENERATED_ALWAYS, "cannot insert a non-DEFAULT value into column \"{name}\"")
         .with_detail(format!("Column \"{name}\" is a generated column.")))
 }

@@ -10,6 +10,7 @@ use rotabase_values::{Datum, Encoding};
 use super::context::{objects, system};
 use crate::catalog::cell::{array, inet};
 use crate::catalog::{SessionRow, Stop, privileges};
+use crate::catalog::{TEMPORARY, real_schema};
 
 pub(crate) static TABLE: FunctionTable = FunctionTable::scalars(FUNCTIONS);
 
@@ -65,7 +66,7 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2096, "pg_terminate_backend", &[Int4, Int8], Bool, |c, a| stop(c, a.int4(0)?, Stop::Session)).volatile(),
     f(0, "pg_terminate_backend", &[Int4], Bool, |c, a| stop(c, a.int4(0)?, Stop::Session)).volatile(),
     f(3376, "pg_safe_snapshot_blocking_pids", &[Int4], Int4Array, |_, _| Ok(array(Int4, Vec::new()))).volatile(),
-    f(2854, "pg_my_temp_schema", &[], Oid, |_, _| Ok(Datum::Oid(0))).stable(),
+    f(2854, "pg_my_temp_schema", &[], Oid, |c, _| Ok(Datum::Oid(objects(c).namespace_oid(TEMPORARY)))).stable(),
     f(2855, "pg_is_other_temp_schema", &[Oid], Bool, |_, _| Ok(Datum::Bool(false))).stable(),
     f(3163, "pg_trigger_depth", &[], Int4, |_, _| Ok(Datum::Int4(0))).stable(),
     f(2230, "pg_stat_clear_snapshot", &[], Void, |_, _| Ok(Datum::Null)).volatile(),
@@ -83,14 +84,14 @@ fn version(context: &EvalContext) -> String {
     format!("PostgreSQL {postgres} (Rotabase {ours}) on {architecture}-{system}, 64-bit")
 }
 
-/// Returns the existing schemas on the search path. `implicit` adds `pg_catalog` if the path omits it.
+/// Returns the existing schemas on the search path. `implicit` adds the temporary schema and `pg_catalog` if the path
+/// omits them.
 fn searched(context: &EvalContext, implicit: bool) -> Vec<Datum> {
     let objects = objects(context);
-    let path = &context.settings.search_path;
-    let catalog =
-        (implicit && !path.iter().any(|schema| schema == "pg_catalog")).then_some("pg_catalog");
-    let path = path.iter().map(String::as_str).filter(|schema| objects.namespace_oid(schema) != 0);
-    catalog.into_iter().chain(path).map(Datum::text).collect()
+    let path = || context.settings.search_path.iter().map(|schema| real_schema(schema));
+    let is_added = |schema: &&str| implicit && !path().any(|listed| listed == *schema);
+    let schemas = [TEMPORARY, "pg_catalog"].into_iter().filter(is_added).chain(path());
+    schemas.filter(|schema| objects.namespace_oid(schema) != 0).map(Datum::text).collect()
 }
 
 fn setting(context: &EvalContext, name: &str) -> Option<Datum> {

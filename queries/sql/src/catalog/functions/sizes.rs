@@ -61,6 +61,9 @@ fn known(context: &EvalContext, oid: u32, bytes: fn((i64, i64)) -> i64) -> Resul
 /// its table's size, and the secondary indexes share the table's total index size equally.
 pub(crate) fn sizes(state: &dyn SystemState, found: &ClassOrIndex<'_>) -> (i64, i64) {
     let of_class = |class: &Class| {
+        if let Some(table) = class.relation().and_then(|it| it.as_temporary()) {
+            return (i64::try_from(table.bytes()).unwrap_or(i64::MAX), 0);
+        }
         let relation = Some(class).filter(|class| !class.is_system() && class.view().is_none());
         relation.and_then(|class| state.relation_bytes(&class.name)).unwrap_or((0, 0))
     };

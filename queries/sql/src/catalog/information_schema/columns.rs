@@ -1,6 +1,6 @@
 //! The rows of `information_schema.columns`.
 
-use rotabase_values::{Datum, PgType};
+use rotabase_values::{Datum, PgType, typmod};
 
 use super::{database, visible};
 use crate::catalog::cell::{int4, text, text_or_null, yes_or_no};
@@ -19,6 +19,7 @@ const COLUMN: &[&str] = &[
     "column_default",
     "is_nullable",
     "data_type",
+    "character_maximum_length",
     "character_octet_length",
     "numeric_precision",
     "numeric_precision_radix",
@@ -39,16 +40,20 @@ const COLUMN: &[&str] = &[
 fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
     for class in visible(scope) {
         for (place, column) in scope.objects.attributes(class).iter().enumerate() {
-            let [octets, precision, radix, scale, moments] = sizes(column.ty);
+            let [length, octets, precision, radix, scale, moments] =
+                modified_sizes(column.ty, column.typmod);
             rows.push([
                 database(scope),
                 text(&class.schema),
                 text(&class.name),
                 text(&column.name),
                 int4(place + 1),
-                text_or_null(column.default.map(|it| definitions::expression(it, scope.settings))),
+                text_or_null(
+                    column.default.as_deref().map(|it| definitions::expression(it, scope.settings)),
+                ),
                 yes_or_no(!column.not_null),
                 data_type(column.ty),
+                length,
                 octets,
                 precision,
                 radix,
@@ -72,6 +77,27 @@ fn columns(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 /// Returns a type's name for `data_type`, where every array type is `ARRAY`.
 pub(super) fn data_type(ty: PgType) -> Datum {
     text(if ty.is_array() || ty.is_vector() { "ARRAY" } else { ty.name() })
+}
+
+/// Returns a type's maximum length in characters, followed by its [`sizes`], under a type modifier.
+fn modified_sizes(ty: PgType, modifier: i32) -> [Datum; 6] {
+    let [mut octets, mut precision, radix, mut scale, mut moments] = sizes(ty);
+    let mut length = Datum::Null;
+    match (ty, typmod::length(modifier), typmod::precision_and_scale(modifier)) {
+        (PgType::Varchar | PgType::Bpchar, Some(characters), _) => {
+            (length, octets) = (int4(characters), int4(characters * 4));
+        }
+        (PgType::Numeric, _, Some((digits, places))) => {
+            (precision, scale) = (int4(digits), int4(places));
+        }
+        (PgType::Time | PgType::TimeTz | PgType::Timestamp | PgType::TimestampTz, ..)
+            if modifier >= 0 =>
+        {
+            moments = int4(modifier);
+        }
+        _ => {}
+    }
+    [length, octets, precision, radix, scale, moments]
 }
 
 /// Returns a type's maximum octet length, numeric precision, radix, scale and datetime precision. Each is null if it

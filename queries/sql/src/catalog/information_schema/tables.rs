@@ -53,7 +53,11 @@ fn tables(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             database(scope),
             text(&class.schema),
             text(&class.name),
-            text(if class.kind == b'r' { "BASE TABLE" } else { "VIEW" }),
+            text(match class.kind {
+                _ if class.entry.is_temporary() => "LOCAL TEMPORARY",
+                b'r' => "BASE TABLE",
+                _ => "VIEW",
+            }),
             yes_or_no(class.is_writable()),
             yes_or_no(false),
         ]);

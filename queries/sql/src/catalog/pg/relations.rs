@@ -85,7 +85,7 @@ fn classes(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
             // page ranges then read the table in one piece.
             int4(0),
             bool(!class.indexes().is_empty()),
-            letter(b'p'),
+            letter(if class.entry.is_temporary() { b't' } else { b'p' }),
             letter(class.kind),
             int2(objects.attributes(class).len()),
             bool(!table),
@@ -242,7 +242,7 @@ fn default_oid(class: &Class, place: usize) -> u32 {
 fn defaults(objects: &Objects, rows: &mut TableBuilder<'_>) {
     for class in &objects.classes {
         for (place, attribute) in objects.attributes(class).iter().enumerate() {
-            let default = attribute.default.or(attribute.generated.as_deref());
+            let default = attribute.default.as_deref().or(attribute.generated.as_deref());
             let Some(default) = default else { continue };
             rows.push([
                 oid(default_oid(class, place)),

@@ -1,0 +1,177 @@
+//! Loads COPY input into a temporary table. Unlike an import into the schedule, it follows PostgreSQL in every detail: a
+//! header does not select columns, an empty cell does not select the default, and the first bad record ends the load.
+
+use std::io::Read as _;
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::{Evaluator, ExecContext};
+use rotabase_queries::relation::RelationSchema;
+use rotabase_queries::sql::{
+    CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy,
+};
+use rotabase_queries::temporary::TableWriter;
+use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::text::{self, ReadContext};
+use rotabase_queries::types::{Datum, PgType};
+
+use crate::state::blocking::blocking_for;
+use crate::state::node::copy_progress::Entry;
+use crate::state::session::running;
+use crate::statement::copy::conversion::converter::located;
+use crate::statement::copy::formats::encoding::utf8;
+use crate::statement::copy::formats::header::{InputHead, InputShape};
+use crate::statement::copy::formats::parser::RecordParser;
+use crate::statement::copy::formats::record::Record;
+use crate::statement::copy::formats::spool::{Spooled, disk_error};
+use crate::statement::read::exec_context_on;
+use crate::transaction::Access;
+
+const READ_BYTES: usize = 256 << 10;
+
+/// The complete input of a COPY into a temporary table.
+pub(crate) struct TemporaryInput {
+    pub(crate) bound: Arc<TemporaryCopy>,
+    pub(crate) spooled: Spooled,
+    pub(crate) entry: Arc<Entry>,
+}
+
+impl TemporaryInput {
+    /// Appends the rows to the table, and returns the command tag.
+    pub(crate) async fn store(
+        self,
+        access: &mut Access,
+        statement: &running::Statement,
+    ) -> Result<String> {
+        let CopyTarget::Table { table, columns } = self.bound.copy.target.clone() else {
+            return Err(SqlError::internal("the target of COPY is not a table"));
+        };
+        // Defaults and the condition have no subqueries, so any snapshot will do.
+        let context = exec_context_on(
+            access,
+            access.database.projections().snapshot(),
+            statement,
+            Vec::new(),
+        );
+        let (schema, oid) = (Arc::clone(table.schema()), table.schema().oid);
+        let mut writer = access.temporary.current().writer(&schema, &context)?;
+        let load = move || {
+            let count = self.load(&schema, &columns, &context, &mut writer)?;
+            Ok((count, writer.finish()?))
+        };
+        let (count, rows) = blocking_for(statement, load).await?;
+        access.change_temporary(|schema| schema.rows.set(oid, rows));
+        Ok(format!("COPY {count}"))
+    }
+
+    /// Converts the records, which have these `columns` of the table, and returns the number of appended rows.
+    fn load(
+        &self,
+        table: &RelationSchema,
+        columns: &[usize],
+        context: &ExecContext,
+        writer: &mut TableWriter,
+    ) -> Result<u64> {
+        let TemporaryCopy { copy, row } = &*self.bound;
+        let names: Vec<&str> = table.columns.iter().map(|column| &*column.name).collect();
+        let shape = InputShape::of(
+            (&table.name, &names),
+            vec![columns.to_vec()],
+            copy,
+            InputHead::default(),
+        )?;
+        let complete = Evaluator::new(row, context)?;
+        let filter = copy.filter.as_ref().map(|it| std::slice::from_ref(&it.predicate));
+        let filter = filter.map(|it| Evaluator::new(it, context)).transpose()?;
+        let reading =
+            ReadContext { settings: &context.eval.settings, now: context.eval.transaction_time };
+        let mut is_header = copy.options.header == CopyHeader::Match;
+        let (mut fields, mut row, mut count) = (Vec::new(), Vec::new(), 0);
+        self.each_record(&table.name, context, &mut |record| {
+            if std::mem::take(&mut is_header) {
+                return shape.check_header(record, 0);
+            }
+            shape.check_count(record, 0)?;
+            fields.clear();
+            for (at, column) in columns.iter().enumerate() {
+                let value = field(record, at, table.columns[*column].ty, &copy.options, &reading);
+                let named = |error| SqlError { column: Some(names[*column].to_owned()), ..error };
+                fields.push(value.map_err(named)?);
+            }
+            row.clear();
+            complete.evaluate(&fields, &mut row)?;
+            if let Some(filter) = &filter {
+                // The row has no `ctid` yet.
+                row.push(Datum::Null);
+                filter.evaluate(&row, &mut fields)?;
+                row.pop();
+                if !matches!(fields.last(), Some(Datum::Bool(true))) {
+                    return Ok(());
+                }
+            }
+            writer.append(&row)?;
+            count += 1;
+            self.entry.rows(count);
+            Ok(())
+        })?;
+        Ok(count)
+    }
+
+    /// Calls `take` for each record, and adds the line number to errors.
+    fn each_record(
+        &self,
+        table: &str,
+        context: &ExecContext,
+        take: &mut dyn FnMut(&Record) -> Result<()>,
+    ) -> Result<()> {
+        let options = &self.bound.copy.options;
+        let mut reader: Box<dyn std::io::Read + Send> = self.spooled.reader()?;
+        if options.format != CopyFormat::Binary {
+            reader = utf8(reader, options.encoding.unwrap_or(context.eval.settings.encoding))?;
+        }
+        let (mut parser, mut buffer) = (RecordParser::new(options), vec![0; READ_BYTES]);
+        let mut take =
+            |record: &Record| take(record).map_err(|error| located(error, table, record.line));
+        loop {
+            context.eval.cancel.check()?;
+            let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
+            let parsed = if read == 0 {
+                parser.finish(&mut take)
+            } else {
+                parser.feed(&buffer[..read], &mut take)
+            };
+            match parsed {
+                Err(error) if error.context.is_none() => {
+                    return Err(located(error, table, parser.line()));
+                }
+                Ok(()) if read > 0 => {}
+                ended => return ended,
+            }
+        }
+    }
+}
+
+/// Decodes the field at index `at`.
+fn field(
+    record: &Record,
+    at: usize,
+    ty: PgType,
+    options: &CopyOptions,
+    context: &ReadContext<'_>,
+) -> Result<Datum> {
+    if options.format == CopyFormat::Binary {
+        let read = |bytes| recode::read(ty, bytes, context.settings.encoding);
+        return record.field(at).map_or(Ok(Datum::Null), read);
+    }
+    let is_in = |columns: &CopyColumns| match columns {
+        CopyColumns::None => false,
+        CopyColumns::All => true,
+        CopyColumns::Some(positions) => positions.contains(&at),
+    };
+    match record.text(at)? {
+        None if is_in(&options.force_not_null) => text::read(ty, &options.null, context),
+        None => Ok(Datum::Null),
+        Some(value) if is_in(&options.force_null) && value == options.null => Ok(Datum::Null),
+        Some(value) => text::read(ty, value, context),
+    }
+}

@@ -1,0 +1,28 @@
+//! Statements that change a session's temporary tables and views. They produce no commands, and read the schedule as a
+//! query does. They therefore also run on replicas, in scenarios and as of a past point in time.
+
+mod definitions;
+mod rows;
+
+pub(crate) use definitions::truncate;
+use rotabase_queries::error::Result;
+use rotabase_queries::sql::Bound;
+use rotabase_queries::types::Datum;
+
+use crate::state::session::api::Execution;
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::running;
+use crate::transaction::Access;
+
+/// Executes a CREATE, DROP, INSERT, UPDATE or DELETE of a temporary relation.
+pub(crate) async fn execute(
+    access: &mut Access,
+    bound: &BoundStatement,
+    statement: &running::Statement,
+    parameters: Vec<Datum>,
+) -> Result<Execution> {
+    match bound.bound {
+        Bound::Temporary(_) => definitions::define(access, bound, statement, parameters).await,
+        _ => rows::write(access, bound, statement, parameters).await,
+    }
+}

@@ -1,0 +1,12 @@
+//! Temporary tables, which are lists of row batches in the memory of one session.
+//!
+//! A plan refers to a [`TemporaryTable`], which has no rows. A scan finds them in the [`TemporaryRows`] of its execution
+//! context. Batches are immutable, so cursors and savepoints share them with later versions of the table.
+
+mod rows;
+mod table;
+mod writer;
+
+pub use rows::{TableRows, TemporaryRows};
+pub use table::TemporaryTable;
+pub use writer::TableWriter;
