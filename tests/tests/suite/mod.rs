@@ -115,6 +115,7 @@ mod start_stop;
 mod statistics;
 mod stored_views;
 mod subscribe;
+mod temporary_tables;
 mod tidy;
 mod time_travel;
 mod time_zone_changes;

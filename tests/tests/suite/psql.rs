@@ -35,7 +35,7 @@ fn assert_same(ours: &[&str], theirs: &[&str], script: &str) {
 fn psql_output_matches_postgresql() {
     let postgres = Postgres::start();
     let directory = in_repository("tests/psql");
-    for script in ["cursors", "truncate", "definitions"] {
+    for script in ["cursors", "truncate", "definitions", "temporary_tables"] {
         let text = std::fs::read_to_string(directory.join(script).with_extension("sql")).unwrap();
         let text = format!("{SETTINGS}{text}");
         let server = Server::start();

@@ -20,7 +20,7 @@ transcripts! {
     local_time, locking_queries, maintenance, message_actions, message_merging, message_times, modes,
     multi_leg_updates, no_effect, operating_carrier, own_deletion, planning_procedures, planning_views,
     privileges, scenario_merges, scenarios, serializable_reads, session_state, settings,
-    system_columns, time_travel, transaction_blocks, transaction_conflicts, transactions, undo,
+    system_columns, temporary_tables, time_travel, transaction_blocks, transaction_conflicts, transactions, undo,
     validated_reads, view_dependents, view_feed,
     violations, whole_rows, write_privileges,
 }

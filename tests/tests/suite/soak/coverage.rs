@@ -7,13 +7,14 @@ use rotabase_tests::files::{in_repository, read};
 use super::script::Script;
 
 /// The enums on which a session dispatches a statement, with their files in `queries/sql/src/`.
-const ENUMS: [(&str, &str); 11] = [
+const ENUMS: [(&str, &str); 12] = [
     ("Bound", "bound.rs"),
     ("ConflictAction", "bound.rs"),
     ("CopyTarget", "bound.rs"),
     ("CopySource", "bound.rs"),
     ("Followed", "bound.rs"),
     ("CopyFormat", "copy_options.rs"),
+    ("TemporaryStatement", "temporary.rs"),
     ("Utility", "utility.rs"),
     ("ViewChange", "utility.rs"),
     ("DefaultsChange", "utility.rs"),
