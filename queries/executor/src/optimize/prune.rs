@@ -1,5 +1,5 @@
 //! Column pruning: removes unused columns from scans and intermediate results, and left joins that add only such
-//! columns.
+//! columns. A column that calls a volatile function stays, because the call can have a side effect.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -147,7 +147,9 @@ fn project(
     columns: &Arc<[OutputColumn]>,
     wanted: &BTreeSet<usize>,
 ) -> (Plan, PrunedColumns) {
-    let places = compacted(expressions.len(), |column| wanted.contains(&column));
+    let is_volatile = |column: usize| !references::is_repeatable(&expressions[column]);
+    let places =
+        compacted(expressions.len(), |column| wanted.contains(&column) || is_volatile(column));
     let columns = remaining(columns, &places);
     let kept = expressions.into_iter().zip(&places).filter(|(_, place)| place.is_some());
     let mut expressions: Vec<Expr> = kept.map(|(expression, _)| expression).collect();
@@ -171,7 +173,9 @@ fn values(
     columns: &Arc<[OutputColumn]>,
     wanted: &BTreeSet<usize>,
 ) -> (Plan, PrunedColumns) {
-    let places = compacted(columns.len(), |column| wanted.contains(&column));
+    let is_volatile =
+        |column: usize| !rows.iter().all(|row| references::is_repeatable(&row[column]));
+    let places = compacted(columns.len(), |column| wanted.contains(&column) || is_volatile(column));
     let rows = rows.into_iter().map(|row| {
         let kept = row.into_iter().zip(&places).filter(|(_, place)| place.is_some());
         kept.map(|(value, _)| value).collect()
@@ -186,8 +190,11 @@ fn project_set(
     wanted: &BTreeSet<usize>,
 ) -> (Plan, PrunedColumns) {
     // Set-returning functions determine the row count, so they stay even if their values are unused.
-    let is_set = |column: usize| matches!(items[column], ProjectSetItem::Set(_));
-    let places = compacted(items.len(), |column| wanted.contains(&column) || is_set(column));
+    let stays = |column: usize| match &items[column] {
+        ProjectSetItem::Set(_) => true,
+        ProjectSetItem::Expr(value) => !references::is_repeatable(value),
+    };
+    let places = compacted(items.len(), |column| wanted.contains(&column) || stays(column));
     let columns = remaining(columns, &places);
     let kept = items.into_iter().zip(&places).filter(|(_, place)| place.is_some());
     let items = kept.map(|(item, _)| item).collect();
@@ -265,8 +272,12 @@ fn aggregate(
     };
     let groups = group.len();
     let calls = groups..groups + aggregates.len();
-    let places =
-        compacted(columns.len(), |column| wanted.contains(&column) || !calls.contains(&column));
+    let is_volatile = |column: usize| {
+        !aggregates[column - groups].arguments.iter().all(references::is_repeatable)
+    };
+    let places = compacted(columns.len(), |column| {
+        wanted.contains(&column) || !calls.contains(&column) || is_volatile(column)
+    });
     let kept =
         aggregates.into_iter().zip(&places[calls.clone()]).filter(|(_, place)| place.is_some());
     let aggregates = kept.map(|(call, _)| call).collect();

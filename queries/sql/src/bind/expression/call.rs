@@ -419,6 +419,9 @@ impl Binder<'_> {
             });
         }
         converted.extend(resolved.extra.clone().map(|(value, ty)| Expr::Literal(value, ty)));
+        if matches!(resolved.callee, Callee::Scalar(function) if function.name == "set_config") {
+            self.remarks.set_config(&converted);
+        }
         Ok(converted)
     }
 
@@ -432,9 +435,6 @@ impl Binder<'_> {
             Callee::Scalar(function) => {
                 let ty = resolved.result;
                 let arguments = self.convert_arguments(resolved, arguments)?;
-                if function.name == "set_config" {
-                    self.remarks.set_config(&arguments);
-                }
                 Ok(Expr::Call(Call { function, arguments, ty, position: None }))
             }
             Callee::Cast(ty) => {
