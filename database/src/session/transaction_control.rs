@@ -160,7 +160,8 @@ impl Session {
             self.drop_implicit();
             return Ok(());
         }
-        let modes = self.access.transaction.open().map(|txn| txn.modes);
+        let txn = self.access.transaction.open();
+        let modes = txn.map(|txn| Modes { read_only: txn.stays_read_only(), ..txn.modes });
         self.access.transaction.discard();
         self.transaction_ended(false);
         self.chain(modes.filter(|_| chain));
