@@ -13,6 +13,8 @@
 //!
 //! `--only random` compares the results and times of random SELECT statements ([`random_selects`]).
 //!
+//! `--only temporary` loads a temporary table and joins it with `legs` ([`temporary_tables`]).
+//!
 //! `--only replicated` compares three nodes with PostgreSQL and two standbys ([`replicated`]).
 //!
 //! `--only transactions` compares the transactions of applications, on one node and on three ([`transactions`]).
@@ -66,6 +68,7 @@ mod statements;
 mod statistics;
 mod svg;
 mod system_pair;
+mod temporary_tables;
 mod tenfold;
 mod transactions;
 mod usage;
@@ -84,7 +87,7 @@ use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::{SOCKET_IN_DATA, Server};
 
 /// The names of all benchmarks, in the order in which they run.
-const PARTS: [&str; 30] = [
+const PARTS: [&str; 31] = [
     "footprint",
     "commands",
     "lookup",
@@ -103,6 +106,7 @@ const PARTS: [&str; 30] = [
     "replay",
     "statements",
     "random",
+    "temporary",
     "tenfold",
     "sheets",
     "planning",
@@ -330,6 +334,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.begin("random", &mut report) {
         random_selects::run(options, &mut report);
+    }
+    if options.begin("temporary", &mut report) {
+        temporary_tables::run(options, &mut report);
     }
     if options.begin("tenfold", &mut report) {
         tenfold::run(options, &mut report);
