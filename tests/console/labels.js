@@ -15,8 +15,18 @@ import { same } from './server.js';
 const day = date => Date.parse(date) / 86400e3;
 
 const leg = (number, rotation, hour, from = 'BZO', to = 'BZO') => ({
-    id: String(number), number, rotation, departure: hour * HOUR, arrival: (hour + 1.5) * HOUR,
-    carrier: 'BQ', suffix: '', service: 'J', type: '', day: 0, from, to,
+    id: String(number),
+    number,
+    rotation,
+    departure: hour * HOUR,
+    arrival: (hour + 1.5) * HOUR,
+    carrier: 'BQ',
+    suffix: '',
+    service: 'J',
+    type: '',
+    day: 0,
+    from,
+    to,
 });
 
 /** Returns the line of one aircraft that flies the legs. */
@@ -41,7 +51,13 @@ const textsOf = element => [...element.querySelectorAll('text')].map(it => it.te
 
 function overlapIsMarkedOnEveryDay() {
     const legs = [
-        leg(1, 'a', 6), leg(2, 'b', 30), leg(3, 'a', 54), leg(4, 'b', 55), leg(5, 'a', 60), leg(6, 'b', 78), leg(7, 'a', 102),
+        leg(1, 'a', 6),
+        leg(2, 'b', 30),
+        leg(3, 'a', 54),
+        leg(4, 'b', 55),
+        leg(5, 'a', 60),
+        leg(6, 'b', 78),
+        leg(7, 'a', 102),
     ];
     const line = lineOf(legs);
     const findings = new Findings();
@@ -69,7 +85,8 @@ function weekShowsStationsAndNumbers() {
 function tileIncludesTheDistantLegOfAMismatch() {
     const legs = [leg(1, 'a', 6), leg(2, 'a', 80, 'CAG')];
     const layout = new BoardLayout({
-        rows: { rows: [{ line: lineOf(legs) }] }, reading: {},
+        rows: { rows: [{ line: lineOf(legs) }] },
+        reading: {},
         legsOf: (_, from, to) => legs.filter(it => it.arrival > from && it.departure < to),
         leg: id => legs.find(it => it.id === id),
         store: { after: () => [{ kind: 'continuity', other: '2' }] },
@@ -80,7 +97,10 @@ function tileIncludesTheDistantLegOfAMismatch() {
 function printedPagesAreEvenlyFull() {
     const row = length => ({ title: '', note: '', cells: [Array.from({ length })] });
     const pages = lengths => paginate(lengths.map(row), 20).map(rows => rows.map(it => it.cells[0].length));
-    same(pages([6, 6, 6, 6]), [[6, 6], [6, 6]]);
+    same(pages([6, 6, 6, 6]), [
+        [6, 6],
+        [6, 6],
+    ]);
     same(pages([3, 41]), [[3, 14], [14], [13]], 'a row longer than a page');
     same(pages([]), [[]]);
 }
@@ -94,7 +114,8 @@ function dateWithoutYearPrefersTheSchedule() {
         ['26oct', '2025-12-02', '2025-12-02', '2026-10-24', '2026-10-26'],
         ['29feb', '2027-03-01', '2027-01-01', '2028-10-24', '2028-02-29'],
         ['6jun25', '2025-12-02', '2025-12-02', '2026-10-24', '2025-06-06'],
-    ]) same(isoDay(readDay(text, day(view), [day(first), day(last)])), expected, `${text} from ${view}`);
+    ])
+        same(isoDay(readDay(text, day(view), [day(first), day(last)])), expected, `${text} from ${view}`);
 }
 
 function periodsAndLinksAreExact() {
@@ -102,16 +123,43 @@ function periodsAndLinksAreExact() {
     same(daysName(day('2026-01-10'), day('2026-10-24')), 'Sat 10 Jan – Sat 24 Oct 2026');
     const reason = 'the next leg departs before the arrival';
     const items = [
-        { flight: 'X120', next_flight: 'X120', airport: 'FRA', days: 12, first_day: '2005-10-03', last_day: '2005-10-28', reason },
-        { flight: 'X130', next_flight: 'X131', airport: 'MUC', days: 1, first_day: '2005-10-29', last_day: '2005-10-29', reason },
+        {
+            flight: 'X120',
+            next_flight: 'X120',
+            airport: 'FRA',
+            days: 12,
+            first_day: '2005-10-03',
+            last_day: '2005-10-28',
+            reason,
+        },
+        {
+            flight: 'X130',
+            next_flight: 'X131',
+            airport: 'MUC',
+            days: 1,
+            first_day: '2005-10-29',
+            last_day: '2005-10-29',
+            reason,
+        },
     ];
-    const outcome = { kind: 'chain', broken_links: { series: { items, count: 2 } }, short_turns: { series: { items: [], count: 0 } } };
+    const outcome = {
+        kind: 'chain',
+        broken_links: { series: { items, count: 2 } },
+        short_turns: { series: { items: [], count: 0 } },
+    };
     const notices = [{ outcome, figures: [] }];
     const tables = resultOf({ counts: { rotations: { added: 0, assigned: 0 } }, rotations: [] }, { notices });
-    same([...tables.at(-1).querySelectorAll('th, td')].map(it => it.textContent), [
-        'Reason', 'Links', 'Series', 'The next leg departs before the arrival', '13',
-        'X120 to X120 at FRA, Mon 3 Oct – Fri 28 Oct 2005 (12 links)\nX130 to X131 at MUC, Sat 29 Oct 2005',
-    ]);
+    same(
+        [...tables.at(-1).querySelectorAll('th, td')].map(it => it.textContent),
+        [
+            'Reason',
+            'Links',
+            'Series',
+            'The next leg departs before the arrival',
+            '13',
+            'X120 to X120 at FRA, Mon 3 Oct – Fri 28 Oct 2005 (12 links)\nX130 to X131 at MUC, Sat 29 Oct 2005',
+        ],
+    );
 }
 
 export function run() {

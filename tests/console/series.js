@@ -21,7 +21,11 @@ function gapsAreNotNewDays() {
 
     const fortnightly = days(0, 14, 28);
     const period = periodOf(fortnightly, fortnightly[0]);
-    same(missingDays(period, { ...period, rate: 1 }, fortnightly, new Set(fortnightly)), { gaps: [], added: days(7, 21) }, 'weekly');
+    same(
+        missingDays(period, { ...period, rate: 1 }, fortnightly, new Set(fortnightly)),
+        { gaps: [], added: days(7, 21) },
+        'weekly',
+    );
     same(startingOn(period, period.firstDay + 3).firstDay, fortnightly[1], 'a later start keeps the weeks');
 }
 
@@ -31,7 +35,8 @@ function shiftsFollowTheClock() {
         ['2026-10-25T01:30Z', 5 * MINUTE, '2026-10-25T01:35Z'],
         ['2026-03-29T00:58Z', 5 * MINUTE, '2026-03-29T01:03Z'],
         ['2026-10-24T14:30Z', DAY, '2026-10-25T15:30Z'],
-    ]) same(shifted(Date.parse(from) * 1000, shift, new Zone('Europe/Berlin')), Date.parse(to) * 1000, from);
+    ])
+        same(shifted(Date.parse(from) * 1000, shift, new Zone('Europe/Berlin')), Date.parse(to) * 1000, from);
 }
 
 export function run() {

@@ -26,7 +26,8 @@ function prepare(context, ofFont, colour) {
  */
 export function offsetsOf(leg, look) {
     /** @type {(code: string, time: number, stored: number) => number} */
-    const at = (code, time, stored) => (look.isLocal ? zoneAt(look.airports, code)?.offset(time) ?? stored : look.zone.offset(time));
+    const at = (code, time, stored) =>
+        look.isLocal ? (zoneAt(look.airports, code)?.offset(time) ?? stored) : look.zone.offset(time);
     return [at(leg.from, leg.departure, leg.departureOffset), at(leg.to, leg.arrival, leg.arrivalOffset)];
 }
 

@@ -20,8 +20,18 @@ export function legendOf(board) {
     if (board.reading.hasSurface) colours.push(['surface', 'Surface']);
     const hasPeriods = board.schedule.periods.size > 0;
     if (hasPeriods) colours.push(['maintenance', 'Maintenance']);
-    const marks = WORST_FIRST.filter(kind => hasPeriods || kind !== 'maintenance').map(kind => ({ kind: String(kind), name: KINDS[kind].title, title: 'Violation' }));
-    return { colours, marks: [...marks, { kind: 'type', name: 'Type mismatch', title: `${MISMATCH.title}: a warning, not a violation` }] };
+    const marks = WORST_FIRST.filter(kind => hasPeriods || kind !== 'maintenance').map(kind => ({
+        kind: String(kind),
+        name: KINDS[kind].title,
+        title: 'Violation',
+    }));
+    return {
+        colours,
+        marks: [
+            ...marks,
+            { kind: 'type', name: 'Type mismatch', title: `${MISMATCH.title}: a warning, not a violation` },
+        ],
+    };
 }
 
 /** @param {string} kind */
@@ -42,12 +52,27 @@ export function attachLegend(board) {
         const bars = colours.map(([colour, name]) => {
             const { fill, edge, isDashed } = look.theme[colour];
             const bar = make('i');
-            Object.assign(bar.style, { background: fill, borderColor: edge, borderStyle: isDashed ? 'dashed' : 'solid' });
+            Object.assign(bar.style, {
+                background: fill,
+                borderColor: edge,
+                borderStyle: isDashed ? 'dashed' : 'solid',
+            });
             return make('li', {}, bar, name);
         });
         return [
-            make('ul', { class: 'legend', 'aria-label': 'Legend' }, ...bars, ...marks.map(({ kind, name, title }) => make('li', { title }, marker(kind), name))),
-            make('p', { class: 'quiet' }, 'A narrow bar shows its destination.', make('br'), 'The time between bars is the ground time.'),
+            make(
+                'ul',
+                { class: 'legend', 'aria-label': 'Legend' },
+                ...bars,
+                ...marks.map(({ kind, name, title }) => make('li', { title }, marker(kind), name)),
+            ),
+            make(
+                'p',
+                { class: 'quiet' },
+                'A narrow bar shows its destination.',
+                make('br'),
+                'The time between bars is the ground time.',
+            ),
         ];
     });
     opener.className = 'plain';

@@ -30,12 +30,15 @@ let loading = null;
  * @param {Board} board
  */
 export function loadFallbackZones(board) {
-    loading ??= board.remote.rows(FALLBACK_ZONES).then(rows => {
-        for (const [code, zone] of rows) if (code && zone) fallbackZones.set(code, { zone });
-        if (fallbackZones.size) board.dispatchEvent(new Event('lines'));
-    }, error => {
-        if (!(error instanceof ApiError && error.sqlstate.startsWith('42'))) loading = null;
-    });
+    loading ??= board.remote.rows(FALLBACK_ZONES).then(
+        rows => {
+            for (const [code, zone] of rows) if (code && zone) fallbackZones.set(code, { zone });
+            if (fallbackZones.size) board.dispatchEvent(new Event('lines'));
+        },
+        error => {
+            if (!(error instanceof ApiError && error.sqlstate.startsWith('42'))) loading = null;
+        },
+    );
     return loading;
 }
 
@@ -57,7 +60,8 @@ function commonZone(airports) {
  * Returns the time zone of the axis in local mode: the chosen one, or else the most common stored or known one.
  * @param {Board} board
  */
-export const localZone = board => localStorage.getItem(ZONE) ?? commonZone(board.airports) ?? commonZone(fallbackZones) ?? 'UTC';
+export const localZone = board =>
+    localStorage.getItem(ZONE) ?? commonZone(board.airports) ?? commonZone(fallbackZones) ?? 'UTC';
 
 /**
  * Sets and stores the time mode.
@@ -68,10 +72,12 @@ export const localZone = board => localStorage.getItem(ZONE) ?? commonZone(board
 export function setMode(board, isLocal, zone = null) {
     const day = localDay(board.scale.from + 2 * board.scale.perPixel);
     const isMidnight = Math.abs(look.zone.start(day) - board.scale.from) < 2 * board.scale.perPixel;
-    const name = isLocal ? zone ?? localZone(board) : 'UTC';
+    const name = isLocal ? (zone ?? localZone(board)) : 'UTC';
     look.isLocal = isLocal;
-    // biome-ignore lint/suspicious/noDocumentCookie: The Cookie Store API is not available over plain HTTP.
-    if (isLocal !== prefersLocal()) document.cookie = `${COOKIE}=${isLocal ? 'local' : 'utc'}; Path=/; Max-Age=${LIFETIME}; SameSite=Lax`;
+    if (isLocal !== prefersLocal()) {
+        // biome-ignore lint/suspicious/noDocumentCookie: The Cookie Store API is not available over plain HTTP.
+        document.cookie = `${COOKIE}=${isLocal ? 'local' : 'utc'}; Path=/; Max-Age=${LIFETIME}; SameSite=Lax`;
+    }
     try {
         look.zone = new Zone(name);
     } catch {

@@ -23,7 +23,8 @@ export const periodsIn = (line, from, to) => line.periods.filter(it => it.start 
  * Formats a period's name: `A check at FRA`.
  * @param {Pick<Period, 'description'|'airport'>} period
  */
-export const periodTitle = ({ description, airport }) => `${description || 'Maintenance'}${airport ? ` at ${airport}` : ''}`;
+export const periodTitle = ({ description, airport }) =>
+    `${description || 'Maintenance'}${airport ? ` at ${airport}` : ''}`;
 
 /**
  * Formats a period's times: `Tue 3 Nov 08:00 – Wed 4 Nov 14:00 UTC`.
@@ -32,7 +33,10 @@ export const periodTitle = ({ description, airport }) => `${description || 'Main
 export function periodTimes({ start, end }) {
     const zone = formZone();
     /** @param {number} time */
-    const parts = time => (Number.isFinite(time) ? [dayName(dayOf(time, zone.offset(time))), clock(time, zone.offset(time))] : ['unlimited']);
+    const parts = time =>
+        Number.isFinite(time)
+            ? [dayName(dayOf(time, zone.offset(time))), clock(time, zone.offset(time))]
+            : ['unlimited'];
     const [from, to] = [parts(start), parts(end)];
     return `${from.join(' ')} – ${to.slice(to[1] && to[0] === from[0] ? 1 : 0).join(' ')} ${zone.name}`;
 }
@@ -53,7 +57,8 @@ export function drawPeriod(context, { left, width, perPixel }, period, y, height
     context.fillRect(from, y + 1, to - from, height - 3);
     context.fillStyle = edge;
     const first = start + Math.ceil((from - start) / STRIPES_EVERY) * STRIPES_EVERY;
-    for (let x = first; x < to; x += STRIPES_EVERY) context.fillRect(x, y + height - 6, Math.min(STRIPES_EVERY / 2, to - x), 4);
+    for (let x = first; x < to; x += STRIPES_EVERY)
+        context.fillRect(x, y + height - 6, Math.min(STRIPES_EVERY / 2, to - x), 4);
     context.strokeStyle = edge;
     context.lineWidth = 1;
     context.strokeRect(from + 0.5, y + 1.5, to - from - 1, height - 4);

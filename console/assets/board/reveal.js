@@ -9,7 +9,8 @@ import { staysOf } from './words.js';
 /** @typedef {import('./store.js').Leg} Leg */
 /** @typedef {{ leg?: Leg|string|null, rotation?: string|null, time?: number|null }} Target */
 
-const LOCATE = 'SELECT rotation_id, extract(epoch FROM departure_time)::float8, operating_carrier FROM legs WHERE id = $1';
+const LOCATE =
+    'SELECT rotation_id, extract(epoch FROM departure_time)::float8, operating_carrier FROM legs WHERE id = $1';
 
 /** The space to keep free on both sides of a leg, and the space for a violation's label, in pixels. */
 const MARGIN = 24;
@@ -32,7 +33,8 @@ export async function show(board, { leg, rotation = null, time = null }) {
     const load = async () => {
         board.goTo(place.rotation, place.time);
         // The filter selects rows by their legs in view, so apply it to the new days first.
-        if (board.filter.length && place.rotation !== null && !board.rows.lineOf(place.rotation)) await board.readLines(false);
+        if (board.filter.length && place.rotation !== null && !board.rows.lineOf(place.rotation))
+            await board.readLines(false);
         board.reading.look();
         await board.reading.reader.settled();
     };
@@ -82,8 +84,14 @@ function frame(board, leg) {
     const end = next && after ? next + label : leg.arrival;
     const room = (sheet.planWidth - 2 * MARGIN) * scale.perPixel;
     /** @type {[number, number][]} */
-    const ranges = [[start, next && after ? Math.max(end, after.leg.arrival) : end], [start, end], [leg.departure, end]];
-    const [from, to] = ranges.find(([first, last]) => last - first <= room) ?? (next ? [end - room, end] : [leg.departure, leg.departure + room]);
+    const ranges = [
+        [start, next && after ? Math.max(end, after.leg.arrival) : end],
+        [start, end],
+        [leg.departure, end],
+    ];
+    const [from, to] =
+        ranges.find(([first, last]) => last - first <= room) ??
+        (next ? [end - room, end] : [leg.departure, leg.departure + room]);
     if (scale.x(from) < MARGIN || scale.x(to) > sheet.planWidth - MARGIN) {
         scale.scroll(Math.round(scale.x((from + to) / 2) - sheet.planWidth / 2));
         board.fold();

@@ -42,7 +42,10 @@ const onPaper = () => ({ ...look, theme: LIGHT, em: 1 });
  * @param {Board} board @param {Line|null} line @param {Leg} leg
  */
 function styleOf(board, line, leg) {
-    const kinds = new Set([...[...board.store.before(leg), ...board.store.after(leg)].map(it => it.kind), ...leg.isShared ? ['designator'] : []]);
+    const kinds = new Set([
+        ...[...board.store.before(leg), ...board.store.after(leg)].map(it => it.kind),
+        ...(leg.isShared ? ['designator'] : []),
+    ]);
     return { colours: coloursOf(leg, onPaper()), mark: worst(kinds) ?? (isMismatch(leg, line?.type) ? 'type' : null) };
 }
 
@@ -50,8 +53,11 @@ function styleOf(board, line, leg) {
  * @param {string} title @param {string} note @param {number[]} days @param {Entry[]} entries
  * @returns {Row}
  */
-const rowOf = (title, note, days, entries) =>
-    ({ title, note, cells: days.map(day => entries.filter(it => it.day === day).sort((a, b) => a.time - b.time)) });
+const rowOf = (title, note, days, entries) => ({
+    title,
+    note,
+    cells: days.map(day => entries.filter(it => it.day === day).sort((a, b) => a.time - b.time)),
+});
 
 /**
  * Returns the parts of an aircraft's maintenance periods on a day. A period without an airport uses the zone of the axis.
@@ -81,18 +87,38 @@ export function byAircraft(board, sources, days) {
             const [out, back] = offsetsOf(leg, look);
             const day = dayOf(leg.departure, out);
             const later = dayOf(leg.arrival, back) - day;
-            const fields = [flightOf(leg, carriers.length > 1), leg.from, clock(leg.departure, out), clock(leg.arrival, back), leg.to];
+            const fields = [
+                flightOf(leg, carriers.length > 1),
+                leg.from,
+                clock(leg.departure, out),
+                clock(leg.arrival, back),
+                leg.to,
+            ];
             if (later) fields.push(`${later > 0 ? '+' : '−'}${Math.abs(later)}`);
             return { day, time: leg.departure, fields, ...styleOf(board, line, leg) };
         };
         if (!line) {
-            return [rowOf('Unassigned', '', days, legs.filter(it => !isSurface(it)).map(entryOf)), rowOf('Surface', '', days, legs.filter(isSurface).map(entryOf))];
+            return [
+                rowOf('Unassigned', '', days, legs.filter(it => !isSurface(it)).map(entryOf)),
+                rowOf('Surface', '', days, legs.filter(isSurface).map(entryOf)),
+            ];
         }
         const note = line.type ?? [...new Set(legs.map(it => it.type))].join(' ');
-        return [rowOf(line.registration ?? 'No aircraft', note, days, [...legs.map(entryOf), ...days.flatMap(day => maintenanceOn(line, day))])];
+        return [
+            rowOf(line.registration ?? 'No aircraft', note, days, [
+                ...legs.map(entryOf),
+                ...days.flatMap(day => maintenanceOn(line, day)),
+            ]),
+        ];
     });
-    const columns = [{ name: carriers.length === 1 ? carriers[0] : 'Flight' }, { name: 'From', isStrong: true }, { name: 'STD' },
-        { name: 'STA' }, { name: 'To', isStrong: true }, { name: '', scale: 0.7 }];
+    const columns = [
+        { name: carriers.length === 1 ? carriers[0] : 'Flight' },
+        { name: 'From', isStrong: true },
+        { name: 'STD' },
+        { name: 'STA' },
+        { name: 'To', isStrong: true },
+        { name: '', scale: 0.7 },
+    ];
     return { days, columns, rows: rows.filter(row => row.cells.some(it => it.length)) };
 }
 
@@ -103,13 +129,35 @@ export function byAircraft(board, sources, days) {
  */
 export function byStation(board, sources, days, station) {
     /** @param {0|1} end 0 for departures, 1 for arrivals */
-    const entries = end => sources.flatMap(({ line, legs }) => legs.filter(leg => (end ? leg.to : leg.from) === station).map(leg => {
-        const [time, offset] = [end ? leg.arrival : leg.departure, offsetsOf(leg, look)[end]];
-        const fields = [clock(time, offset), flightOf(leg), end ? leg.from : leg.to, line?.registration ?? leg.type];
-        return { day: dayOf(time, offset), time, fields, ...styleOf(board, line, leg) };
-    }));
-    const columns = [{ name: 'Time', isStrong: true }, { name: 'Flight' }, { name: 'Stn', isStrong: true }, { name: 'Aircraft', scale: 0.9 }];
-    return { days, columns, rows: [rowOf('Departures', `from ${station}`, days, entries(0)), rowOf('Arrivals', `at ${station}`, days, entries(1))] };
+    const entries = end =>
+        sources.flatMap(({ line, legs }) =>
+            legs
+                .filter(leg => (end ? leg.to : leg.from) === station)
+                .map(leg => {
+                    const [time, offset] = [end ? leg.arrival : leg.departure, offsetsOf(leg, look)[end]];
+                    const fields = [
+                        clock(time, offset),
+                        flightOf(leg),
+                        end ? leg.from : leg.to,
+                        line?.registration ?? leg.type,
+                    ];
+                    return { day: dayOf(time, offset), time, fields, ...styleOf(board, line, leg) };
+                }),
+        );
+    const columns = [
+        { name: 'Time', isStrong: true },
+        { name: 'Flight' },
+        { name: 'Stn', isStrong: true },
+        { name: 'Aircraft', scale: 0.9 },
+    ];
+    return {
+        days,
+        columns,
+        rows: [
+            rowOf('Departures', `from ${station}`, days, entries(0)),
+            rowOf('Arrivals', `at ${station}`, days, entries(1)),
+        ],
+    };
 }
 
 /**
@@ -126,7 +174,10 @@ export function paginate(rows, capacity) {
     const parts = rows.flatMap(row => {
         const count = Math.ceil((linesOf(row) - PADDING) / Math.floor(capacity - PADDING));
         const step = Math.ceil((linesOf(row) - PADDING) / count);
-        return Array.from({ length: count }, (_, at) => ({ ...row, cells: row.cells.map(it => it.slice(at * step, (at + 1) * step)) }));
+        return Array.from({ length: count }, (_, at) => ({
+            ...row,
+            cells: row.cells.map(it => it.slice(at * step, (at + 1) * step)),
+        }));
     });
     /** @param {number} limit */
     const pack = limit => {
@@ -161,12 +212,19 @@ function typeset({ columns, rows }, dayWidth) {
     let end = INDENT;
     const starts = columns.map((column, at) => {
         const [start, largest] = [end, fontOf(column, FONT_MAX)];
-        const width = entries.reduce((most, it) => Math.max(most, widthOf(it.fields[at] ?? '', largest)), widthOf(column.name, largest) / 2);
+        const width = entries.reduce(
+            (most, it) => Math.max(most, widthOf(it.fields[at] ?? '', largest)),
+            widthOf(column.name, largest) / 2,
+        );
         if (width) end += width / FONT_MAX + GAP;
         return start;
     });
     const size = Math.min(FONT_MAX, dayWidth / end);
-    return { size, dayWidth, columns: columns.map((it, at) => ({ name: it.name, font: fontOf(it, size), x: starts[at] * size })) };
+    return {
+        size,
+        dayWidth,
+        columns: columns.map((it, at) => ({ name: it.name, font: fontOf(it, size), x: starts[at] * size })),
+    };
 }
 
 /**
@@ -192,23 +250,32 @@ function drawRows(context, days, rows, { size, dayWidth, columns }, { top, width
         context.fillStyle = LIGHT.quiet;
         context.fillRect(x, top, 1, height);
         write(context, dayName(day), font(paper, true, 18), x + INDENT * size, top + 14);
-        for (const column of columns) write(context, column.name, font(paper, false, 11), x + column.x, top + 36, LIGHT.quiet);
+        for (const column of columns)
+            write(context, column.name, font(paper, false, 11), x + column.x, top + 36, LIGHT.quiet);
     }
     const line = (height - HEADER) / rows.reduce((sum, it) => sum + linesOf(it), 0);
     const pitch = Math.min(line, 2 * PITCH * size);
     let y = top + HEADER;
     for (const row of rows) {
-        const first = y + pitch * (1 + PADDING) / 2;
+        const first = y + (pitch * (1 + PADDING)) / 2;
         context.fillStyle = LIGHT.quiet;
         context.fillRect(0, y, width, 1);
         write(context, row.title, font(paper, true, 17), 0, first);
-        write(context, shortened(row.note, font(paper, false, 14), TITLES - 4), font(paper, false, 14), 0, first + 18, LIGHT.quiet);
+        write(
+            context,
+            shortened(row.note, font(paper, false, 14), TITLES - 4),
+            font(paper, false, 14),
+            0,
+            first + 18,
+            LIGHT.quiet,
+        );
         for (const [at, cell] of row.cells.entries()) {
             for (const [index, { fields, colours, mark }] of cell.entries()) {
                 const [x, middle] = [TITLES + at * dayWidth, first + index * pitch];
                 if (mark) drawMark(context, mark, x + size / 2 + 1, middle, size * 0.6, paper);
                 else drawSwatch(context, colours, x + size * 0.35, middle - size * 0.4, size * 0.4, size * 0.8);
-                for (const [field, column] of columns.entries()) write(context, fields[field] ?? '', column.font, x + column.x, middle);
+                for (const [field, column] of columns.entries())
+                    write(context, fields[field] ?? '', column.font, x + column.x, middle);
             }
         }
         y += linesOf(row) * line;
@@ -237,6 +304,7 @@ export function drawSwatch(context, { fill, edge, isDashed }, ...box) {
  */
 export function paintersOf(timetable, area) {
     const type = typeset(timetable, (area.width - TITLES) / timetable.days.length);
-    return paginate(timetable.rows, (area.height - HEADER) / (type.size * PITCH))
-        .map(rows => context => drawRows(context, timetable.days, rows, type, area));
+    return paginate(timetable.rows, (area.height - HEADER) / (type.size * PITCH)).map(
+        rows => context => drawRows(context, timetable.days, rows, type, area),
+    );
 }

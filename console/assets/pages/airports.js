@@ -10,7 +10,9 @@ const formats = new Map();
  * @param {string} zone @param {Date} at
  */
 function offsetOf(zone, at) {
-    const format = formats.get(zone) ?? new Intl.DateTimeFormat('en', /** @type {object} */ ({ timeZone: zone, timeZoneName: 'longOffset' }));
+    const format =
+        formats.get(zone) ??
+        new Intl.DateTimeFormat('en', /** @type {object} */ ({ timeZone: zone, timeZoneName: 'longOffset' }));
     formats.set(zone, format);
     const name = format.formatToParts(at).find(it => it.type === 'timeZoneName')?.value ?? '';
     return name === 'GMT' ? 'UTC+00:00' : name.replace('GMT', 'UTC');
@@ -27,14 +29,25 @@ function formatOffset(minutes) {
  * @param {HTMLInputElement} input
  */
 export function listTimeZones(input) {
-    const samples = (input.getAttribute('data-offsets') ?? '').split(' ').filter(Boolean).map(sample => {
-        const [minutes, at] = sample.split('@');
-        return { offset: formatOffset(Number(minutes)), at: new Date(at ?? '') };
-    }).filter(it => !Number.isNaN(it.at.getTime()));
-    const zones = /** @type {{ supportedValuesOf(key: string): string[] }} */ (/** @type {unknown} */ (Intl)).supportedValuesOf('timeZone');
+    const samples = (input.getAttribute('data-offsets') ?? '')
+        .split(' ')
+        .filter(Boolean)
+        .map(sample => {
+            const [minutes, at] = sample.split('@');
+            return { offset: formatOffset(Number(minutes)), at: new Date(at ?? '') };
+        })
+        .filter(it => !Number.isNaN(it.at.getTime()));
+    const zones = /** @type {{ supportedValuesOf(key: string): string[] }} */ (
+        /** @type {unknown} */ (Intl)
+    ).supportedValuesOf('timeZone');
     const options = zones.map(zone => {
         const isMatch = samples.length > 0 && samples.every(({ offset, at }) => offsetOf(zone, at) === offset);
-        const offset = isMatch ? `${samples.map(it => it.offset).sort().join(' and ')}, as in the schedule` : offsetOf(zone, new Date());
+        const offset = isMatch
+            ? `${samples
+                  .map(it => it.offset)
+                  .sort()
+                  .join(' and ')}, as in the schedule`
+            : offsetOf(zone, new Date());
         return { isMatch, option: new Option(`${zone.split('/').at(-1)?.replaceAll('_', ' ')}, ${offset}`, zone) };
     });
     options.sort((one, other) => Number(other.isMatch) - Number(one.isMatch));
@@ -42,13 +55,15 @@ export function listTimeZones(input) {
 }
 
 /** @param {Element} within @param {string} selector */
-const typed = (within, selector) => /** @type {HTMLInputElement | null} */ (within.querySelector(selector))?.value.trim() ?? '';
+const typed = (within, selector) =>
+    /** @type {HTMLInputElement | null} */ (within.querySelector(selector))?.value.trim() ?? '';
 
 /**
  * Returns whether the user has changed anything in the form.
  * @param {Element} form
  */
-export const isEdited = form => [...form.querySelectorAll('input')].some(input => input.value.trim() !== input.defaultValue);
+export const isEdited = form =>
+    [...form.querySelectorAll('input')].some(input => input.value.trim() !== input.defaultValue);
 
 /**
  * Saves the airports of a form. Returns their number, or the element that shows the error.
@@ -57,17 +72,29 @@ export const isEdited = form => [...form.querySelectorAll('input')].some(input =
 export async function register(form) {
     // Airports that only lack a time zone may exist already, and keep their minimum ground time.
     const updates = form.hasAttribute('data-updates');
-    const airports = [...form.querySelectorAll('[data-code]')].map(row => ({ row, code: row.getAttribute('data-code') ?? '' }));
+    const airports = [...form.querySelectorAll('[data-code]')].map(row => ({
+        row,
+        code: row.getAttribute('data-code') ?? '',
+    }));
     // A picker can hold a city instead of the name of its time zone.
     const entered = airports.map(({ row, code }) => [code, typed(row, '.zone')]).filter(([, text]) => text);
     const zones = await part(`${BASE}/data/airports/zones`, { method: 'POST', body: new URLSearchParams(entered) });
     if (zones.getAttribute('data-state') !== 'resolved') return zones;
-    const rows = airports.map(({ row, code }) => [
-        code, typed(zones, `[name="${CSS.escape(code)}"]`),
-        ...updates ? [] : [typed(row, '.minutes') || typed(form, '.default-minutes') || '0'],
-    ]).filter(([, zone]) => zone || !updates);
+    const rows = airports
+        .map(({ row, code }) => [
+            code,
+            typed(zones, `[name="${CSS.escape(code)}"]`),
+            ...(updates ? [] : [typed(row, '.minutes') || typed(form, '.default-minutes') || '0']),
+        ])
+        .filter(([, zone]) => zone || !updates);
     const quoted = (/** @type {string} */ text) => text && `"${text.replaceAll('"', '""')}"`;
-    const lines = [`code,time_zone${updates ? '' : ',minimum_ground_time'}`, ...rows.map(row => row.map(quoted).join(','))];
-    const result = await part(`${BASE}/data/load?format=csv&table=airports&update=${updates}`, { method: 'POST', body: lines.join('\n') });
+    const lines = [
+        `code,time_zone${updates ? '' : ',minimum_ground_time'}`,
+        ...rows.map(row => row.map(quoted).join(',')),
+    ];
+    const result = await part(`${BASE}/data/load?format=csv&table=airports&update=${updates}`, {
+        method: 'POST',
+        body: lines.join('\n'),
+    });
     return result.getAttribute('data-state') === 'loaded' ? rows.length : result;
 }

@@ -28,7 +28,7 @@ function merged(base, patch) {
     if (Array.isArray(base) && Array.isArray(patch)) return [...new Set([...base, ...patch])];
     if (!isObject(base) && !isObject(patch)) return patch;
     // Only the choices for a column have a short form.
-    const [all, added] = [base, patch].map(it => isObject(it) ? it : { column: it });
+    const [all, added] = [base, patch].map(it => (isObject(it) ? it : { column: it }));
     const result = new Map(Object.entries(all));
     for (const [key, value] of Object.entries(added)) result.set(key, merged(result.get(key), value));
     return Object.fromEntries(result);
@@ -110,7 +110,8 @@ export class Choices {
         const { maps = '', sheet, heading } = select.dataset;
         const column = select.value;
         const own = (/** @type {Layout} */ layout) => (sheet === undefined ? layout : layout.sheets?.[sheet]) ?? {};
-        const inSheet = (/** @type {Layout} */ layout) => sheet === undefined ? layout : { sheets: { [sheet]: layout } };
+        const inSheet = (/** @type {Layout} */ layout) =>
+            sheet === undefined ? layout : { sheets: { [sheet]: layout } };
         if (heading === undefined) {
             // The other choices for the sheet concern its previous table.
             for (const layout of [this.#reused, ...this.#patches.values()]) delete layout.sheets?.[sheet ?? ''];
@@ -119,8 +120,13 @@ export class Choices {
             return;
         }
         // The heading that the user chose for this column before loses it.
-        const others = Object.entries(own(this.layout()).columns ?? {}).filter(([, it]) => column && (it?.column ?? it) === column);
-        this.#add(maps, inSheet({ columns: { ...Object.fromEntries(others.map(([key]) => [key, null])), [heading]: column } }));
+        const others = Object.entries(own(this.layout()).columns ?? {}).filter(
+            ([, it]) => column && (it?.column ?? it) === column,
+        );
+        this.#add(
+            maps,
+            inSheet({ columns: { ...Object.fromEntries(others.map(([key]) => [key, null])), [heading]: column } }),
+        );
     }
 
     /**
@@ -129,7 +135,10 @@ export class Choices {
      */
     answer(radio) {
         const question = radio.closest('fieldset');
-        const [earlier, parameter] = [question?.getAttribute('data-answered'), radio.getAttribute('data-parameter') ?? ''];
+        const [earlier, parameter] = [
+            question?.getAttribute('data-answered'),
+            radio.getAttribute('data-parameter') ?? '',
+        ];
         if (earlier === 'layout') this.#patches.delete(radio.name);
         else if (earlier) this.#field(earlier).value = '';
         if (parameter === 'layout') this.#add(radio.name, JSON.parse(radio.value));
@@ -158,7 +167,11 @@ export class Choices {
         const list = result.querySelector('.questions');
         if (!list) return;
         const asked = [...list.querySelectorAll('fieldset')];
-        list.prepend(...this.#questions.flatMap(old => asked.find(it => it.name === old.name) ?? (old.hasAttribute('data-answered') ? old : [])));
+        list.prepend(
+            ...this.#questions.flatMap(
+                old => asked.find(it => it.name === old.name) ?? (old.hasAttribute('data-answered') ? old : []),
+            ),
+        );
         this.#questions = [...list.querySelectorAll('fieldset')];
         /** @type {{ name: string, headings: string[] }[]} */
         const sheets = JSON.parse(result.querySelector('[data-headings]')?.getAttribute('data-headings') ?? '[]');
@@ -181,7 +194,10 @@ export class Choices {
         const entry = this.#entry();
         if (!entry) return;
         this.clear();
-        const renamed = Object.entries(entry.layout.sheets ?? {}).map(([name, it]) => [this.#sheets[entry.sheets.indexOf(name)] ?? name, it]);
+        const renamed = Object.entries(entry.layout.sheets ?? {}).map(([name, it]) => [
+            this.#sheets[entry.sheets.indexOf(name)] ?? name,
+            it,
+        ]);
         this.#reused = { ...entry.layout, sheets: Object.fromEntries(renamed) };
         for (const name of FIELDS) this.#field(name).value = entry.fields[name] ?? '';
     }
@@ -195,7 +211,9 @@ export class Choices {
      * @param {string} file
      */
     remember(file) {
-        const fields = Object.fromEntries(FIELDS.map(name => [name, this.#field(name).value]).filter(([, value]) => value));
+        const fields = Object.fromEntries(
+            FIELDS.map(name => [name, this.#field(name).value]).filter(([, value]) => value),
+        );
         const layout = this.layout();
         if (!this.#headings || !Object.keys({ ...layout, ...fields }).length) return;
         this.forget();

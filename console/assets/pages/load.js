@@ -2,61 +2,17 @@
 
 import { isEdited, listTimeZones, register } from './airports.js';
 import { Choices } from './choices.js';
+import { HEAD_BYTES, factsOf, objection } from './file-type.js';
 import { BASE, countAgain, part } from './parts.js';
-
-/** The number of leading bytes that are checked for an unsupported file type. */
-const HEAD_BYTES = 4096;
-
-/** The maximum number of bytes scanned for carriers and the encoding. */
-const SCANNED_BYTES_MAX = 64 << 20;
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
-
-/**
- * The magic numbers of unsupported file types, each with advice for the user.
- * @type {[number[], string][]}
- */
-const UNSUPPORTED = [
-    [[0x1F, 0x8B], 'This file is compressed. Extract it first.'],
-    [[0x25, 0x50, 0x44, 0x46], 'This is a PDF. Ask for the schedule as an SSIM file.'],
-];
 
 /** @template {HTMLElement} T @param {string} selector @param {new () => T} kind */
 function find(selector, kind) {
     const found = document.querySelector(selector);
     if (!(found instanceof kind)) throw new Error(`the page has no ${selector}`);
     return found;
-}
-
-/**
- * Returns the reason that a file's first bytes rule out an import, or an empty string.
- * @param {Uint8Array} bytes
- */
-function objection(bytes) {
-    if (!bytes.length) return 'This file is empty.';
-    const startsWith = (/** @type {number[]} */ first) => first.every((byte, at) => bytes[at] === byte);
-    const [, advice] = UNSUPPORTED.find(([first]) => startsWith(first)) ?? [];
-    // UTF-16 text and workbooks also contain zero bytes.
-    const isBinary = bytes.includes(0) && ![[0xFF, 0xFE], [0xFE, 0xFF], [0x50, 0x4B], [0xD0, 0xCF]].some(startsWith);
-    return advice ?? (isBinary ? 'This is not a text file or a workbook. Choose an SSIM, Excel or CSV file.' : '');
-}
-
-/**
- * Detects the carriers of an SSIM file and the encoding of a CSV file, for the import request.
- * @param {File} file
- */
-async function factsOf(file) {
-    const bytes = await file.slice(0, SCANNED_BYTES_MAX).arrayBuffer();
-    try {
-        const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: file.size > SCANNED_BYTES_MAX });
-        const isWholeSchedule = file.size <= SCANNED_BYTES_MAX && /^1AIRLINE.*[\r\n]/.test(text);
-        const carriers = isWholeSchedule ? [...text.matchAll(/^[23].([A-Z0-9]{2,3})/gm)].map(it => it[1]) : [];
-        return { carriers: [...new Set(carriers)].join(','), encoding: '' };
-    } catch {
-        // Spreadsheets export Windows-1252. The server ignores this for a file with a byte order mark.
-        return { carriers: '', encoding: 'WIN1252' };
-    }
 }
 
 class ImportForm {
@@ -126,7 +82,8 @@ class ImportForm {
         this.decision.hidden = true;
         find('#stop', HTMLElement).hidden = !isPreview;
         // Leaving the page would interrupt the upload.
-        const askBeforeLeaving = (/** @type {Event} */ event) => isPreview || this.file !== file || event.preventDefault();
+        const askBeforeLeaving = (/** @type {Event} */ event) =>
+            isPreview || this.file !== file || event.preventDefault();
         addEventListener('beforeunload', askBeforeLeaving);
         // Read the form first, because `FormData` omits disabled fields.
         const fields = new FormData(this.form);
@@ -136,11 +93,20 @@ class ImportForm {
         if (!isPreview) this.remembered.hidden = true;
         this.outcome.toggleAttribute('inert', true);
         try {
-            const query = queryOf(fields, { ...await factsOf(file), layout: JSON.stringify(this.choices.layout()), preview: String(isPreview),
-                ask: 'true', new_scenario: scenario, file: file.name });
-            this.show(await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }));
+            const query = queryOf(fields, {
+                ...(await factsOf(file)),
+                layout: JSON.stringify(this.choices.layout()),
+                preview: String(isPreview),
+                ask: 'true',
+                new_scenario: scenario,
+                file: file.name,
+            });
+            this.show(
+                await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }),
+            );
         } catch (error) {
-            if (this.running === request) await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
+            if (this.running === request)
+                await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
         } finally {
             clearInterval(clock);
             removeEventListener('beforeunload', askBeforeLeaving);
@@ -205,10 +171,12 @@ class ImportForm {
         this.showAnswerFields();
         const hasQuestions = result.hasAttribute('data-asks');
         this.decision.hidden = state !== 'tried' && !hasQuestions;
-        for (const button of this.decision.querySelectorAll('#accept, #try')) button.toggleAttribute('disabled', state !== 'tried');
+        for (const button of this.decision.querySelectorAll('#accept, #try'))
+            button.toggleAttribute('disabled', state !== 'tried');
         find('#unanswered', HTMLElement).hidden = !hasQuestions;
         this.options.hidden = state === 'loaded';
-        if (state === 'tried' && !this.options.contains(document.activeElement)) find('#accept', HTMLElement).focus({ preventScroll: true });
+        if (state === 'tried' && !this.options.contains(document.activeElement))
+            find('#accept', HTMLElement).focus({ preventScroll: true });
         if (state !== 'loaded') return;
         this.choices.remember(this.file?.name ?? '');
         this.file = null;
@@ -221,9 +189,19 @@ class ImportForm {
      * @param {File} file @param {boolean} isPreview @param {string} cause
      */
     async showFailure(file, isPreview, cause) {
-        const isChanged = await file.slice(0, 1).arrayBuffer().then(() => false, () => true);
-        const effect = isPreview ? 'Nothing was imported.' : 'An import that had already finished is listed under Changes.';
-        const text = isChanged ? 'The file has changed since you chose it. Choose it again.' : `${cause || 'Stopped'}. ${effect}`;
+        const isChanged = await file
+            .slice(0, 1)
+            .arrayBuffer()
+            .then(
+                () => false,
+                () => true,
+            );
+        const effect = isPreview
+            ? 'Nothing was imported.'
+            : 'An import that had already finished is listed under Changes.';
+        const text = isChanged
+            ? 'The file has changed since you chose it. Choose it again.'
+            : `${cause || 'Stopped'}. ${effect}`;
         this.outcome.replaceChildren(banner(cause ? 'error' : 'notice', text));
     }
 
@@ -305,7 +283,9 @@ function attach(form) {
         if (upload.options.contains(field)) field.blur();
     });
     find('#leave', HTMLElement).addEventListener('click', () => upload.reset());
-    document.getElementById('try')?.addEventListener('click', () => upload.send(false, scenarioName(upload.file?.name ?? '')));
+    document
+        .getElementById('try')
+        ?.addEventListener('click', () => upload.send(false, scenarioName(upload.file?.name ?? '')));
     find('#stop', HTMLElement).addEventListener('click', () => upload.running?.abort());
     attachChoices(upload);
     upload.outcome.addEventListener('focusin', ({ target }) => {
@@ -341,7 +321,9 @@ function queryOf(fields, more) {
     const type = text('type');
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
     for (const name of ['update', 'overwrite', 'skip']) query.set(name, String(fields.has(name)));
-    const texts = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date', 'replace'].map(name => [name, text(name)]);
+    const texts = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date', 'replace'].map(
+        name => [name, text(name)],
+    );
     for (const [name = '', value] of [...texts, ...Object.entries(more)]) if (value) query.set(name, value);
     return query;
 }
@@ -353,7 +335,10 @@ function queryOf(fields, more) {
  */
 function showProgress(progress, activity) {
     const begun = performance.now();
-    const update = () => progress.querySelector('span')?.replaceChildren(`${activity}: ${Math.floor((performance.now() - begun) / 1000)} s`);
+    const update = () =>
+        progress
+            .querySelector('span')
+            ?.replaceChildren(`${activity}: ${Math.floor((performance.now() - begun) / 1000)} s`);
     update();
     progress.hidden = false;
     return setInterval(update, 250);
@@ -369,10 +354,14 @@ const banner = (className, textContent) => Object.assign(document.createElement(
  * Names a scenario after a file and the current time in UTC, within the limit of 63 bytes.
  * @param {string} file
  */
-const scenarioName = file => `${file.replace(/\.\w+$/, '').replace(/[^\w.-]+/g, '-').slice(0, 40)}-${new Date().toISOString().slice(5, 19).replace(/\D/g, '')}`;
+const scenarioName = file =>
+    `${file
+        .replace(/\.\w+$/, '')
+        .replace(/[^\w.-]+/g, '-')
+        .slice(0, 40)}-${new Date().toISOString().slice(5, 19).replace(/\D/g, '')}`;
 
 /** @param {number} bytes */
-const sizeOf = bytes => bytes < 1e6 ? `${Math.ceil(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`;
+const sizeOf = bytes => (bytes < 1e6 ? `${Math.ceil(bytes / 1000)} kB` : `${(bytes / 1e6).toFixed(1)} MB`);
 
 const form = document.getElementById('load');
 if (form instanceof HTMLFormElement) attach(form);

@@ -24,13 +24,19 @@ import { roundTrip } from './trips.js';
 const FAR = 21 * DAY;
 
 /** The privileges that actions need besides updating legs, as `/api/me` names them, and their descriptions. */
-const GRANTS = { insert: 'add legs', delete: 'cancel legs', assign: 'assign rotations', maintain: 'add maintenance periods' };
+const GRANTS = {
+    insert: 'add legs',
+    delete: 'cancel legs',
+    assign: 'assign rotations',
+    maintain: 'add maintenance periods',
+};
 
 /**
  * Returns the selected legs, ordered by departure.
  * @param {Board} board
  */
-export const pickedLegs = board => [...board.picked].flatMap(id => board.leg(id) ?? []).sort((a, b) => a.departure - b.departure);
+export const pickedLegs = board =>
+    [...board.picked].flatMap(id => board.leg(id) ?? []).sort((a, b) => a.departure - b.departure);
 
 /**
  * Returns the station mismatches on a line that satisfy a condition: the arriving leg and the route of a ferry flight.
@@ -62,7 +68,10 @@ export const mismatchesOf = (board, leg) =>
  * @param {Leg[]} legs
  */
 function unassign(changes, legs) {
-    const whole = wholeFlights(changes.board, legs.filter(leg => leg.rotation !== null));
+    const whole = wholeFlights(
+        changes.board,
+        legs.filter(leg => leg.rotation !== null),
+    );
     const [first] = whole;
     if (!first) return changes.board.say('The selected legs are already unassigned.');
     const hand = new Hand(changes.board, whole, first);
@@ -76,7 +85,8 @@ function selectTrip(board) {
     const trip = leg && roundTrip(board, leg);
     board.surface.focus({ preventScroll: true });
     if (trip) board.pick(trip.map(it => it.id));
-    else report(board, 'warning', leg ? 'No connecting legs return to the station of this leg.' : 'Select a leg first.');
+    else
+        report(board, 'warning', leg ? 'No connecting legs return to the station of this leg.' : 'Select a leg first.');
 }
 
 /**
@@ -94,47 +104,105 @@ export function makeActions(changes, hold, access) {
      * @returns {Action}
      */
     const action = ([label, key, hint, grant], needsLegs, run) => ({
-        label, key, hint,
+        label,
+        key,
+        hint,
         isAllowed: () => !access.refusal && (!grant || board.me.grants[grant]),
         // Wait until saved legs have been reloaded, so that fast input does not act on stale data.
-        run: (context = {}) => draft.whenRead(() => {
-            board.surface.focus({ preventScroll: true });
-            if (!access.check()) return;
-            if (grant && !board.me.grants[grant]) return report(board, 'warning', `${board.me.user} cannot ${GRANTS[grant]}.`);
-            if (needsLegs && !(context.legs ?? pickedLegs(board)).length) return report(board, 'warning', 'Select a leg first.');
-            hold.release();
-            withDialogs(board, dialogs => document.querySelector('dialog.planning[open]') ?? run(dialogs, context.legs ?? pickedLegs(board), context));
-        }),
+        run: (context = {}) =>
+            draft.whenRead(() => {
+                board.surface.focus({ preventScroll: true });
+                if (!access.check()) return;
+                if (grant && !board.me.grants[grant])
+                    return report(board, 'warning', `${board.me.user} cannot ${GRANTS[grant]}.`);
+                if (needsLegs && !(context.legs ?? pickedLegs(board)).length)
+                    return report(board, 'warning', 'Select a leg first.');
+                hold.release();
+                withDialogs(
+                    board,
+                    dialogs =>
+                        document.querySelector('dialog.planning[open]') ??
+                        run(dialogs, context.legs ?? pickedLegs(board), context),
+                );
+            }),
     });
     return {
-        new: action(['New leg', 'I', 'Add a leg or a series', 'insert'], false, (dialogs, legs, context) => dialogs.openNew(board, changes, legs, context)),
-        trip: { label: 'Select round trip', key: 'W', hint: 'Select the legs until the aircraft is back', isAllowed: () => true, run: () => selectTrip(board) },
-        back: action(['Add return flight', 'V', 'Add a flight on the reverse route', 'insert'], true, (dialogs, legs) => dialogs.openReturn(board, changes, legs)),
-        release: action(['Unassign series', 'Shift+O', 'Unassign the legs for a period'], true, (dialogs, legs) => dialogs.openUnassign(board, changes, legs)),
-        edit: action(['Edit', 'E', 'Edit the leg or its series'], true, (dialogs, legs, { period }) => dialogs.openEdit(board, changes, legs, period)),
-        copy: action(['Copy', 'C', 'Copy the leg or its series', 'insert'], true, (dialogs, legs, { period }) => dialogs.openCopy(board, changes, legs, period)),
-        retime: action(['Retime', 'T', 'Change the time for one day or a period'], true,
-            (dialogs, legs, { period }) => dialogs.openRetime(board, changes, legs, period)),
-        move: action(['Assign to aircraft', 'M', 'Assign the legs to another aircraft'], true, (dialogs, legs) => dialogs.openMove(board, changes, legs)),
-        swap: action(['Swap aircraft', 'X', 'Swap two aircraft, starting with the selected legs'], true,
-            (dialogs, legs) => dialogs.openSwap(board, changes, legs)),
+        new: action(['New leg', 'I', 'Add a leg or a series', 'insert'], false, (dialogs, legs, context) =>
+            dialogs.openNew(board, changes, legs, context),
+        ),
+        trip: {
+            label: 'Select round trip',
+            key: 'W',
+            hint: 'Select the legs until the aircraft is back',
+            isAllowed: () => true,
+            run: () => selectTrip(board),
+        },
+        back: action(['Add return flight', 'V', 'Add a flight on the reverse route', 'insert'], true, (dialogs, legs) =>
+            dialogs.openReturn(board, changes, legs),
+        ),
+        release: action(['Unassign series', 'Shift+O', 'Unassign the legs for a period'], true, (dialogs, legs) =>
+            dialogs.openUnassign(board, changes, legs),
+        ),
+        edit: action(['Edit', 'E', 'Edit the leg or its series'], true, (dialogs, legs, { period }) =>
+            dialogs.openEdit(board, changes, legs, period),
+        ),
+        copy: action(['Copy', 'C', 'Copy the leg or its series', 'insert'], true, (dialogs, legs, { period }) =>
+            dialogs.openCopy(board, changes, legs, period),
+        ),
+        retime: action(['Retime', 'T', 'Change the time for one day or a period'], true, (dialogs, legs, { period }) =>
+            dialogs.openRetime(board, changes, legs, period),
+        ),
+        move: action(['Assign to aircraft', 'M', 'Assign the legs to another aircraft'], true, (dialogs, legs) =>
+            dialogs.openMove(board, changes, legs),
+        ),
+        swap: action(
+            ['Swap aircraft', 'X', 'Swap two aircraft, starting with the selected legs'],
+            true,
+            (dialogs, legs) => dialogs.openSwap(board, changes, legs),
+        ),
         unassign: action(['Unassign', 'O', 'Move to the unassigned legs'], true, (_, legs) => unassign(changes, legs)),
-        assign: action(['Assign rotation', 'R', 'Assign a whole rotation to an aircraft', 'assign'], false,
-            (dialogs, [leg], { rotation }) => dialogs.openAssign(board, changes, rotation ?? leg?.rotation ?? null)),
-        allocate: action(['Assign aircraft', 'Shift+R', 'Assign aircraft to all rotations without one', 'assign'], false,
-            dialogs => dialogs.openAssign(board, changes, null, { all: true })),
-        ferry: action(['Insert ferry flight', 'Y', 'Position the aircraft for its next leg', 'insert'], false, (dialogs, [leg], { arrival, asks }) => {
-            const id = arrival ?? (leg && mismatchesOf(board, leg).at(-1)?.arrival);
-            return id ? dialogs.insertFerry(board, changes, id, asks === true) : report(board, 'warning', 'Select a leg beside a station mismatch first.');
-        }),
-        cancel: action(['Cancel leg', 'Delete', 'Cancel the leg or its series', 'delete'], true,
-            (dialogs, legs, { period }) => dialogs.openCancel(board, changes, legs, period)),
-        build: action(['Build rotations', 'B', 'Build rotations from unassigned legs', 'assign'], false, dialogs => dialogs.openBuild(board, changes)),
-        maintenance: action(['New maintenance period', 'K', 'Add a maintenance period', 'maintain'], false,
-            (dialogs, [leg], context) => dialogs.openPeriod(board, changes, leg, context)),
-        ground: action(['Take out of service', 'A', 'Take an aircraft out of service and reassign its legs', 'maintain'], false,
-            (dialogs, [leg], context) => dialogs.openOutOfService(board, changes, leg, context)),
-        fit: action(['Fit unassigned legs', 'U', 'Fit unassigned legs into existing rotations'], false,
-            (dialogs, legs, context) => dialogs.openFit(board, changes, legs, context)),
+        assign: action(
+            ['Assign rotation', 'R', 'Assign a whole rotation to an aircraft', 'assign'],
+            false,
+            (dialogs, [leg], { rotation }) => dialogs.openAssign(board, changes, rotation ?? leg?.rotation ?? null),
+        ),
+        allocate: action(
+            ['Assign aircraft', 'Shift+R', 'Assign aircraft to all rotations without one', 'assign'],
+            false,
+            dialogs => dialogs.openAssign(board, changes, null, { all: true }),
+        ),
+        ferry: action(
+            ['Insert ferry flight', 'Y', 'Position the aircraft for its next leg', 'insert'],
+            false,
+            (dialogs, [leg], { arrival, asks }) => {
+                const id = arrival ?? (leg && mismatchesOf(board, leg).at(-1)?.arrival);
+                return id
+                    ? dialogs.insertFerry(board, changes, id, asks === true)
+                    : report(board, 'warning', 'Select a leg beside a station mismatch first.');
+            },
+        ),
+        cancel: action(
+            ['Cancel leg', 'Delete', 'Cancel the leg or its series', 'delete'],
+            true,
+            (dialogs, legs, { period }) => dialogs.openCancel(board, changes, legs, period),
+        ),
+        build: action(['Build rotations', 'B', 'Build rotations from unassigned legs', 'assign'], false, dialogs =>
+            dialogs.openBuild(board, changes),
+        ),
+        maintenance: action(
+            ['New maintenance period', 'K', 'Add a maintenance period', 'maintain'],
+            false,
+            (dialogs, [leg], context) => dialogs.openPeriod(board, changes, leg, context),
+        ),
+        ground: action(
+            ['Take out of service', 'A', 'Take an aircraft out of service and reassign its legs', 'maintain'],
+            false,
+            (dialogs, [leg], context) => dialogs.openOutOfService(board, changes, leg, context),
+        ),
+        fit: action(
+            ['Fit unassigned legs', 'U', 'Fit unassigned legs into existing rotations'],
+            false,
+            (dialogs, legs, context) => dialogs.openFit(board, changes, legs, context),
+        ),
     };
 }

@@ -31,10 +31,15 @@ function follow(board, names, update) {
  */
 export function attachCard(board, actions, access) {
     const [edit, retime, move, swap] = [actions.edit, actions.retime, actions.move, actions.swap].map(buttonOf);
-    const more = button('More', () => withDialogs(board, dialogs => {
-        const { left, bottom } = more.getBoundingClientRect();
-        contextMenu(dialogs.forLegs(board, actions), left, bottom, more);
-    }), 'All commands (Shift+F10)');
+    const more = button(
+        'More',
+        () =>
+            withDialogs(board, dialogs => {
+                const { left, bottom } = more.getBoundingClientRect();
+                contextMenu(dialogs.forLegs(board, actions), left, bottom, more);
+            }),
+        'All commands (Shift+F10)',
+    );
     more.setAttribute('aria-haspopup', 'menu');
     const ferries = make('div', { class: 'ferries' });
     board.parts.commands.append(edit, retime, move, swap, more);
@@ -45,13 +50,17 @@ export function attachCard(board, actions, access) {
         board.parts.commands.hidden = access.refusal !== '';
         move.hidden = new Set(legs.flatMap(leg => board.lineOf(leg) ?? [])).size === 2;
         swap.hidden = !move.hidden;
-        const mismatches = legs[0] && legs.length === 1 && actions.ferry.isAllowed() ? mismatchesOf(board, legs[0]) : [];
+        const mismatches =
+            legs[0] && legs.length === 1 && actions.ferry.isAllowed() ? mismatchesOf(board, legs[0]) : [];
         // Replacing a button between the press and the release would lose the click.
         if (JSON.stringify(mismatches) === shown) return;
         shown = JSON.stringify(mismatches);
         const { ferry } = actions;
-        ferries.replaceChildren(...mismatches.map(({ arrival, route }) =>
-            button(`${ferry.label} ${route}`, () => ferry.run({ arrival }), `${ferry.hint} (${ferry.key})`)));
+        ferries.replaceChildren(
+            ...mismatches.map(({ arrival, route }) =>
+                button(`${ferry.label} ${route}`, () => ferry.run({ arrival }), `${ferry.hint} (${ferry.key})`),
+            ),
+        );
     });
 }
 
@@ -68,7 +77,16 @@ export function attachTools(board, actions, access, history) {
         board.surface.focus({ preventScroll: true });
         if (access.check()) run();
     };
-    const [undo, redo] = [button('Undo', onBoard(() => history.undo())), button('Redo', onBoard(() => history.redo()))];
+    const [undo, redo] = [
+        button(
+            'Undo',
+            onBoard(() => history.undo()),
+        ),
+        button(
+            'Redo',
+            onBoard(() => history.redo()),
+        ),
+    ];
     const create = buttonOf(actions.new);
     const element = make('span', { class: 'edit-tools', hidden: '' }, undo, redo, create);
     board.parts.tools.append(element);
@@ -95,7 +113,11 @@ export function attachTools(board, actions, access, history) {
  */
 export function attachBuild(board, actions, access) {
     const [allocate, fit, build] = [actions.allocate, actions.fit, actions.build].map(buttonOf);
-    const add = button('Add aircraft', () => location.assign(`${BASE}/data/airplanes`), 'Add aircraft to the fleet, then assign them to the rotations');
+    const add = button(
+        'Add aircraft',
+        () => location.assign(`${BASE}/data/airplanes`),
+        'Add aircraft to the fleet, then assign them to the rotations',
+    );
     const element = make('div', { class: 'pool-actions', hidden: '' }, add, allocate, fit, build);
     board.surface.append(element);
     follow(board, ['legs', 'lines', 'view', 'rest'], () => {
@@ -120,7 +142,13 @@ export function attachBuild(board, actions, access) {
  */
 export function attachReason(board, changes, access) {
     const name = 'Reason for the next change';
-    const reason = make('input', { type: 'text', class: 'reason', placeholder: name, 'aria-label': name, maxlength: '200' });
+    const reason = make('input', {
+        type: 'text',
+        class: 'reason',
+        placeholder: name,
+        'aria-label': name,
+        maxlength: '200',
+    });
     reason.addEventListener('input', () => {
         changes.reason = reason.value.trim();
     });

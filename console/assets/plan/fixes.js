@@ -33,7 +33,13 @@ function subjectsOf(board) {
     const previous = staysOf(board, leg).before?.leg;
     const inbound = previous ? board.store.after(previous).filter(it => it.other === leg.id) : [];
     return [inbound, board.store.after(leg)].flatMap(found =>
-        FIXABLE.flatMap(kind => found.filter(it => it.kind === kind).slice(0, 1).map(it => ({ kind, leg: it.leg }))));
+        FIXABLE.flatMap(kind =>
+            found
+                .filter(it => it.kind === kind)
+                .slice(0, 1)
+                .map(it => ({ kind, leg: it.leg })),
+        ),
+    );
 }
 
 export class Fixes {
@@ -80,8 +86,12 @@ export class Fixes {
         try {
             for (const { kind, leg } of subjects) {
                 const rows = await this.board.remote.rows(FIXES, [kind, leg], signal);
-                content.push(make('h3', {}, `Fixes: ${KINDS[kind].name}`), ...rows.map(([text, fix]) => this.#button(text ?? '', fix ?? '')));
-                if (!rows.length) content.push(make('p', { class: 'quiet' }, 'No single swap, delay or unassignment ends it.'));
+                content.push(
+                    make('h3', {}, `Fixes: ${KINDS[kind].name}`),
+                    ...rows.map(([text, fix]) => this.#button(text ?? '', fix ?? '')),
+                );
+                if (!rows.length)
+                    content.push(make('p', { class: 'quiet' }, 'No single swap, delay or unassignment ends it.'));
             }
         } catch (error) {
             if (signal.aborted) return;
@@ -95,17 +105,22 @@ export class Fixes {
     #button(title, fix) {
         /** @type {Change} */
         const change = { title, statements: [{ sql: `CALL apply_fix(${quoted(fix)})` }], moves: [] };
-        const element = button(title, () => {
-            this.#hide();
-            this.board.surface.focus({ preventScroll: true });
-            if (!this.access.check()) return;
-            element.disabled = true;
-            void this.changes.make(change).then(() => {
-                this.#listed = '';
-                this.#update();
-            });
-        }, 'Click to apply this fix');
-        for (const name of ['pointerenter', 'focus']) element.addEventListener(name, () => this.#point(change, element));
+        const element = button(
+            title,
+            () => {
+                this.#hide();
+                this.board.surface.focus({ preventScroll: true });
+                if (!this.access.check()) return;
+                element.disabled = true;
+                void this.changes.make(change).then(() => {
+                    this.#listed = '';
+                    this.#update();
+                });
+            },
+            'Click to apply this fix',
+        );
+        for (const name of ['pointerenter', 'focus'])
+            element.addEventListener(name, () => this.#point(change, element));
         for (const name of ['pointerleave', 'blur']) element.addEventListener(name, () => this.#hide());
         return element;
     }

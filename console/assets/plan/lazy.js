@@ -15,7 +15,11 @@ let loaded = null;
  * @param {import('../board/board.js').Board} board
  */
 export async function loadDialogs(board) {
-    [loaded] = await Promise.all([import('./dialogs/index.js'), loadKnownZones(board), look.isLocal && look.zone.name === 'UTC' && loadFallbackZones(board)]);
+    [loaded] = await Promise.all([
+        import('./dialogs/index.js'),
+        loadKnownZones(board),
+        look.isLocal && look.zone.name === 'UTC' && loadFallbackZones(board),
+    ]);
     return loaded;
 }
 
@@ -27,5 +31,8 @@ export async function loadDialogs(board) {
 export function withDialogs(board, run) {
     const reload = { name: 'Reload', run: () => location.reload() };
     if (loaded) run(loaded);
-    else loadDialogs(board).then(run, () => report(board, 'error', 'The dialog could not be loaded from the server.', [reload]));
+    else
+        loadDialogs(board).then(run, () =>
+            report(board, 'error', 'The dialog could not be loaded from the server.', [reload]),
+        );
 }

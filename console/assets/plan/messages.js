@@ -12,12 +12,16 @@
  * @param {unknown} [subject]
  */
 export function report(board, tone, text, offers = [], subject = null) {
-    board.say(text, offers.map(({ name, run }) => ({
-        name,
-        run: () => {
-            board.surface.focus({ preventScroll: true });
-            run();
-        },
-    })), subject);
+    board.say(
+        text,
+        offers.map(({ name, run }) => ({
+            name,
+            run: () => {
+                board.surface.focus({ preventScroll: true });
+                run();
+            },
+        })),
+        subject,
+    );
     board.parts.status.dataset.tone = tone;
 }

@@ -40,7 +40,8 @@
  * @param {Kind} kind
  * @returns {Outcomes[Kind][]}
  */
-export const outcomesOf = (notices, kind) => notices.flatMap(it => (it.outcome?.kind === kind ? [/** @type {any} */ (it.outcome)] : []));
+export const outcomesOf = (notices, kind) =>
+    notices.flatMap(it => (it.outcome?.kind === kind ? [/** @type {any} */ (it.outcome)] : []));
 
 /**
  * Returns a line for each item of a list, followed by one with the number of omitted items.
@@ -48,4 +49,7 @@ export const outcomesOf = (notices, kind) => notices.flatMap(it => (it.outcome?.
  * @param {Listed<T>} list
  * @param {(item: T) => string} line
  */
-export const linesOf = ({ items, count }, line) => [...items.map(line), ...count > items.length ? [`and ${count - items.length} more`] : []];
+export const linesOf = ({ items, count }, line) => [
+    ...items.map(line),
+    ...(count > items.length ? [`and ${count - items.length} more`] : []),
+];

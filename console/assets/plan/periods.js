@@ -28,7 +28,8 @@ const bound = time => (Number.isFinite(time) ? instant(time) : quoted(String(tim
  * Returns a condition that matches a period only if it is unchanged.
  * @param {Period} period
  */
-const asSeen = ({ registration, id, revision }) => `registration = ${quoted(registration)} AND id = ${quoted(id)} AND revision = ${revision}`;
+const asSeen = ({ registration, id, revision }) =>
+    `registration = ${quoted(registration)} AND id = ${quoted(id)} AND revision = ${revision}`;
 
 /**
  * Builds the change that adds, edits or deletes a period. Its aircraft is part of its key, so a period that changes
@@ -38,7 +39,9 @@ const asSeen = ({ registration, id, revision }) => `registration = ${quoted(regi
  * @returns {Change}
  */
 export function periodChange(before, after) {
-    const values = after ? [textOrNull(after.airport), bound(after.start), bound(after.end), textOrNull(after.description)] : [];
+    const values = after
+        ? [textOrNull(after.airport), bound(after.start), bound(after.end), textOrNull(after.description)]
+        : [];
     const columns = ['airport', 'starts_at', 'ends_at', 'description'];
     const statements = [];
     if (before && before.registration === after?.registration) {
@@ -47,10 +50,16 @@ export function periodChange(before, after) {
     } else {
         if (before) statements.push({ sql: `DELETE FROM maintenance_periods WHERE ${asSeen(before)}`, rows: 1 });
         const row = after && [quoted(after.registration), quoted(after.id), ...values].join(', ');
-        if (row) statements.push({ sql: `INSERT INTO maintenance_periods (registration, id, ${columns.join(', ')})\n    VALUES (${row})`, rows: 1 });
+        if (row)
+            statements.push({
+                sql: `INSERT INTO maintenance_periods (registration, id, ${columns.join(', ')})\n    VALUES (${row})`,
+                rows: 1,
+            });
     }
     const shown = after ?? before;
-    const title = shown ? `${periodTitle(shown)} of ${shown.registration}${after ? '' : ' deleted'}, ${periodTimes(shown)}` : '';
+    const title = shown
+        ? `${periodTitle(shown)} of ${shown.registration}${after ? '' : ' deleted'}, ${periodTimes(shown)}`
+        : '';
     return { title, statements, moves: [], period: after };
 }
 
@@ -96,12 +105,17 @@ export class PeriodDrag {
         board.surface.addEventListener('pointerdown', event => this.#down(event), early);
         board.surface.addEventListener('pointermove', event => this.#move(event), early);
         board.surface.addEventListener('pointerup', event => this.#up(event), early);
-        for (const name of ['pointercancel', 'lostpointercapture']) board.surface.addEventListener(name, () => this.#end());
-        addEventListener('keydown', event => {
-            if (!this.#moved || event.key !== 'Escape') return;
-            event.stopPropagation();
-            this.#end();
-        }, early);
+        for (const name of ['pointercancel', 'lostpointercapture'])
+            board.surface.addEventListener(name, () => this.#end());
+        addEventListener(
+            'keydown',
+            event => {
+                if (!this.#moved || event.key !== 'Escape') return;
+                event.stopPropagation();
+                this.#end();
+            },
+            early,
+        );
         board.layer(context => this.#paint(context));
     }
 
@@ -110,7 +124,8 @@ export class PeriodDrag {
         const { board } = this;
         const hit = board.hit(event);
         const isOnControl = event.target instanceof Element && event.target.closest('button, a, .scrollbar');
-        const period = event.button === 0 && event.pointerType !== 'touch' && !isOnControl ? periodAt(board, hit) : null;
+        const period =
+            event.button === 0 && event.pointerType !== 'touch' && !isOnControl ? periodAt(board, hit) : null;
         if (!period) return;
         // The leg drag has a taller target than the leg's bar.
         event.stopImmediatePropagation();
@@ -130,16 +145,24 @@ export class PeriodDrag {
         if (!press || event.pointerId !== press.pointer) return;
         if (!this.#moved && Math.hypot(event.clientX - press.x, event.clientY - press.y) < HOLDS_AFTER) return;
         if (!this.#moved && !this.mayChange()) return this.#end();
-        const { period, ends: [movesStart, movesEnd] } = press;
+        const {
+            period,
+            ends: [movesStart, movesEnd],
+        } = press;
         const { line, time, x, y } = board.hit(event);
         const shift = Math.round((time - press.time) / STEP) * STEP;
         const isWhole = movesStart && movesEnd;
-        const start = movesStart ? Math.min(period.start + shift, isWhole ? Infinity : period.end - STEP) : period.start;
+        const start = movesStart
+            ? Math.min(period.start + shift, isWhole ? Infinity : period.end - STEP)
+            : period.start;
         const end = movesEnd ? Math.max(period.end + shift, isWhole ? -Infinity : period.start + STEP) : period.end;
         const registration = (isWhole && line?.registration) || (this.#moved ?? period).registration;
         this.#moved = { ...period, registration, start, end };
         board.surface.classList.add('is-dragging');
-        label.replaceChildren(make('b', {}, `${periodTitle(period)} of ${registration}`), make('span', {}, periodTimes(this.#moved)));
+        label.replaceChildren(
+            make('b', {}, `${periodTitle(period)} of ${registration}`),
+            make('span', {}, periodTimes(this.#moved)),
+        );
         label.style.transform = `translate(${Math.round(Math.max(0, x) + 12)}px, ${Math.round(y + board.lineHeight)}px)`;
         label.hidden = false;
         board.redraw();
@@ -158,7 +181,14 @@ export class PeriodDrag {
         context.clip();
         context.translate(board.headWidth, 0);
         context.globalAlpha = 0.8;
-        drawPeriod(context, { left: scale.left, width: sheet.planWidth, perPixel: scale.perPixel }, moved, y, board.lineHeight, look);
+        drawPeriod(
+            context,
+            { left: scale.left, width: sheet.planWidth, perPixel: scale.perPixel },
+            moved,
+            y,
+            board.lineHeight,
+            look,
+        );
         context.restore();
     }
 
@@ -170,7 +200,8 @@ export class PeriodDrag {
         this.#end();
         const { period } = press;
         if (!moved) return this.open(period);
-        const isSame = moved.registration === period.registration && moved.start === period.start && moved.end === period.end;
+        const isSame =
+            moved.registration === period.registration && moved.start === period.start && moved.end === period.end;
         if (!isSame) void this.changes.make(periodChange(period, moved));
     }
 

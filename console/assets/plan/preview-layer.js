@@ -40,14 +40,24 @@ export class PreviewLayer {
         if (!changed.length && !this.legs.length && period === this.#period) return;
         this.#period = period;
         /** @param {LegState} state a rotation that loses its aircraft has no line yet */
-        const rowOf = ({ aircraft, rotation }) => aircraft[0]?.registration ?? (rows.lineOf(rotation)?.registration ? null : rows.lineOf(rotation)?.id) ?? null;
+        const rowOf = ({ aircraft, rotation }) =>
+            aircraft[0]?.registration ??
+            (rows.lineOf(rotation)?.registration ? null : rows.lineOf(rotation)?.id) ??
+            null;
         /** @type {(id: string, state: LegState|null) => RowLeg|null} */
-        const read = (id, state) => state && { ...legOf(id, state), row: rowOf(state), ...rowOf(state) ? {} : { rotation: null } };
+        const read = (id, state) =>
+            state && { ...legOf(id, state), row: rowOf(state), ...(rowOf(state) ? {} : { rotation: null }) };
         this.legs = changed.map(({ id, before, after }) => ({ before: read(id, before), after: read(id, after) }));
         const ids = new Set(changed.map(it => it.id));
         const pooled = this.legs.flatMap(({ after }) => (after && !after.row ? [after] : []));
-        layout.previewPool = ids.size ? legs => [...legs.filter(it => !ids.has(it.id)), ...pooled].sort((a, b) => a.departure - b.departure) : null;
-        past.yieldTo(ids.size || period ? [period?.registration, ...this.legs.map(it => it.after?.row)].flatMap(it => it ?? []) : null);
+        layout.previewPool = ids.size
+            ? legs => [...legs.filter(it => !ids.has(it.id)), ...pooled].sort((a, b) => a.departure - b.departure)
+            : null;
+        past.yieldTo(
+            ids.size || period
+                ? [period?.registration, ...this.legs.map(it => it.after?.row)].flatMap(it => it ?? [])
+                : null,
+        );
         layout.arrangePool(true);
         this.board.moved();
         this.board.redraw();
@@ -71,7 +81,9 @@ export class PreviewLayer {
         if (drawn.some(({ after }) => after?.rotation && !after.aircraft.length && !rows.lineOf(after.rotation))) {
             return 'New rotations without aircraft get their rows on the board after saving.';
         }
-        return drawn.length < counts.legs.total ? `The board shows the nearest ${counted(drawn.length, 'changed leg')}.` : '';
+        return drawn.length < counts.legs.total
+            ? `The board shows the nearest ${counted(drawn.length, 'changed leg')}.`
+            : '';
     }
 
     /** Scrolls to the nearest changed leg, unless one is in view. */
@@ -99,26 +111,43 @@ export class PreviewLayer {
         const period = this.#period;
         if (!(this.legs.length || period) || board.isFar) return;
         const [from, to] = board.span;
-        const near = this.legs.filter(it => [it.before, it.after].some(leg => leg && leg.departure < to + AROUND && leg.arrival > from - AROUND));
-        const origins = board.lines.filter(line => board.y(line) !== null).flatMap(line => {
-            const there = near.filter(({ before, after }) => before?.row === line.id || after?.row === line.id);
-            const moves = there.flatMap(({ before, after }) => {
-                const leg = after ?? before;
-                return leg ? [{ ...leg, leg, line: after?.row === line.id ? line : null }] : [];
+        const near = this.legs.filter(it =>
+            [it.before, it.after].some(leg => leg && leg.departure < to + AROUND && leg.arrival > from - AROUND),
+        );
+        const origins = board.lines
+            .filter(line => board.y(line) !== null)
+            .flatMap(line => {
+                const there = near.filter(({ before, after }) => before?.row === line.id || after?.row === line.id);
+                const moves = there.flatMap(({ before, after }) => {
+                    const leg = after ?? before;
+                    return leg ? [{ ...leg, leg, line: after?.row === line.id ? line : null }] : [];
+                });
+                const periods = [
+                    ...line.periods.filter(it => it.id !== period?.id),
+                    ...(period?.registration === line.id ? [period] : []),
+                ];
+                const isChanged =
+                    moves.length > 0 || period?.registration === line.id || periods.length < line.periods.length;
+                const drawn = isChanged ? paintLine(context, board, { ...line, periods }, moves) : [];
+                return there.flatMap(({ before: leg, after }) => {
+                    const place = leg?.row === line.id && this.#place(leg);
+                    if (
+                        !place ||
+                        (after?.row === leg.row && after.departure === leg.departure && after.arrival === leg.arrival)
+                    )
+                        return [];
+                    const isCovered = drawn.some(it => it.departure < leg.arrival && it.arrival > leg.departure);
+                    return [{ leg, place, target: after && this.#place(after), isCovered }];
+                });
             });
-            const periods = [...line.periods.filter(it => it.id !== period?.id), ...period?.registration === line.id ? [period] : []];
-            const isChanged = moves.length > 0 || period?.registration === line.id || periods.length < line.periods.length;
-            const drawn = isChanged ? paintLine(context, board, { ...line, periods }, moves) : [];
-            return there.flatMap(({ before: leg, after }) => {
-                const place = leg?.row === line.id && this.#place(leg);
-                if (!place || (after?.row === leg.row && after.departure === leg.departure && after.arrival === leg.arrival)) return [];
-                const isCovered = drawn.some(it => it.departure < leg.arrival && it.arrival > leg.departure);
-                return [{ leg, place, target: after && this.#place(after), isCovered }];
-            });
-        });
-        drawComparison(context, board.sheet, origins, near.flatMap(({ before, after }) => {
-            const place = after && this.#place(after);
-            return place ? [{ place, isAdded: !before }] : [];
-        }));
+        drawComparison(
+            context,
+            board.sheet,
+            origins,
+            near.flatMap(({ before, after }) => {
+                const place = after && this.#place(after);
+                return place ? [{ place, isAdded: !before }] : [];
+            }),
+        );
     }
 }

@@ -32,7 +32,11 @@ export function rotationInView(board, line) {
     /** @param {Rotation} it */
     const days = it => Math.round((Math.min(it.last ?? 0, to) - Math.max(it.first ?? 0, from)) / DAY);
     const flown = line.rotations.filter(it => it.first !== null && it.last !== null && it.first < to && it.last > from);
-    return flown.sort((a, b) => days(b) - days(a))[0] ?? line.rotations.find(it => (it.last ?? 0) > from) ?? line.rotations.at(-1);
+    return (
+        flown.sort((a, b) => days(b) - days(a))[0] ??
+        line.rotations.find(it => (it.last ?? 0) > from) ??
+        line.rotations.at(-1)
+    );
 }
 
 /**
@@ -40,7 +44,8 @@ export function rotationInView(board, line) {
  * @param {Board} board
  * @param {string} rotation
  */
-export const aircraftOf = (board, rotation) => [...board.schedule.flown].flatMap(([name, ids]) => (ids.includes(rotation) ? [name] : []));
+export const aircraftOf = (board, rotation) =>
+    [...board.schedule.flown].flatMap(([name, ids]) => (ids.includes(rotation) ? [name] : []));
 
 /**
  * Builds the change that assigns a rotation to an aircraft, or unassigns it.
@@ -51,7 +56,8 @@ export const aircraftOf = (board, rotation) => [...board.schedule.flown].flatMap
  */
 export const assignment = (board, { id, name }, registration) => ({
     title: `${name ? `Rotation ${name}` : 'Unnamed rotation'} ${registration ? `assigned to ${registration}` : 'unassigned'}`,
-    statements: assignRotation(id, aircraftOf(board, id), registration), moves: [],
+    statements: assignRotation(id, aircraftOf(board, id), registration),
+    moves: [],
 });
 
 export class RotationDrag {
@@ -87,12 +93,17 @@ export class RotationDrag {
         board.surface.addEventListener('pointerdown', event => this.#down(event), early);
         board.surface.addEventListener('pointermove', event => this.#move(event), early);
         board.surface.addEventListener('pointerup', event => this.#up(event), early);
-        for (const name of ['pointercancel', 'lostpointercapture']) board.surface.addEventListener(name, () => this.#end());
-        addEventListener('keydown', event => {
-            if (!this.#last || event.key !== 'Escape') return;
-            event.stopPropagation();
-            this.#end();
-        }, early);
+        for (const name of ['pointercancel', 'lostpointercapture'])
+            board.surface.addEventListener(name, () => this.#end());
+        addEventListener(
+            'keydown',
+            event => {
+                if (!this.#last || event.key !== 'Escape') return;
+                event.stopPropagation();
+                this.#end();
+            },
+            early,
+        );
         board.addEventListener('view', () => this.#follow());
         board.layer(context => this.#paint(context));
     }
@@ -111,7 +122,11 @@ export class RotationDrag {
     #down(event) {
         const header = event.button === 0 && event.pointerType !== 'touch' ? this.#header(event) : null;
         this.#press = header && {
-            rotation: header.rotation, source: header.line.id, x: event.clientX, y: event.clientY, pointer: event.pointerId,
+            rotation: header.rotation,
+            source: header.line.id,
+            x: event.clientX,
+            y: event.clientY,
+            pointer: event.pointerId,
             wasUnfolded: this.board.rows.isOpen,
         };
     }
@@ -146,13 +161,20 @@ export class RotationDrag {
         const registration = (isTarget && line?.registration) || undefined;
         if (label.hidden || registration !== this.#target?.registration) {
             this.#stopPreview();
-            const target = registration ? { registration, change: assignment(board, press.rotation, registration) } : null;
+            const target = registration
+                ? { registration, change: assignment(board, press.rotation, registration) }
+                : null;
             this.#target = target;
-            this.#show(target?.change.title ?? `Rotation ${press.rotation.name ?? ''}`, target ? [] : ['Drop it on an aircraft.'], '');
+            this.#show(
+                target?.change.title ?? `Rotation ${press.rotation.name ?? ''}`,
+                target ? [] : ['Drop it on an aircraft.'],
+                '',
+            );
             if (target) this.#rest = setTimeout(() => void this.#preview(target.change), RESTS_AFTER);
             board.redraw();
         }
-        const top = y + board.lineHeight + 100 > board.surface.clientHeight ? y - board.lineHeight - 80 : y + board.lineHeight;
+        const top =
+            y + board.lineHeight + 100 > board.surface.clientHeight ? y - board.lineHeight - 80 : y + board.lineHeight;
         label.style.transform = `translate(${Math.round(Math.max(0, x) + 12)}px, ${Math.round(top)}px)`;
     }
 
@@ -163,7 +185,8 @@ export class RotationDrag {
         const { sheet } = board;
         const y = board.hit(this.#last).y - sheet.axisHeight;
         const hasRowsBelow = sheet.top + sheet.planHeight < board.layout.rows * board.lineHeight;
-        const step = y < EDGE && sheet.top > 0 ? -EDGE_STEP : y > sheet.planHeight - EDGE && hasRowsBelow ? EDGE_STEP : 0;
+        const step =
+            y < EDGE && sheet.top > 0 ? -EDGE_STEP : y > sheet.planHeight - EDGE && hasRowsBelow ? EDGE_STEP : 0;
         sheet.top += step;
         if (step) board.moved();
         this.#frame = requestAnimationFrame(() => this.#scroll());

@@ -30,10 +30,17 @@ function follow(leg, next) {
  * @param {Leg} leg
  */
 export function roundTrip(board, leg) {
-    const around = board.legsOf(board.lineOf(leg), leg.departure - LONGEST, leg.arrival + LONGEST)
-        .filter(it => leg.rotation !== null || (it.carrier === leg.carrier && it.from === leg.to && it.to === leg.from));
-    const forward = follow(leg, last => [around.find(it => it.departure >= last.arrival)].find(it => it?.from === last.to));
-    const backward = follow(leg, first => [around.filter(it => it.arrival <= first.departure).at(-1)].find(it => it?.to === first.from));
+    const around = board
+        .legsOf(board.lineOf(leg), leg.departure - LONGEST, leg.arrival + LONGEST)
+        .filter(
+            it => leg.rotation !== null || (it.carrier === leg.carrier && it.from === leg.to && it.to === leg.from),
+        );
+    const forward = follow(leg, last =>
+        [around.find(it => it.departure >= last.arrival)].find(it => it?.from === last.to),
+    );
+    const backward = follow(leg, first =>
+        [around.filter(it => it.arrival <= first.departure).at(-1)].find(it => it?.to === first.from),
+    );
     /** @param {Leg[]|null} trip */
     const length = trip => (trip ? (trip.at(-1)?.arrival ?? 0) - (trip[0]?.departure ?? 0) : Infinity);
     return length(backward) < length(forward) ? backward : forward;

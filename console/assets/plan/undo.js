@@ -46,7 +46,10 @@ export class Undo {
      * @param {string} id
      */
     revert(id) {
-        return this.#revert(this.journal.entries.find(it => it.id === id), 'This change has already been reverted.');
+        return this.#revert(
+            this.journal.entries.find(it => it.id === id),
+            'This change has already been reverted.',
+        );
     }
 
     /**
@@ -78,7 +81,13 @@ export class Undo {
                     confirm();
                     return true;
                 };
-                await changes.make({ title: entry.title, statements: undo(entry.id), moves: [], reverts: entry, onRefused });
+                await changes.make({
+                    title: entry.title,
+                    statements: undo(entry.id),
+                    moves: [],
+                    reverts: entry,
+                    onRefused,
+                });
             }
         } catch (error) {
             if (!(error instanceof ApiError)) throw error;
@@ -100,7 +109,12 @@ export class Undo {
                 board.say('');
             };
             const skip = { name: 'Skip this change', run };
-            report(board, 'error', `${entry.title} was not reverted: ${[error.detail, error.hint].filter(Boolean).join(' ')}`, [skip]);
+            report(
+                board,
+                'error',
+                `${entry.title} was not reverted: ${[error.detail, error.hint].filter(Boolean).join(' ')}`,
+                [skip],
+            );
             return true;
         };
         await changes.make({ title: entry.title, statements: [], moves: [], reverts: entry, onRefused });

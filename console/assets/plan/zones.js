@@ -20,16 +20,19 @@ let loading = null;
  * @param {import('../board/board.js').Board} board
  */
 export function loadKnownZones(board) {
-    loading ??= board.remote.rows(KNOWN).then(rows => {
-        for (const [zone = null, codes] of rows) {
-            for (const code of codes?.split(' ') ?? []) known.set(code, { zone });
-        }
-    }, error => {
-        // A user's view of the same name can hide the list. Forms then ask for each time zone.
-        if (error instanceof ApiError && error.sqlstate.startsWith('42')) return;
-        loading = null;
-        throw error;
-    });
+    loading ??= board.remote.rows(KNOWN).then(
+        rows => {
+            for (const [zone = null, codes] of rows) {
+                for (const code of codes?.split(' ') ?? []) known.set(code, { zone });
+            }
+        },
+        error => {
+            // A user's view of the same name can hide the list. Forms then ask for each time zone.
+            if (error instanceof ApiError && error.sqlstate.startsWith('42')) return;
+            loading = null;
+            throw error;
+        },
+    );
     return loading;
 }
 

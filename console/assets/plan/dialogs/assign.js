@@ -39,17 +39,34 @@ function entriesFor(board, rotation, types) {
         const isBusy = fliesIn(line, rotation.first ?? 0, rotation.last ?? 0);
         const isOtherType = line.type !== null && types.some(type => type !== line.type);
         const group = groups[current.includes(line.registration) ? 3 : isBusy ? 2 : Number(isOtherType)];
-        group?.[1].push(make('option', { value: line.registration }, `${line.registration} · ${line.type ?? 'no type'}`));
+        group?.[1].push(
+            make('option', { value: line.registration }, `${line.registration} · ${line.type ?? 'no type'}`),
+        );
     }
-    const lists = groups.filter(([, options]) => options.length).map(([label, options]) => make('optgroup', { label }, ...options));
-    return [...current.length ? [make('option', { value: NO_AIRCRAFT }, 'No aircraft (unassign the rotation)')] : [], ...lists];
+    const lists = groups
+        .filter(([, options]) => options.length)
+        .map(([label, options]) => make('optgroup', { label }, ...options));
+    return [
+        ...(current.length ? [make('option', { value: NO_AIRCRAFT }, 'No aircraft (unassign the rotation)')] : []),
+        ...lists,
+    ];
 }
 
 /** @param {Board} board @param {import('../changes.js').Changes} changes */
 function openAssignAll(board, changes) {
-    const hint = make('p', { class: 'quiet' }, 'Each rotation without an aircraft gets an available one. Afterwards, fit any unassigned legs.');
-    const change = { title: 'Aircraft assigned', statements: [LONGER_TIMEOUT, { sql: 'CALL assign_open_rotations()' }], moves: [] };
-    return new Form(board, changes, 'Assign aircraft to all rotations', [hint], () => change, { details: resultOf }).open();
+    const hint = make(
+        'p',
+        { class: 'quiet' },
+        'Each rotation without an aircraft gets an available one. Afterwards, fit any unassigned legs.',
+    );
+    const change = {
+        title: 'Aircraft assigned',
+        statements: [LONGER_TIMEOUT, { sql: 'CALL assign_open_rotations()' }],
+        moves: [],
+    };
+    return new Form(board, changes, 'Assign aircraft to all rotations', [hint], () => change, {
+        details: resultOf,
+    }).open();
 }
 
 /**
@@ -61,28 +78,46 @@ function openAssignAll(board, changes) {
 export function openAssign(board, changes, id, { all } = {}) {
     const { rotations, flown, airplanes } = board.schedule;
     const assigned = new Set([...flown.values()].flat());
-    const unassigned = [...rotations.values()].filter(it => !assigned.has(it.id) && it.id !== id)
-        .sort((a, b) => (a.first ?? Infinity) - (b.first ?? Infinity)).slice(0, LISTED_MAX);
+    const unassigned = [...rotations.values()]
+        .filter(it => !assigned.has(it.id) && it.id !== id)
+        .sort((a, b) => (a.first ?? Infinity) - (b.first ?? Infinity))
+        .slice(0, LISTED_MAX);
     const listed = [rotations.get(id ?? '') ?? [], unassigned].flat();
-    if (!listed[0]) return report(board, 'warning', 'No rotation is unassigned. Select a leg to reassign its rotation.');
-    if (!airplanes.size) return report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) }]);
+    if (!listed[0])
+        return report(board, 'warning', 'No rotation is unassigned. Select a leg to reassign its rotation.');
+    if (!airplanes.size)
+        return report(board, 'warning', 'The fleet has no aircraft yet.', [
+            { name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) },
+        ]);
     if (all) return openAssignAll(board, changes);
-    const choice = selectInput('rotation', listed.map(it => [it.id, labelOf(it)]), listed[0].id);
+    const choice = selectInput(
+        'rotation',
+        listed.map(it => [it.id, labelOf(it)]),
+        listed[0].id,
+    );
     const aircraft = make('select', { name: 'aircraft', size: '8', autofocus: '' });
     let shown = '';
-    return new Form(board, changes, 'Assign rotation', [field('Rotation', choice), field('Aircraft', aircraft)], async () => {
-        const rotation = board.schedule.rotations.get(choice.value);
-        if (!rotation) return 'This rotation no longer exists.';
-        if (shown !== rotation.id) {
-            const sql = 'SELECT DISTINCT aircraft_type FROM legs WHERE rotation_id = $1 AND aircraft_type IS NOT NULL';
-            const types = (await board.remote.rows(sql, [rotation.id])).map(([type]) => type ?? '');
-            // The user has chosen another rotation in the meantime, or another call has filled the list.
-            if (choice.value !== rotation.id) return 'Choose an aircraft.';
-            if (shown !== rotation.id) aircraft.replaceChildren(...entriesFor(board, rotation, types));
-            shown = rotation.id;
-        }
-        if (!aircraft.value) return 'Choose an aircraft.';
-        if (aircraftOf(board, rotation.id).join() === aircraft.value) return `${aircraft.value} already flies this rotation.`;
-        return assignment(board, rotation, aircraft.value === NO_AIRCRAFT ? null : aircraft.value);
-    }).open();
+    return new Form(
+        board,
+        changes,
+        'Assign rotation',
+        [field('Rotation', choice), field('Aircraft', aircraft)],
+        async () => {
+            const rotation = board.schedule.rotations.get(choice.value);
+            if (!rotation) return 'This rotation no longer exists.';
+            if (shown !== rotation.id) {
+                const sql =
+                    'SELECT DISTINCT aircraft_type FROM legs WHERE rotation_id = $1 AND aircraft_type IS NOT NULL';
+                const types = (await board.remote.rows(sql, [rotation.id])).map(([type]) => type ?? '');
+                // The user has chosen another rotation in the meantime, or another call has filled the list.
+                if (choice.value !== rotation.id) return 'Choose an aircraft.';
+                if (shown !== rotation.id) aircraft.replaceChildren(...entriesFor(board, rotation, types));
+                shown = rotation.id;
+            }
+            if (!aircraft.value) return 'Choose an aircraft.';
+            if (aircraftOf(board, rotation.id).join() === aircraft.value)
+                return `${aircraft.value} already flies this rotation.`;
+            return assignment(board, rotation, aircraft.value === NO_AIRCRAFT ? null : aircraft.value);
+        },
+    ).open();
 }

@@ -33,8 +33,10 @@ export function readPeriod(from, to, weekdays, rate = 1) {
 }
 
 /** @param {Period} period */
-export const daysOf = ({ firstDay, lastDay, weekdays, rate }) => Array.from({ length: lastDay - firstDay + 1 }, (_, at) => firstDay + at)
-    .filter(day => weekdays.includes(weekday(day) + 1) && Math.floor((day - firstDay) / 7) % rate === 0);
+export const daysOf = ({ firstDay, lastDay, weekdays, rate }) =>
+    Array.from({ length: lastDay - firstDay + 1 }, (_, at) => firstDay + at).filter(
+        day => weekdays.includes(weekday(day) + 1) && Math.floor((day - firstDay) / 7) % rate === 0,
+    );
 
 /**
  * Formats a period: `1.3.5.. Mon 2 Nov 2026 – Fri 26 Mar 2027`.
@@ -73,8 +75,12 @@ export function startingOn(period, firstDay) {
 export const laterWeekdays = (weekdays, days) => weekdays.map(it => ((((it - 1 + days) % 7) + 7) % 7) + 1);
 
 /** @type {(period: Period, days: number) => Period} */
-export const laterPeriod = ({ firstDay, lastDay, weekdays, rate }, days) =>
-    ({ firstDay: firstDay + days, lastDay: lastDay + days, weekdays: laterWeekdays(weekdays, days), rate });
+export const laterPeriod = ({ firstDay, lastDay, weekdays, rate }, days) => ({
+    firstDay: firstDay + days,
+    lastDay: lastDay + days,
+    weekdays: laterWeekdays(weekdays, days),
+    rate,
+});
 
 /**
  * Returns the furthest day that a new weekday misses at an unchanged end of a period: in that end's week, or next to it.
@@ -83,10 +89,14 @@ export const laterPeriod = ({ firstDay, lastDay, weekdays, rate }, days) =>
  */
 export function missedDay(before, after, end) {
     const monday = before[end] - weekday(before[end]);
-    const losesDay = daysOf(before).some(day => day - weekday(day) === monday && !after.weekdays.includes(weekday(day) + 1));
+    const losesDay = daysOf(before).some(
+        day => day - weekday(day) === monday && !after.weekdays.includes(weekday(day) + 1),
+    );
     if (before[end] !== after[end] || !losesDay) return undefined;
     const [step, rest] = end === 'lastDay' ? [1, 6 - weekday(after[end])] : [-1, weekday(after[end])];
-    return DAILY.slice(0, rest || 1).map(days => after[end] + step * days).reverse()
+    return DAILY.slice(0, rest || 1)
+        .map(days => after[end] + step * days)
+        .reverse()
         .find(day => !before.weekdays.includes(weekday(day) + 1) && daysOf({ ...after, [end]: day }).includes(day));
 }
 
@@ -99,9 +109,11 @@ export function missedDay(before, after, end) {
  */
 export function missingDays(before, after, own, flown) {
     const old = new Set(daysOf(before));
-    const isInBreak = (/** @type {number} */ day) => day > before.firstDay && day < before.lastDay
-        && own.every(it => it - weekday(it) !== day - weekday(day))
-        && Math.min(...own.filter(it => it > day)) - Math.max(...own.filter(it => it < day)) > 14;
+    const isInBreak = (/** @type {number} */ day) =>
+        day > before.firstDay &&
+        day < before.lastDay &&
+        own.every(it => it - weekday(it) !== day - weekday(day)) &&
+        Math.min(...own.filter(it => it > day)) - Math.max(...own.filter(it => it < day)) > 14;
     const missing = daysOf(after).filter(day => !flown.has(day));
     const gaps = missing.filter(day => old.has(day) || isInBreak(day));
     return { gaps, added: missing.filter(day => !gaps.includes(day)) };

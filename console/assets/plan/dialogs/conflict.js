@@ -27,7 +27,9 @@ function placeOf(board, seen, is) {
     }
     if (is.departure !== seen.departure || is.arrival !== seen.arrival) {
         const day = dayOf(is.departure) === dayOf(seen.departure) ? '' : `${dayName(dayOf(is.departure))} `;
-        parts.push(`to ${day}${clock(is.departure)}${is.arrival - is.departure === seen.arrival - seen.departure ? '' : `–${clock(is.arrival)}`}`);
+        parts.push(
+            `to ${day}${clock(is.departure)}${is.arrival - is.departure === seen.arrival - seen.departure ? '' : `–${clock(is.arrival)}`}`,
+        );
     }
     return parts.join(', ') || 'to the same position';
 }
@@ -49,17 +51,25 @@ export async function showConflict(board, changes, change, states) {
     const sql = `SELECT changed_by, extract(epoch FROM changed_at)::float8 FROM leg_history
         WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1`;
     const [row] = SCENARIO ? [] : await board.remote.rows(sql, [move.leg.id]).catch(() => []);
-    const who = row?.[0] === board.me?.user ? 'You' : row?.[0] ?? 'Another user';
+    const who = row?.[0] === board.me?.user ? 'You' : (row?.[0] ?? 'Another user');
     const when = row?.[1] ? ` ${since(Number(row[1]) * 1e6)}` : '';
     const flight = flightOf(move.leg);
-    const said = is ? `${who} moved ${flight} ${placeOf(board, move.leg, is)}${when}.` : `${who} deleted ${flight}${when}.`;
+    const said = is
+        ? `${who} moved ${flight} ${placeOf(board, move.leg, is)}${when}.`
+        : `${who} deleted ${flight}${when}.`;
     const others = change.moves.length > 1 ? ` Your change also moves ${change.moves.length - 1} more.` : '';
-    const text = [make('p', {}, said), make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.')];
+    const text = [
+        make('p', {}, said),
+        make('p', {}, is ? `Your change: ${placeOf(board, move.leg, move)}.${others}` : 'Your change was not saved.'),
+    ];
     const keep = button(!is ? 'Close' : who === 'You' ? 'Keep current' : `Keep ${who}’s`, () => dialog.close());
     const take = button('Use mine', () => {
         dialog.close();
         void changes.insist(change);
     });
-    const dialog = showDialog(board, 'Edit conflict', [...text, make('div', { class: 'buttons' }, keep, ...is ? [take] : [])]);
+    const dialog = showDialog(board, 'Edit conflict', [
+        ...text,
+        make('div', { class: 'buttons' }, keep, ...(is ? [take] : [])),
+    ]);
     report(board, 'warning', said);
 }

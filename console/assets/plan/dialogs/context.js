@@ -16,14 +16,19 @@ import { rotationInView } from '../rotations.js';
  * @param {string} [label]
  * @returns {Item}
  */
-const item = (action, context = {}, label = `${action.label}…`) =>
-    ({ label, key: action.key.replace('Delete', 'Del'), isHidden: !action.isAllowed(), run: () => action.run(context) });
+const item = (action, context = {}, label = `${action.label}…`) => ({
+    label,
+    key: action.key.replace('Delete', 'Del'),
+    isHidden: !action.isAllowed(),
+    run: () => action.run(context),
+});
 
 /**
  * @param {Actions} actions
  * @param {{ arrival: string, route: string }[]} mismatches
  */
-const ferries = ({ ferry }, mismatches) => mismatches.map(({ arrival, route }) => item(ferry, { arrival }, `${ferry.label} ${route}`));
+const ferries = ({ ferry }, mismatches) =>
+    mismatches.map(({ arrival, route }) => item(ferry, { arrival }, `${ferry.label} ${route}`));
 
 /**
  * Returns the groups of items for the selected legs.
@@ -33,13 +38,21 @@ const ferries = ({ ferry }, mismatches) => mismatches.map(({ arrival, route }) =
 export function forLegs(board, actions) {
     const legs = pickedLegs(board);
     const isAssigned = legs.some(leg => leg.rotation !== null);
-    const cancel = { ...item(actions.cancel, {}, legs.length > 1 ? 'Cancel legs…' : 'Cancel leg or series…'), isDestructive: true };
+    const cancel = {
+        ...item(actions.cancel, {}, legs.length > 1 ? 'Cancel legs…' : 'Cancel leg or series…'),
+        isDestructive: true,
+    };
     return [
         ferries(actions, legs[0] && legs.length === 1 ? mismatchesOf(board, legs[0]) : []),
         legs.length === 1 ? [item(actions.trip, {}, actions.trip.label)] : [],
         [item(actions.edit), item(actions.retime), item(actions.copy), item(actions.new), item(actions.back)],
-        [item(actions.move), ...isAssigned ? [item(actions.swap)] : board.airplanes.size ? [item(actions.fit)] : [],
-            ...isAssigned ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label), item(actions.release)] : []],
+        [
+            item(actions.move),
+            ...(isAssigned ? [item(actions.swap)] : board.airplanes.size ? [item(actions.fit)] : []),
+            ...(isAssigned
+                ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label), item(actions.release)]
+                : []),
+        ],
         legs[0] && board.lineOf(legs[0])?.registration ? [item(actions.ground)] : [],
         [cancel],
     ];
@@ -55,14 +68,24 @@ function forBackground(board, actions, hit) {
     const line = hit?.line ?? null;
     const time = hit && hit.x >= board.headWidth ? hit.time : null;
     const rotation = line && ((time !== null && rotationFor(line, time)) || rotationInView(board, line));
-    const mismatches = time === null ? [] : mismatchesAround(board, line, time, (arrival, next) => arrival.departure <= time && time <= next.arrival);
-    const assign = rotation ? item(actions.assign, { rotation: rotation.id }, `Assign rotation ${rotation.name ?? ''}…`) : item(actions.assign);
+    const mismatches =
+        time === null
+            ? []
+            : mismatchesAround(board, line, time, (arrival, next) => arrival.departure <= time && time <= next.arrival);
+    const assign = rotation
+        ? item(actions.assign, { rotation: rotation.id }, `Assign rotation ${rotation.name ?? ''}…`)
+        : item(actions.assign);
     return [
         ferries(actions, mismatches),
         [item(actions.new, { line, time: time ?? board.span[0] + 2 * board.scale.perPixel }, 'New leg or series…')],
-        line?.registration ? [actions.maintenance, actions.ground].map(it => item(it, time === null ? { line } : { line, time })) : [],
-        [...board.schedule.rotations.size ? [assign, item(actions.allocate)] : [], ...board.sheet.lanes && board.airplanes.size ? [item(actions.fit)] : [],
-            ...board.hasLegs ? [item(actions.build)] : []],
+        line?.registration
+            ? [actions.maintenance, actions.ground].map(it => item(it, time === null ? { line } : { line, time }))
+            : [],
+        [
+            ...(board.schedule.rotations.size ? [assign, item(actions.allocate)] : []),
+            ...(board.sheet.lanes && board.airplanes.size ? [item(actions.fit)] : []),
+            ...(board.hasLegs ? [item(actions.build)] : []),
+        ],
     ];
 }
 
@@ -77,8 +100,17 @@ export function openContextMenu(board, actions, changes, event) {
     const hit = event && board.hit(event);
     const maintenance = hit && periodAt(board, hit);
     if (event && maintenance && actions.maintenance.isAllowed()) {
-        const edit = { label: 'Edit maintenance period…', key: '', run: () => actions.maintenance.run({ maintenance }) };
-        const remove = { label: 'Delete maintenance period', key: '', isDestructive: true, run: () => void changes.make(periodChange(maintenance, null)) };
+        const edit = {
+            label: 'Edit maintenance period…',
+            key: '',
+            run: () => actions.maintenance.run({ maintenance }),
+        };
+        const remove = {
+            label: 'Delete maintenance period',
+            key: '',
+            isDestructive: true,
+            run: () => void changes.make(periodChange(maintenance, null)),
+        };
         return contextMenu([[edit], [remove]], event.clientX, event.clientY, board.surface);
     }
     if (hit?.leg && !board.picked.has(hit.leg.id)) board.pick([hit.leg.id]);

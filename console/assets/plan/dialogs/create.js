@@ -4,16 +4,17 @@ import { flightOf } from '../../board/bar.js';
 import { localDay } from '../../board/go.js';
 import { airportMinimum, allLines } from '../../board/lines.js';
 import { make } from '../../board/page.js';
-import { DAY, MINUTE, dayName, dayOf, duration, isoDay } from '../../board/time.js';
+import { DAY, MINUTE, dayName, dayOf, isoDay } from '../../board/time.js';
 import { nameOf } from '../hand.js';
 import { push } from '../statements.js';
 import { daysOf, periodName } from './calendar.js';
-import { dateInput, field, fieldRow, readDay, selectInput, textInput, tick } from './fields.js';
+import { dateInput, field, readDay, selectInput, tick } from './fields.js';
 import { Form } from './form.js';
-import { LegFields, flightKey, flightText, readFlight, routeName, selectionName } from './leg.js';
+import { LegFields, flightKey, routeName, selectionName } from './leg.js';
 import { placeOn } from './lines.js';
 import { Overlaps } from './overlaps.js';
 import { fitting } from './repair.js';
+import { ReturnFlight } from './return-flight.js';
 import { Scope } from './series.js';
 import { READ_MAX, insertLegs, readLegs, withIds } from './stored.js';
 import { Stations, offsetAt, shownDay } from './timing.js';
@@ -62,8 +63,11 @@ export const minimumGroundTime = (board, line, leg) =>
  * @returns {Change}
  */
 export const addition = (board, title, statements) => ({
-    title, statements, moves: [],
-    onSaved: ({ effects }) => void (effects?.legs[0] && board.show({ leg: effects.legs[0].id }).catch(error => board.fail(error))),
+    title,
+    statements,
+    moves: [],
+    onSaved: ({ effects }) =>
+        void (effects?.legs[0] && board.show({ leg: effects.legs[0].id }).catch(error => board.fail(error))),
 });
 
 /**
@@ -75,15 +79,26 @@ export const addition = (board, title, statements) => ({
  */
 export function openNew(board, changes, selected, { line: clicked, time, isSeries }) {
     const last = time === undefined ? selected.at(-1) : undefined;
-    const line = last ? board.lineOf(last) : clicked ?? null;
+    const line = last ? board.lineOf(last) : (clicked ?? null);
     const before = last ?? (line && time !== undefined ? board.legsOf(line, time - FAR, time).at(-1) : undefined);
     const types = new Set([...board.airplanes.values()].map(it => it.type));
     const type = line?.type ?? before?.type ?? (types.size === 1 ? [...types][0] : null) ?? '';
-    if (!before) return openCreate(board, changes, { title: 'New leg', line, isSeries, leg: { type, day: localDay(time ?? board.span[0] + 2 * board.scale.perPixel) } });
-    const departure = Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before)) / STEP) * STEP;
+    if (!before)
+        return openCreate(board, changes, {
+            title: 'New leg',
+            line,
+            isSeries,
+            leg: { type, day: localDay(time ?? board.span[0] + 2 * board.scale.perPixel) },
+        });
+    const departure =
+        Math.ceil(Math.max(time ?? 0, before.arrival + minimumGroundTime(board, line, before)) / STEP) * STEP;
     const leg = { carrier: before.carrier, from: before.to, departure, type };
     const station = new Stations(board).of(before.to);
-    return openCreate(board, changes, { title: 'New leg', line, leg: { ...leg, day: dayOf(departure, offsetAt(station, departure)) } });
+    return openCreate(board, changes, {
+        title: 'New leg',
+        line,
+        leg: { ...leg, day: dayOf(departure, offsetAt(station, departure)) },
+    });
 }
 
 /**
@@ -97,7 +112,13 @@ export function openCopy(board, changes, legs, period) {
     const [source] = legs;
     if (!source) return null;
     if (legs.length > 1) return openCopySeveral(board, changes, legs);
-    return openCreate(board, changes, { title: `Copy ${routeName(source)}`, leg: source, source, day: shownDay(source) + 1, period });
+    return openCreate(board, changes, {
+        title: `Copy ${routeName(source)}`,
+        leg: source,
+        source,
+        day: shownDay(source) + 1,
+        period,
+    });
 }
 
 /**
@@ -105,7 +126,9 @@ export function openCopy(board, changes, legs, period) {
  * @param {Board} board @param {Line|null} line @param {{ to: string, type: string }} leg
  */
 function minimumTurn(board, line, leg) {
-    const fleet = line?.registration ? [] : [...board.airplanes.values()].filter(it => !leg.type || it.type === leg.type).map(it => it.minutes * MINUTE);
+    const fleet = line?.registration
+        ? []
+        : [...board.airplanes.values()].filter(it => !leg.type || it.type === leg.type).map(it => it.minutes * MINUTE);
     return Math.ceil(Math.max(minimumGroundTime(board, line, leg), ...fleet) / STEP) * STEP || DEFAULT_TURN;
 }
 
@@ -122,10 +145,23 @@ export function openReturn(board, changes, legs) {
     const departure = source.arrival + minimumTurn(board, line, source);
     const { carrier, type, service, from: to, to: from } = source;
     const leg = {
-        carrier, number: source.number + 1, type, service, from, to, departure, arrival: departure + source.arrival - source.departure,
+        carrier,
+        number: source.number + 1,
+        type,
+        service,
+        from,
+        to,
+        departure,
+        arrival: departure + source.arrival - source.departure,
         day: dayOf(departure, offsetAt(new Stations(board).of(from), departure)),
     };
-    return openCreate(board, changes, { title: `Return flight of ${routeName(source)}`, leg, source, line, rotation: source.rotation });
+    return openCreate(board, changes, {
+        title: `Return flight of ${routeName(source)}`,
+        leg,
+        source,
+        line,
+        rotation: source.rotation,
+    });
 }
 
 /** The choice of the aircraft for new legs. */
@@ -137,7 +173,9 @@ class Target {
     constructor(board, initial) {
         this.board = board;
         this.lines = allLines(board.schedule).filter(line => line.registration !== null || line.id === initial?.id);
-        const options = this.lines.map(line => /** @type {const} */ ([line.id, line.type ? `${nameOf(line)} · ${line.type}` : nameOf(line)]));
+        const options = this.lines.map(
+            line => /** @type {const} */ ([line.id, line.type ? `${nameOf(line)} · ${line.type}` : nameOf(line)]),
+        );
         const any = board.airplanes.size ? [/** @type {const} */ ([ANY, 'Any aircraft that fits'])] : [];
         this.select = selectInput('aircraft', [['', 'Unassigned'], ...any, ...options], initial?.id ?? '');
         this.element = field('Aircraft', this.select);
@@ -155,52 +193,18 @@ class Target {
      */
     async insert(legs, makesRoom = false) {
         if (legs.length >= READ_MAX) return 'This would add too many legs. Choose a shorter period.';
-        const { moves, creation } = placeOn(this.line, legs.map(leg => ({ ...leg, leg: { ...leg, id: '', isShared: false } })));
+        const { moves, creation } = placeOn(
+            this.line,
+            legs.map(leg => ({ ...leg, leg: { ...leg, id: '', isShared: false } })),
+        );
         const placed = await this.overlaps.resolve(makesRoom ? [] : moves);
         if (typeof placed === 'string') return placed;
         const stored = makesRoom ? moves : placed.moves;
-        return [...creation(stored), insertLegs(stored), ...this.select.value === ANY ? fitting(moves) : placed.after];
-    }
-}
-
-/** The optional return flight of a new leg. Its fields follow that leg until the user edits them. */
-class Return {
-    tick = tick('Add return flight', false, { name: 'return' });
-    flight = textInput('return_flight', '', { class: 'code' });
-    turn = textInput('return_turn', '');
-    block = textInput('return_block', '');
-    fields = fieldRow(field('Return flight', this.flight), field('Ground time before it', this.turn), field('Its block time', this.block));
-    /** @type {Set<EventTarget|null>} */
-    #edited = new Set();
-
-    constructor() {
-        this.fields.hidden = true;
-        this.fields.addEventListener('input', ({ target }) => this.#edited.add(target));
-        this.tick.input.addEventListener('input', () => (this.fields.hidden = !this.tick.input.checked));
-    }
-
-    /**
-     * Returns the return flights of legs, or a prompt.
-     * @template {NewLeg} T
-     * @param {T[]} legs @param {Stations} stations @param {number} minimum the ground time
-     */
-    of(legs, stations, minimum) {
-        const [first] = legs;
-        if (!first || !this.tick.input.checked) return [];
-        const defaults = [flightText({ carrier: first.carrier, number: first.number + 1 }), duration(minimum / MINUTE), duration((first.arrival - first.departure) / MINUTE)];
-        for (const [at, input] of [this.flight, this.turn, this.block].entries()) if (!this.#edited.has(input)) input.value = defaults[at] ?? '';
-        const flight = readFlight(this.flight);
-        const [turn, block] = [this.turn, this.block].map(({ value }) => {
-            const [, hours, minutes] = /^(?:(\d{1,2}):)?(\d{1,4})$/.exec(value.trim()) ?? [];
-            return (Number(hours ?? 0) * 60 + Number(minutes)) * MINUTE;
-        });
-        if (!flight) return 'Enter the number of the return flight, such as RB155.';
-        if (turn === undefined || Number.isNaN(turn) || !block) return 'Enter the ground time and the block time as 1:30, or in minutes.';
-        return legs.map(leg => {
-            const [departure, arrival] = [leg.arrival + turn, leg.arrival + turn + block];
-            const [departureOffset, arrivalOffset] = [offsetAt(stations.of(leg.to), departure), offsetAt(stations.of(leg.from), arrival)];
-            return { ...leg, ...flight, from: leg.to, to: leg.from, departure, arrival, departureOffset, arrivalOffset, day: dayOf(departure, departureOffset), sequence: 1 };
-        });
+        return [
+            ...creation(stored),
+            insertLegs(stored),
+            ...(this.select.value === ANY ? fitting(moves) : placed.after),
+        ];
     }
 }
 
@@ -214,10 +218,23 @@ class Return {
 function legOn(values, fields, day, lag) {
     const { std, sta: _, sequence, ...others } = values;
     const { departure, arrival } = fields.times(values, day);
-    const [departureOffset, arrivalOffset] = [offsetAt(fields.stations.of(values.from), departure), offsetAt(fields.stations.of(values.to), arrival)];
+    const [departureOffset, arrivalOffset] = [
+        offsetAt(fields.stations.of(values.from), departure),
+        offsetAt(fields.stations.of(values.to), arrival),
+    ];
     // A time in UTC refers to a UTC date, but the day of origin is local. A later leg's day offset counts from the day of origin.
-    const origin = std.isUtc && (std.days === null || (sequence ?? 1) === 1) ? dayOf(departure, departureOffset) - lag : day;
-    return { ...others, ...sequence ? { sequence } : {}, day: origin, departure, arrival, departureOffset, arrivalOffset, occurrence: day };
+    const origin =
+        std.isUtc && (std.days === null || (sequence ?? 1) === 1) ? dayOf(departure, departureOffset) - lag : day;
+    return {
+        ...others,
+        ...(sequence ? { sequence } : {}),
+        day: origin,
+        departure,
+        arrival,
+        departureOffset,
+        arrivalOffset,
+        occurrence: day,
+    };
 }
 
 /**
@@ -229,39 +246,68 @@ function legOn(values, fields, day, lag) {
 export function openCreate(board, changes, start) {
     const { source = null, day = shownDay(start.leg), next } = start;
     const date = dateInput('date', isoDay(day));
-    const scope = new Scope(board, source ? [source] : [], { purpose: 'add', preset: start.period, start: start.leg, date: field('Date', date) });
+    const scope = new Scope(board, source ? [source] : [], {
+        purpose: 'add',
+        preset: start.period,
+        start: start.leg,
+        date: field('Date', date),
+    });
     if (start.isSeries) scope.choose('series');
     const fields = new LegFields(board, start.leg, () => readDay((scope.isSeries ? scope.from : date).value) ?? day);
     scope.onConvert = days => fields.convert(days);
-    const [target, back] = [new Target(board, start.line), new Return()];
+    const [target, back] = [new Target(board, start.line), new ReturnFlight()];
     fields.elements.at(-1)?.append(target.element);
-    const delay = tick(`Delay ${next ? flightOf(next) : ''} as far as needed, and propagate the delay`, true, { name: 'delay' });
+    const delay = tick(`Delay ${next ? flightOf(next) : ''} as far as needed, and propagate the delay`, true, {
+        name: 'delay',
+    });
     const optional = next ? [delay.label] : source ? [] : [back.tick.label, back.fields];
-    return new Form(board, changes, start.title, [...fields.elements, ...optional, ...scope.elements, fields.hint, target.overlaps.element], async () => {
-        const values = fields.read();
-        if (typeof values === 'string') return values;
-        const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
-        if (typeof period === 'string') return period;
-        // A copy under the same flight number keeps its place in a through flight, and its operator.
-        const isSameFlight = source && flightOf(source) === `${values.carrier}${values.number}${values.suffix}`;
-        const [stored] = isSameFlight ? await readLegs(board, withIds([source.id])) : [];
-        const extras = stored ? { sequence: stored.sequence, variation: stored.variation, operator: stored.operator } : {};
-        const lag = source && (values.sequence ?? stored?.sequence ?? 1) > 1 ? dayOf(source.departure, source.departureOffset) - source.day : 0;
-        const { line } = target;
-        const rotation = typeof period === 'number' && line?.id === start.line?.id ? start.rotation ?? null : null;
-        const legs = (typeof period === 'number' ? [period] : daysOf(period)).map(it => ({ ...extras, ...legOn(values, fields, it, lag), rotation }));
-        if (legs.some(leg => leg.arrival <= leg.departure)) return fields.reversed;
-        const returns = back.of(legs, fields.stations, minimumTurn(board, line, values));
-        if (typeof returns === 'string') return returns;
-        delay.input.disabled = rotation === null;
-        const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values);
-        const isDelayed = next && rotation !== null && delay.input.checked && ready > next.departure;
-        const delays = isDelayed ? push(next, Math.ceil((ready - next.departure) / MINUTE)) : [];
-        const inserts = await target.insert([...legs, ...returns].sort((a, b) => a.departure - b.departure), delays.length > 0);
-        if (typeof inserts === 'string') return inserts;
-        const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
-        return addition(board, `${routeName(values)}${returns.length ? ' and its return' : ''} added${days}`, [...delays, ...inserts]);
-    }).open(start.notice);
+    return new Form(
+        board,
+        changes,
+        start.title,
+        [...fields.elements, ...optional, ...scope.elements, fields.hint, target.overlaps.element],
+        async () => {
+            const values = fields.read();
+            if (typeof values === 'string') return values;
+            const period = scope.isSeries ? await scope.period() : (readDay(date.value) ?? 'Enter the date.');
+            if (typeof period === 'string') return period;
+            // A copy under the same flight number keeps its place in a through flight, and its operator.
+            const isSameFlight = source && flightOf(source) === `${values.carrier}${values.number}${values.suffix}`;
+            const [stored] = isSameFlight ? await readLegs(board, withIds([source.id])) : [];
+            const extras = stored
+                ? { sequence: stored.sequence, variation: stored.variation, operator: stored.operator }
+                : {};
+            const lag =
+                source && (values.sequence ?? stored?.sequence ?? 1) > 1
+                    ? dayOf(source.departure, source.departureOffset) - source.day
+                    : 0;
+            const { line } = target;
+            const rotation =
+                typeof period === 'number' && line?.id === start.line?.id ? (start.rotation ?? null) : null;
+            const legs = (typeof period === 'number' ? [period] : daysOf(period)).map(it => ({
+                ...extras,
+                ...legOn(values, fields, it, lag),
+                rotation,
+            }));
+            if (legs.some(leg => leg.arrival <= leg.departure)) return fields.reversed;
+            const returns = back.of(legs, fields.stations, minimumTurn(board, line, values));
+            if (typeof returns === 'string') return returns;
+            delay.input.disabled = rotation === null;
+            const ready = (legs[0]?.arrival ?? 0) + minimumGroundTime(board, line, values);
+            const isDelayed = next && rotation !== null && delay.input.checked && ready > next.departure;
+            const delays = isDelayed ? push(next, Math.ceil((ready - next.departure) / MINUTE)) : [];
+            const inserts = await target.insert(
+                [...legs, ...returns].sort((a, b) => a.departure - b.departure),
+                delays.length > 0,
+            );
+            if (typeof inserts === 'string') return inserts;
+            const days = typeof period === 'number' ? ` on ${dayName(period)}` : `, ${periodName(period)}`;
+            return addition(board, `${routeName(values)}${returns.length ? ' and its return' : ''} added${days}`, [
+                ...delays,
+                ...inserts,
+            ]);
+        },
+    ).open(start.notice);
 }
 
 /**
@@ -277,24 +323,43 @@ function openCopySeveral(board, changes, legs) {
     const start = stations.repeated(earliest, length);
     const date = dateInput('date', isoDay(shownDay(start)));
     date.autofocus = true;
-    const [scope, target] = [new Scope(board, [], { purpose: 'add', start, date: field('First date of the copies', date) }), new Target(board, null)];
+    const [scope, target] = [
+        new Scope(board, [], { purpose: 'add', start, date: field('First date of the copies', date) }),
+        new Target(board, null),
+    ];
     const subject = make('p', { class: 'subject' });
     const zones = new ZoneFields(board);
-    return new Form(board, changes, `Copy ${selectionName(legs)}`, [subject, ...scope.elements, zones.element, target.element, target.overlaps.element], async () => {
-        const first = shownDay(earliest);
-        subject.textContent = `The selection starts on ${dayName(first, true)}. The copies keep their departure times.`;
-        const period = scope.isSeries ? await scope.period() : readDay(date.value) ?? 'Enter the date.';
-        if (typeof period === 'string') return period;
-        const days = typeof period === 'number' ? [period] : daysOf(period);
-        if (legs.length * days.length >= READ_MAX) return 'This would add too many legs. Select fewer legs or days.';
-        const missingZone = zones.ask(legs.flatMap(leg => [leg.from, leg.to]));
-        if (missingZone) return missingZone;
-        const sources = await readLegs(board, withIds(legs.map(leg => leg.id)));
-        if (sources.length < legs.length) return 'Some of these legs no longer exist.';
-        const firstLegs = new Map([...sources].reverse().map(leg => [flightKey(leg), leg]));
-        const copies = days.flatMap(day => sources.map(leg => ({ ...stations.repeated(leg, day - first, firstLegs.get(flightKey(leg))), occurrence: day })));
-        const statements = await target.insert(copies);
-        if (typeof statements === 'string') return statements;
-        return addition(board, `${selectionName(legs)} copied to ${typeof period === 'number' ? dayName(period) : periodName(period)}`, statements);
-    }).open();
+    return new Form(
+        board,
+        changes,
+        `Copy ${selectionName(legs)}`,
+        [subject, ...scope.elements, zones.element, target.element, target.overlaps.element],
+        async () => {
+            const first = shownDay(earliest);
+            subject.textContent = `The selection starts on ${dayName(first, true)}. The copies keep their departure times.`;
+            const period = scope.isSeries ? await scope.period() : (readDay(date.value) ?? 'Enter the date.');
+            if (typeof period === 'string') return period;
+            const days = typeof period === 'number' ? [period] : daysOf(period);
+            if (legs.length * days.length >= READ_MAX)
+                return 'This would add too many legs. Select fewer legs or days.';
+            const missingZone = zones.ask(legs.flatMap(leg => [leg.from, leg.to]));
+            if (missingZone) return missingZone;
+            const sources = await readLegs(board, withIds(legs.map(leg => leg.id)));
+            if (sources.length < legs.length) return 'Some of these legs no longer exist.';
+            const firstLegs = new Map([...sources].reverse().map(leg => [flightKey(leg), leg]));
+            const copies = days.flatMap(day =>
+                sources.map(leg => ({
+                    ...stations.repeated(leg, day - first, firstLegs.get(flightKey(leg))),
+                    occurrence: day,
+                })),
+            );
+            const statements = await target.insert(copies);
+            if (typeof statements === 'string') return statements;
+            return addition(
+                board,
+                `${selectionName(legs)} copied to ${typeof period === 'number' ? dayName(period) : periodName(period)}`,
+                statements,
+            );
+        },
+    ).open();
 }

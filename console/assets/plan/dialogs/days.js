@@ -10,7 +10,7 @@ import { fitting } from './repair.js';
 import { READ_MAX, insertLegs, readLegs } from './stored.js';
 import { Stations, offsetAt, shownDay } from './timing.js';
 
-/** @typedef {import('./series.js').Member} Member */
+/** @typedef {import('./series-legs.js').Member} Member */
 /** @typedef {import('./stored.js').StoredLeg} StoredLeg */
 
 /** The maximum number of gaps that the form names. */
@@ -19,7 +19,14 @@ const NAMED_MAX = 3;
 export class OperatingDays {
     #gaps = tick(' ', false, { name: 'fill_gaps' });
     #through = tick(' ', true, { name: 'whole_flight' });
-    #aircraft = selectInput('extension', [['open', 'Unassigned'], ['fit', 'Any aircraft that fits']], 'open');
+    #aircraft = selectInput(
+        'extension',
+        [
+            ['open', 'Unassigned'],
+            ['fit', 'Any aircraft that fits'],
+        ],
+        'open',
+    );
     #target = make('label', { class: 'tick' }, make('span'), this.#aircraft);
     elements = [this.#gaps.label, this.#through.label, this.#target];
 
@@ -31,33 +38,58 @@ export class OperatingDays {
 
     /**
      * Returns the statements that cancel legs, those that add legs, their airports and a warning about unfilled gaps, or a prompt.
-     * @param {import('./series.js').Selection} selection
+     * @param {import('./series-legs.js').Selection} selection
      * @param {StoredLeg} leg the leg that the form shows
      * @param {(copy: Member) => StoredLeg} edit applies the form's other fields to a new leg
      */
     async statements({ legs: kept, cancelled, added, gaps }, leg, edit) {
-        const named = gaps.slice(0, NAMED_MAX).map(it => dayName(it)).join(', ') + (gaps.length > NAMED_MAX ? ', …' : '');
-        offer(this.#gaps.label, gaps.length > 0, `Also add ${counted(gaps.length, 'date')} in gaps of the series (${named})`);
-        const days = [...added, ...this.#gaps.input.checked ? gaps : []];
+        const named =
+            gaps
+                .slice(0, NAMED_MAX)
+                .map(it => dayName(it))
+                .join(', ') + (gaps.length > NAMED_MAX ? ', …' : '');
+        offer(
+            this.#gaps.label,
+            gaps.length > 0,
+            `Also add ${counted(gaps.length, 'date')} in gaps of the series (${named})`,
+        );
+        const days = [...added, ...(this.#gaps.input.checked ? gaps : [])];
         const members = [...kept, ...cancelled];
-        const others = days.length || cancelled.length ? await this.#otherLegs(leg, [...members.map(it => it.day), ...days]) : [];
+        const others =
+            days.length || cancelled.length ? await this.#otherLegs(leg, [...members.map(it => it.day), ...days]) : [];
         if (others.length >= READ_MAX) return 'This flight has too many legs. Choose a shorter period.';
         const flights = days.map(day => this.#flightOn(day, leg, members, others));
-        const alsoCancelled = others.filter(it => cancelled.some(({ day, sequence }) => day === it.day && sequence !== it.sequence));
-        const alsoAdded = flights.flatMap(it => it.rest).filter(copy => !others.some(it => it.day === copy.day && it.from === copy.from));
+        const alsoCancelled = others.filter(it =>
+            cancelled.some(({ day, sequence }) => day === it.day && sequence !== it.sequence),
+        );
+        const alsoAdded = flights
+            .flatMap(it => it.rest)
+            .filter(copy => !others.some(it => it.day === copy.day && it.from === copy.from));
         const routes = [...new Set([...alsoCancelled, ...alsoAdded].map(it => `${it.from}–${it.to}`))];
-        offer(this.#through.label, routes.length > 0, `Cancel and add the same days for the rest of ${flightOf(leg)} (${routes.join(', ')})`);
+        offer(
+            this.#through.label,
+            routes.length > 0,
+            `Cancel and add the same days for the rest of ${flightOf(leg)} (${routes.join(', ')})`,
+        );
         const isWhole = this.#through.input.checked;
-        const legs = [...flights.map(it => edit(it.copy)), ...isWhole ? alsoAdded : []];
+        const legs = [...flights.map(it => edit(it.copy)), ...(isWhole ? alsoAdded : [])];
         this.#target.hidden = !legs.length;
         this.#target.firstElementChild?.replaceChildren(`Aircraft for ${counted(legs.length, 'new leg')}`);
-        const isNew = (/** @type {number} */ day) => members.every(it => !it.isSame || weekday(it.occurrence) !== weekday(day));
+        const isNew = (/** @type {number} */ day) =>
+            members.every(it => !it.isSame || weekday(it.occurrence) !== weekday(day));
         const skipped = this.#gaps.input.checked ? 0 : gaps.filter(isNew).length;
         return {
-            warning: skipped ? `The new weekdays get no leg on ${skipped} of their ${counted(skipped + added.filter(isNew).length, 'date')}, which are in gaps of the series. “Also add” fills all gaps.` : '',
+            warning: skipped
+                ? `The new weekdays get no leg on ${skipped} of their ${counted(skipped + added.filter(isNew).length, 'date')}, which are in gaps of the series. “Also add” fills all gaps.`
+                : '',
             airports: legs.flatMap(it => [it.from, it.to]),
-            cancellations: cancelled.length ? cancel([...cancelled, ...isWhole ? alsoCancelled : []]) : [],
-            additions: legs.length ? [insertLegs(legs), ...this.#aircraft.value === 'fit' ? fitting(legs.map(it => ({ ...it, leg: it }))) : []] : [],
+            cancellations: cancelled.length ? cancel([...cancelled, ...(isWhole ? alsoCancelled : [])]) : [],
+            additions: legs.length
+                ? [
+                      insertLegs(legs),
+                      ...(this.#aircraft.value === 'fit' ? fitting(legs.map(it => ({ ...it, leg: it }))) : []),
+                  ]
+                : [],
         };
     }
 
@@ -68,14 +100,19 @@ export class OperatingDays {
     #flightOn(day, leg, members, others) {
         const stations = new Stations(this.board);
         // A leg whose offset contradicts the time zone has another local time than its series.
-        const regular = members.filter(it => it.isSame && offsetAt(stations.of(it.from), it.departure) === it.departureOffset);
+        const regular = members.filter(
+            it => it.isSame && offsetAt(stations.of(it.from), it.departure) === it.departureOffset,
+        );
         const [near] = regular.sort((a, b) => Math.abs(a.occurrence - day) - Math.abs(b.occurrence - day));
-        const source = { ...near ?? leg, ...near?.initial, type: leg.type, service: leg.service };
+        const source = { ...(near ?? leg), ...near?.initial, type: leg.type, service: leg.service };
         const rest = others.filter(it => it.day === source.day && it.sequence !== source.sequence);
         const first = rest.find(it => it.sequence < source.sequence) ?? source;
         const repeat = (/** @type {StoredLeg} */ it) => stations.repeated(it, day - shownDay(source), first);
         const copy = repeat(source);
-        return { copy: { ...copy, occurrence: day, initial: copy, model: near?.model ?? leg, isSame: true }, rest: rest.map(repeat) };
+        return {
+            copy: { ...copy, occurrence: day, initial: copy, model: near?.model ?? leg, isSame: true },
+            rest: rest.map(repeat),
+        };
     }
 
     /**
@@ -83,9 +120,14 @@ export class OperatingDays {
      * @param {StoredLeg} leg @param {readonly number[]} days
      */
     #otherLegs(leg, days) {
-        const [from, to] = [Math.min(leg.day, ...days) - 1, Math.max(leg.day, ...days) + 1].map(it => quoted(isoDay(it)));
-        return readLegs(this.board, `carrier = ${quoted(leg.carrier)} AND flight_number = ${leg.number} AND suffix = ${quoted(leg.suffix)}
-            AND day_of_origin BETWEEN ${from} AND ${to} AND departure_airport <> ${quoted(leg.from)}`);
+        const [from, to] = [Math.min(leg.day, ...days) - 1, Math.max(leg.day, ...days) + 1].map(it =>
+            quoted(isoDay(it)),
+        );
+        return readLegs(
+            this.board,
+            `carrier = ${quoted(leg.carrier)} AND flight_number = ${leg.number} AND suffix = ${quoted(leg.suffix)}
+            AND day_of_origin BETWEEN ${from} AND ${to} AND departure_airport <> ${quoted(leg.from)}`,
+        );
     }
 }
 

@@ -33,11 +33,15 @@ export function showDialog(board, title, content) {
 export function showBeside(board, title, content) {
     const dialog = showDialog(board, title, content);
     dialog.classList.add('beside');
-    dialog.addEventListener('wheel', event => {
-        if (event.clientX >= dialog.getBoundingClientRect().left) return;
-        event.preventDefault();
-        board.surface.dispatchEvent(new WheelEvent('wheel', event));
-    }, { passive: false });
+    dialog.addEventListener(
+        'wheel',
+        event => {
+            if (event.clientX >= dialog.getBoundingClientRect().left) return;
+            event.preventDefault();
+            board.surface.dispatchEvent(new WheelEvent('wheel', event));
+        },
+        { passive: false },
+    );
     return dialog;
 }
 
@@ -51,6 +55,11 @@ export function showStatements(board, change) {
     const copy = button('Copy', () => void navigator.clipboard?.writeText(text).then(() => dialog.close()));
     // The clipboard API is available only on localhost and over TLS.
     copy.hidden = !navigator.clipboard;
-    const buttons = make('div', { class: 'buttons' }, copy, button('Close', () => dialog.close()));
+    const buttons = make(
+        'div',
+        { class: 'buttons' },
+        copy,
+        button('Close', () => dialog.close()),
+    );
     const dialog = showDialog(board, change.title, [make('pre', { tabindex: '0' }, text), buttons]);
 }

@@ -41,9 +41,13 @@ const FREE_NUMBER = `SELECT min(number) FROM generate_series(9001, 9999) number 
  */
 async function blockTime(board, from, to) {
     const rows = await board.remote.rows(ROUTES, [from, to]);
-    const blocks = new Map(rows.map(([origin, destination, seconds]) => [`${origin} ${destination}`, Number(seconds) * 1e6]));
+    const blocks = new Map(
+        rows.map(([origin, destination, seconds]) => [`${origin} ${destination}`, Number(seconds) * 1e6]),
+    );
     const known = blocks.get(`${from} ${to}`) ?? blocks.get(`${to} ${from}`);
-    const estimates = rows.map(([, via]) => Math.max(blocks.get(`${from} ${via}`) ?? Infinity, blocks.get(`${to} ${via}`) ?? Infinity));
+    const estimates = rows.map(([, via]) =>
+        Math.max(blocks.get(`${from} ${via}`) ?? Infinity, blocks.get(`${to} ${via}`) ?? Infinity),
+    );
     const estimate = Math.min(...estimates);
     return { block: known ?? (estimate < Infinity ? estimate : DEFAULT_BLOCK), isEstimate: known === undefined };
 }
@@ -60,19 +64,34 @@ async function blockTime(board, from, to) {
 async function plan(board, line, before, next, mayBeReady = false) {
     const [from, to] = [before.to, next.from];
     /** @param {string} code */
-    const minimumAt = code => minimumGroundTime(board, line, { to: code, type: code === from ? before.type : line?.type ?? before.type });
+    const minimumAt = code =>
+        minimumGroundTime(board, line, { to: code, type: code === from ? before.type : (line?.type ?? before.type) });
     const { block, isEstimate } = await blockTime(board, from, to);
     const [turned, latest] = [before.arrival + minimumAt(from), next.departure - block - minimumAt(to)];
     const earliest = mayBeReady ? Math.max(before.arrival, Math.min(turned, latest)) : turned;
     const slack = latest - earliest;
     const departure = Math.min(Math.ceil(earliest / STEP) * STEP, earliest + Math.max(0, slack));
     const stations = new Stations(board);
-    const [departureOffset, arrivalOffset] = [offsetAt(stations.of(from, before), departure), offsetAt(stations.of(to, next), departure + block)];
+    const [departureOffset, arrivalOffset] = [
+        offsetAt(stations.of(from, before), departure),
+        offsetAt(stations.of(to, next), departure + block),
+    ];
     const day = dayOf(departure, departureOffset);
     const [row] = await board.remote.rows(FREE_NUMBER, [before.carrier, day]);
     const leg = {
-        rotation: before.rotation, carrier: before.carrier, number: Number(row?.[0] ?? 9999), suffix: '', day, from, to, departure,
-        arrival: departure + block, departureOffset, arrivalOffset, type: line?.type ?? before.type, service: POSITIONING,
+        rotation: before.rotation,
+        carrier: before.carrier,
+        number: Number(row?.[0] ?? 9999),
+        suffix: '',
+        day,
+        from,
+        to,
+        departure,
+        arrival: departure + block,
+        departureOffset,
+        arrivalOffset,
+        type: line?.type ?? before.type,
+        service: POSITIONING,
     };
     return { leg, isEstimate, fits: slack >= 0 };
 }
@@ -100,14 +119,26 @@ export async function openFerry(board, changes, flight) {
     if (!free) return;
     try {
         // The nearest leg provides the carrier. An aircraft without legs takes it from any other.
-        const [near] = await readLegs(board, `id = coalesce((SELECT id FROM airplane_legs WHERE registration = ${quoted(registration)}
-            ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`);
+        const [near] = await readLegs(
+            board,
+            `id = coalesce((SELECT id FROM airplane_legs WHERE registration = ${quoted(registration)}
+            ORDER BY abs(extract(epoch FROM departure_time - ${instant(free.start)}::timestamptz)) LIMIT 1), (SELECT id FROM legs LIMIT 1))`,
+        );
         const line = allLines(board.schedule).find(it => it.registration === registration) ?? null;
-        const before = { to: from, arrival: free.start, type: line?.type ?? '', carrier: near?.carrier ?? '', rotation: null };
+        const before = {
+            to: from,
+            arrival: free.start,
+            type: line?.type ?? '',
+            carrier: near?.carrier ?? '',
+            rotation: null,
+        };
         const { leg, isEstimate, fits } = await plan(board, line, before, { from: to, departure: free.end }, true);
         const block = duration((leg.arrival - leg.departure) / MINUTE);
-        const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
-            : isEstimate ? estimateNotice(block) : '';
+        const notice = !fits
+            ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but ${registration} is free for only ${duration((free.end - free.start) / MINUTE)}.`
+            : isEstimate
+              ? estimateNotice(block)
+              : '';
         // The form determines the UTC offsets, and asks for a missing time zone.
         const { departureOffset: _departure, arrivalOffset: _arrival, ...initial } = leg;
         openCreate(board, changes, { title: 'Insert ferry flight', leg: initial, line, notice });
@@ -126,7 +157,9 @@ export async function openFerry(board, changes, flight) {
  */
 export async function insertFerry(board, changes, id, asks) {
     try {
-        const [violation] = await board.remote.rows('SELECT next_leg_id FROM continuity_violations WHERE leg_id = $1', [id]);
+        const [violation] = await board.remote.rows('SELECT next_leg_id FROM continuity_violations WHERE leg_id = $1', [
+            id,
+        ]);
         const legs = violation?.[0] ? await readLegs(board, withIds([id, violation[0]])) : [];
         const [before, next] = legs;
         if (!before || !next) return report(board, 'warning', 'There is no station mismatch after this leg.');
@@ -135,16 +168,37 @@ export async function insertFerry(board, changes, id, asks) {
         const block = duration((leg.arrival - leg.departure) / MINUTE);
         if (asks || !fits) {
             const gap = duration((next.departure - before.arrival) / MINUTE);
-            const notice = !fits ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but the next leg departs ${gap} after the arrival.`
-                : isEstimate ? estimateNotice(block) : '';
-            openCreate(board, changes, { title: 'Insert ferry flight', leg, line, rotation: before.rotation, notice, next });
+            const notice = !fits
+                ? `The ferry flight takes ${isEstimate ? 'about ' : ''}${block} plus ground times, but the next leg departs ${gap} after the arrival.`
+                : isEstimate
+                  ? estimateNotice(block)
+                  : '';
+            openCreate(board, changes, {
+                title: 'Insert ferry flight',
+                leg,
+                line,
+                rotation: before.rotation,
+                notice,
+                next,
+            });
             return;
         }
-        const [std, sta] = look.isLocal ? [clock(leg.departure, leg.departureOffset), clock(leg.arrival, leg.arrivalOffset)] : [clock(leg.departure), clock(leg.arrival)];
+        const [std, sta] = look.isLocal
+            ? [clock(leg.departure, leg.departureOffset), clock(leg.arrival, leg.arrivalOffset)]
+            : [clock(leg.departure), clock(leg.arrival)];
         const times = `${dayName(shownDay(leg))} ${std}–${sta} ${look.isLocal ? 'local' : 'UTC'}${isEstimate ? ' (estimated)' : ''}`;
-        const change = addition(board, `Ferry flight ${routeName(leg)} added on ${times}`, [hold(before), hold(next), insertLegs([leg])]);
+        const change = addition(board, `Ferry flight ${routeName(leg)} added on ${times}`, [
+            hold(before),
+            hold(next),
+            insertLegs([leg]),
+        ]);
         /** @param {import('../changes.js').Answer} answer */
-        const edit = ({ effects }) => void openEdit(board, changes, (effects?.legs ?? []).flatMap(it => board.leg(it.id) ?? []));
+        const edit = ({ effects }) =>
+            void openEdit(
+                board,
+                changes,
+                (effects?.legs ?? []).flatMap(it => board.leg(it.id) ?? []),
+            );
         await changes.make({ ...change, actions: [{ name: 'Edit', run: edit }] });
     } catch (error) {
         if (!(error instanceof ApiError)) throw error;

@@ -44,7 +44,8 @@ export const dateInput = (name, value) => make('input', { type: 'date', name, va
  * Returns the day of a date input's value, counted from 1970, or null. A year is incomplete while it is being typed.
  * @param {string} value
  */
-export const readDay = value => (/^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number.isNaN(Date.parse(value)) ? Date.parse(value) / 86400e3 : null);
+export const readDay = value =>
+    /^[1-9]\d{3}-\d\d-\d\d$/.test(value) && !Number.isNaN(Date.parse(value)) ? Date.parse(value) / 86400e3 : null;
 
 /**
  * Creates an input for a date with a time in `formZone`.
@@ -56,7 +57,8 @@ export function timeInput(name, time) {
 }
 
 /** @param {number} time */
-export const timeValue = time => (Number.isFinite(time) ? isoTime(time + formZone().offset(time) * MINUTE).slice(0, 16) : '');
+export const timeValue = time =>
+    Number.isFinite(time) ? isoTime(time + formZone().offset(time) * MINUTE).slice(0, 16) : '';
 
 /** A warning with a button that enters better values into fields. */
 export class Suggestion {
@@ -115,7 +117,14 @@ export function selectInput(name, options, value) {
  * @param {() => void} convert rewrites the form's fields in the new mode
  */
 export function modeInput(board, convert) {
-    const select = selectInput('time_mode', [['local', 'Local time'], ['utc', 'UTC']], look.isLocal ? 'local' : 'utc');
+    const select = selectInput(
+        'time_mode',
+        [
+            ['local', 'Local time'],
+            ['utc', 'UTC'],
+        ],
+        look.isLocal ? 'local' : 'utc',
+    );
     const follow = () => {
         if (look.isLocal === (select.value === 'local')) return;
         setMode(board, !look.isLocal);
@@ -143,11 +152,18 @@ export function tick(label, isChecked = false, attributes = {}) {
  */
 export function weekdayTicks(initial) {
     const ticks = WEEKDAYS.map((name, at) => tick(name, initial.includes(at + 1), { name: `day${at + 1}` }));
-    const element = make('fieldset', { class: 'weekdays' }, make('legend', {}, 'Days of operation'), ...ticks.map(it => it.label));
-    element.append(button('Daily', () => {
-        for (const { input } of ticks) input.checked = true;
-        element.dispatchEvent(new Event('input', { bubbles: true }));
-    }));
+    const element = make(
+        'fieldset',
+        { class: 'weekdays' },
+        make('legend', {}, 'Days of operation'),
+        ...ticks.map(it => it.label),
+    );
+    element.append(
+        button('Daily', () => {
+            for (const { input } of ticks) input.checked = true;
+            element.dispatchEvent(new Event('input', { bubbles: true }));
+        }),
+    );
     let [last, isRange] = [0, false];
     element.addEventListener('keydown', event => {
         if (event.key === '-') isRange = last > 0;
@@ -155,14 +171,20 @@ export function weekdayTicks(initial) {
         const chosen = ticks[number - 1];
         if (!chosen || event.ctrlKey || event.altKey || event.metaKey) return;
         event.preventDefault();
-        if (isRange) for (const { input } of ticks.slice(Math.min(last, number) - 1, Math.max(last, number))) input.checked = true;
+        if (isRange)
+            for (const { input } of ticks.slice(Math.min(last, number) - 1, Math.max(last, number)))
+                input.checked = true;
         else chosen.input.checked = !chosen.input.checked;
         [last, isRange] = [number, false];
         element.dispatchEvent(new Event('input', { bubbles: true }));
     });
     return {
         element,
-        get days() { return ticks.flatMap((it, at) => (it.input.checked ? [at + 1] : [])); },
-        set days(days) { for (const [at, { input }] of ticks.entries()) input.checked = days.includes(at + 1); },
+        get days() {
+            return ticks.flatMap((it, at) => (it.input.checked ? [at + 1] : []));
+        },
+        set days(days) {
+            for (const [at, { input }] of ticks.entries()) input.checked = days.includes(at + 1);
+        },
     };
 }

@@ -70,11 +70,25 @@ export class Form {
         this.title = title;
         this.read = read;
         this.options = options;
-        this.save = make('button', { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' }, options.save ?? 'Save');
+        this.save = make(
+            'button',
+            { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' },
+            options.save ?? 'Save',
+        );
         const statements = make('details', {}, make('summary', {}, 'SQL'), this.#sql);
         statements.hidden = !board.me?.superuser;
-        const buttons = make('div', { class: 'buttons' }, button('Close', () => this.close()), this.save);
-        this.form = make('form', { novalidate: '' }, make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements), buttons);
+        const buttons = make(
+            'div',
+            { class: 'buttons' },
+            button('Close', () => this.close()),
+            this.save,
+        );
+        this.form = make(
+            'form',
+            { novalidate: '' },
+            make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements),
+            buttons,
+        );
         this.form.addEventListener('submit', event => {
             event.preventDefault();
             this.#submit();
@@ -157,7 +171,8 @@ export class Form {
         const started = Date.now();
         this.#ticking = setInterval(() => {
             this.#summary.textContent = `Computing for ${Math.round((Date.now() - started) / 1000)} s. Closing the dialog stops it.`;
-            if (!this.#details.querySelector('progress')) this.#details.replaceChildren(make('progress', { 'aria-label': 'Computing' }));
+            if (!this.#details.querySelector('progress'))
+                this.#details.replaceChildren(make('progress', { 'aria-label': 'Computing' }));
         }, TICKS_EVERY);
         try {
             const change = await this.read();
@@ -165,16 +180,23 @@ export class Form {
             this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
             if (typeof change === 'string') return this.#show('prompt', change);
             const { scope, statements } = change;
-            const answer = await this.changes.preview({ ...change, statements: scope ? [...statements, readChecksum(scope)] : statements }, signal, true);
+            const answer = await this.changes.preview(
+                { ...change, statements: scope ? [...statements, readChecksum(scope)] : statements },
+                signal,
+                true,
+            );
             if (signal.aborted) return;
             const { effects } = answer;
-            if (!effects) return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
+            if (!effects)
+                return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
             // Equal counts do not imply equal times, because a shift also applies to a leg that another user has moved.
             const checks = scope ? [requireChecksum(scope, answer.results.at(-1)?.rows?.[0]?.[0] ?? '')] : [];
-            if (isChange(effects.counts)) this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
+            if (isChange(effects.counts))
+                this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
             this.#key = newId();
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
-            const warnings = answer.notices.filter(it => it.severity === 'WARNING')
+            const warnings = answer.notices
+                .filter(it => it.severity === 'WARNING')
                 .map(it => make('p', { class: 'notice' }, `${worded(it.message)}. ${it.detail?.split('\n')[0] ?? ''}`));
             if (change.warning) warnings.unshift(make('p', { class: 'notice' }, change.warning));
             const { drawn, counts } = effects;
@@ -187,8 +209,13 @@ export class Form {
             if (signal.aborted) return;
             if (!(error instanceof ApiError)) throw error;
             const remedies = this.options.remedies?.(error) ?? [];
-            const lines = [error.detail, remedies.length ? null : error.hint].flatMap(text => (text ? [make('p', {}, text)] : []));
-            this.#show('refused', this.options.refusals?.[error.sqlstate] ?? worded(error.message), [...lines, ...remedies]);
+            const lines = [error.detail, remedies.length ? null : error.hint].flatMap(text =>
+                text ? [make('p', {}, text)] : [],
+            );
+            this.#show('refused', this.options.refusals?.[error.sqlstate] ?? worded(error.message), [
+                ...lines,
+                ...remedies,
+            ]);
             if (mayBeSaved(error)) {
                 // An earlier Enter must not save after an outage of unknown length.
                 this.#isWanted = false;
@@ -230,12 +257,16 @@ export class Form {
         /** @param {ApiError} error */
         const onRefused = error => {
             isRetried = mayBeSaved(error);
-            notice = isRetried ? 'The server has not confirmed the change. Save it again: it is stored only once.' : `Nothing was saved: ${error.message}`;
+            notice = isRetried
+                ? 'The server has not confirmed the change. Save it again: it is stored only once.'
+                : `Nothing was saved: ${error.message}`;
             return false;
         };
         this.#setSaving(true);
         const onCommitted = (/** @type {Answer} */ answer) => this.close(answer.change);
-        await this.changes.make({ ...change, onOutdated, onRefused, onCommitted }, this.#key).finally(() => this.#setSaving(false));
+        await this.changes
+            .make({ ...change, onOutdated, onRefused, onCommitted }, this.#key)
+            .finally(() => this.#setSaving(false));
         if (!this.#dialog) return this.changes.layer.hide(this);
         // The dialog for a conflict has taken over.
         if (!notice) return this.close();
@@ -249,9 +280,10 @@ export class Form {
      */
     #setSaving(isSaving) {
         this.#isSaving = isSaving;
-        this.save.textContent = isSaving ? 'Saving…' : this.options.save ?? 'Save';
+        this.save.textContent = isSaving ? 'Saving…' : (this.options.save ?? 'Save');
         this.save.ariaDisabled = String(isSaving);
         if (isSaving) this.save.focus();
-        for (const it of this.form.querySelectorAll('.body, .buttons > :not([type=submit])')) it.toggleAttribute('inert', isSaving);
+        for (const it of this.form.querySelectorAll('.body, .buttons > :not([type=submit])'))
+            it.toggleAttribute('inert', isSaving);
     }
 }

@@ -19,12 +19,30 @@ const FLIGHT = /^([A-Z]{3}|[A-Z0-9]{2}|[A-Z0-9]{3}(?=\s))\s*(\d{1,4})\s*([A-Z]?)
 
 /** The service types of SSIM, with the most common ones first. */
 const SERVICE_TYPES = new Map([
-    ['J', 'Scheduled passenger'], ['P', 'Positioning (ferry)'], ['F', 'Scheduled cargo'], ['C', 'Passenger charter'],
-    ['G', 'Additional passenger'], ['A', 'Additional cargo'], ['B', 'Additional shuttle'], ['D', 'General aviation'],
-    ['E', 'Government'], ['H', 'Cargo charter'], ['K', 'Training'], ['L', 'Passenger and cargo charter'], ['M', 'Mail'],
-    ['I', 'Diplomatic'], ['N', 'Business aviation'],
-    ['O', 'Special charter'], ['Q', 'Passenger and cargo'], ['R', 'Additional passenger and cargo'], ['S', 'Shuttle'],
-    ['T', 'Technical test'], ['U', 'Surface, passenger'], ['V', 'Surface, cargo'], ['W', 'Military'], ['X', 'Technical stop'],
+    ['J', 'Scheduled passenger'],
+    ['P', 'Positioning (ferry)'],
+    ['F', 'Scheduled cargo'],
+    ['C', 'Passenger charter'],
+    ['G', 'Additional passenger'],
+    ['A', 'Additional cargo'],
+    ['B', 'Additional shuttle'],
+    ['D', 'General aviation'],
+    ['E', 'Government'],
+    ['H', 'Cargo charter'],
+    ['K', 'Training'],
+    ['L', 'Passenger and cargo charter'],
+    ['M', 'Mail'],
+    ['I', 'Diplomatic'],
+    ['N', 'Business aviation'],
+    ['O', 'Special charter'],
+    ['Q', 'Passenger and cargo'],
+    ['R', 'Additional passenger and cargo'],
+    ['S', 'Shuttle'],
+    ['T', 'Technical test'],
+    ['U', 'Surface, passenger'],
+    ['V', 'Surface, cargo'],
+    ['W', 'Military'],
+    ['X', 'Technical stop'],
 ]);
 
 /**
@@ -33,14 +51,19 @@ const SERVICE_TYPES = new Map([
  */
 export function serviceInput(value) {
     const options = [...SERVICE_TYPES].map(([letter, name]) => /** @type {const} */ ([letter, `${letter} · ${name}`]));
-    return selectInput('service_type', SERVICE_TYPES.has(value) ? options : [[value, value || 'Unchanged'], ...options], value);
+    return selectInput(
+        'service_type',
+        SERVICE_TYPES.has(value) ? options : [[value, value || 'Unchanged'], ...options],
+        value,
+    );
 }
 
 /**
  * Returns the prompt for an invalid aircraft type, or an empty string.
  * @param {string} type
  */
-export const typePrompt = type => (/^[A-Z0-9]{0,4}$/.test(type) ? '' : 'An aircraft type has up to four letters and digits, such as 320.');
+export const typePrompt = type =>
+    /^[A-Z0-9]{0,4}$/.test(type) ? '' : 'An aircraft type has up to four letters and digits, such as 320.';
 
 /** @param {HTMLInputElement} input */
 export const codeOf = input => input.value.trim().toUpperCase();
@@ -95,11 +118,20 @@ export class LegFields {
         this.blockTime = make('b', { 'data-block-time': '' });
         this.hint = make('p', { class: 'hint' });
         this.elements = [
-            fieldRow(field('Flight', this.flight), field('From', this.from), field('To', this.to),
-                field('STD', this.std), field('STA', this.sta)),
+            fieldRow(
+                field('Flight', this.flight),
+                field('From', this.from),
+                field('To', this.to),
+                field('STD', this.std),
+                field('STA', this.sta),
+            ),
             this.zones.element,
-            fieldRow(field('Aircraft type', this.type), field('Service type', this.service), field('Leg of the flight', this.sequence),
-                field('Block time', this.blockTime)),
+            fieldRow(
+                field('Aircraft type', this.type),
+                field('Service type', this.service),
+                field('Leg of the flight', this.sequence),
+                field('Block time', this.blockTime),
+            ),
         ];
         this.#nameMode();
         this.std.addEventListener('input', () => {
@@ -121,7 +153,9 @@ export class LegFields {
 
     /** Whether the input has another meaning than the initial STD. */
     get hasNewStd() {
-        return this.std.value.trim() !== this.#initial('departure') || (!this.isUtc && codeOf(this.from) !== this.leg.from);
+        return (
+            this.std.value.trim() !== this.#initial('departure') || (!this.isUtc && codeOf(this.from) !== this.leg.from)
+        );
     }
 
     /** Whether the user has edited the STA, or the STD that it follows. */
@@ -143,9 +177,13 @@ export class LegFields {
     times({ from, to, std, sta }, day, leg) {
         const origin = this.stations.of(from, leg);
         const departure = leg && day === shownDay(leg) && !this.hasNewStd ? leg.departure : instantOf(std, day, origin);
-        if (this.keepsBlockTime) return { departure, arrival: departure + (leg ? leg.arrival - leg.departure : this.#block ?? 0) };
+        if (this.keepsBlockTime)
+            return { departure, arrival: departure + (leg ? leg.arrival - leg.departure : (this.#block ?? 0)) };
         const first = instantOf(std, this.firstDate(), this.stations.of(from));
-        return { departure, arrival: departure + arrivalOf(sta, this.firstDate(), this.stations.of(to), first) - first };
+        return {
+            departure,
+            arrival: departure + arrivalOf(sta, this.firstDate(), this.stations.of(to), first) - first,
+        };
     }
 
     /**
@@ -156,16 +194,22 @@ export class LegFields {
      */
     timesInSeries(values, leg) {
         const { departure, arrival } = this.#planned(values, leg.initial, leg.model);
-        return { departure: this.hasNewStd ? departure : leg.departure, arrival: this.hasNewSta ? arrival : leg.arrival };
+        return {
+            departure: this.hasNewStd ? departure : leg.departure,
+            arrival: this.hasNewSta ? arrival : leg.arrival,
+        };
     }
 
     /** @param {Values} values @param {Leg} initial the leg when the form opened @param {Leg|null} model */
     #planned(values, initial, model) {
-        if (!model || (!this.isUtc && values.from !== model.from)) return this.times(values, shownDay(initial), initial);
+        if (!model || (!this.isUtc && values.from !== model.from))
+            return this.times(values, shownDay(initial), initial);
         const station = values.std.isUtc ? 0 : this.stations.of(model.from);
         const shift = instantOf(values.std, shownDay(model), offsetAt(station, model.departure)) - model.departure;
         const departure = this.hasNewStd ? shifted(initial.departure, shift, station) : initial.departure;
-        const block = this.keepsBlockTime ? blockOf(initial) : blockOf(initial) + blockOf(this.times(values, shownDay(model))) - blockOf(model);
+        const block = this.keepsBlockTime
+            ? blockOf(initial)
+            : blockOf(initial) + blockOf(this.times(values, shownDay(model))) - blockOf(model);
         return { departure, arrival: departure + block };
     }
 
@@ -178,7 +222,11 @@ export class LegFields {
         const [{ departure }, day] = [this.leg, shownDay(this.leg, !isUtc)];
         if (!std || std.days !== null || !this.isEdit || departure === undefined) return std;
         const station = std.isUtc ? 0 : this.stations.of(codeOf(this.from));
-        const moved = movedDeparture({ departure, departureOffset: offsetAt(station, departure) }, { at: std.minutes, isUtc: false }, null);
+        const moved = movedDeparture(
+            { departure, departureOffset: offsetAt(station, departure) },
+            { at: std.minutes, isUtc: false },
+            null,
+        );
         return { ...std, days: dayOf(moved, offsetAt(station, departure)) - day };
     }
 
@@ -192,7 +240,9 @@ export class LegFields {
         if (!flight) return 'Enter the airline code and the flight number, such as RB154.';
         if (![from, to].every(code => /^[A-Z]{3}$/.test(code))) return 'Enter both stations as three-letter codes.';
         // An edited leg has UTC offsets at its own airports.
-        const missingZone = this.zones.ask([from, to].filter(code => !this.isEdit || (code !== this.leg.from && code !== this.leg.to)));
+        const missingZone = this.zones.ask(
+            [from, to].filter(code => !this.isEdit || (code !== this.leg.from && code !== this.leg.to)),
+        );
         if (missingZone) return missingZone;
         this.#keepBlockTime();
         const [std, sta] = [this.#readStd(), readTime(this.sta.value, this.isUtc)];
@@ -201,13 +251,29 @@ export class LegFields {
         if (!/^\d{0,2}$/.test(this.sequence.value.trim())) return 'The legs of a flight are numbered from 1.';
         const assumed = [...new Set([from, to])].flatMap(code => {
             const offset = this.stations.of(code);
-            return typeof offset === 'number' ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`] : [];
+            return typeof offset === 'number'
+                ? [`UTC${offset > 0 ? '+' : ''}${offset ? duration(offset) : ''} at ${code}`]
+                : [];
         });
-        this.hint.textContent = assumed.length && !this.isUtc ? `No time zone is registered, so local time is the leg's own: ${assumed.join(' and ')}.` : '';
+        this.hint.textContent =
+            assumed.length && !this.isUtc
+                ? `No time zone is registered, so local time is the leg's own: ${assumed.join(' and ')}.`
+                : '';
         if (std.days && readTime(this.std.value, this.isUtc)?.days === null) {
-            this.hint.append(` The STD is on the day ${std.days > 0 ? 'after' : 'before'} the date shown. For the same day, enter ${this.std.value.trim()} +0.`);
+            this.hint.append(
+                ` The STD is on the day ${std.days > 0 ? 'after' : 'before'} the date shown. For the same day, enter ${this.std.value.trim()} +0.`,
+            );
         }
-        const values = { ...flight, from, to, type, service: this.service.value, std, sta, sequence: Number(this.sequence.value) || null };
+        const values = {
+            ...flight,
+            from,
+            to,
+            type,
+            service: this.service.value,
+            std,
+            sta,
+            sequence: Number(this.sequence.value) || null,
+        };
         const { departure, arrival } = this.times(values, this.firstDate());
         this.blockTime.textContent = duration((arrival - departure) / MINUTE);
         return values;
@@ -217,7 +283,9 @@ export class LegFields {
     #initial(end) {
         const time = this.leg[end];
         const code = end === 'departure' ? this.leg.from : this.leg.to;
-        return time === undefined ? '' : timeText(time, shownDay(this.leg), this.isUtc ? 0 : this.stations.of(code ?? ''));
+        return time === undefined
+            ? ''
+            : timeText(time, shownDay(this.leg), this.isUtc ? 0 : this.stations.of(code ?? ''));
     }
 
     /**
@@ -232,7 +300,10 @@ export class LegFields {
     #keepBlockTime() {
         const std = this.#readStd();
         if (!std || this.#block === null) return;
-        const text = this.#text(this.to, instantOf(std, this.firstDate(), this.stations.of(codeOf(this.from))) + this.#block);
+        const text = this.#text(
+            this.to,
+            instantOf(std, this.firstDate(), this.stations.of(codeOf(this.from))) + this.#block,
+        );
         // A preview can run just before the user types here, and must neither refill the field nor drop its selection.
         if (text === this.#followed) return;
         this.sta.value = this.#followed = text;
@@ -245,7 +316,10 @@ export class LegFields {
     }
 
     #nameMode() {
-        for (const input of [this.std, this.sta]) input.previousElementSibling?.replaceChildren(`${input.name.toUpperCase()} (${this.isUtc ? 'UTC' : 'local'})`);
+        for (const input of [this.std, this.sta])
+            input.previousElementSibling?.replaceChildren(
+                `${input.name.toUpperCase()} (${this.isUtc ? 'UTC' : 'local'})`,
+            );
     }
 
     /**
@@ -259,7 +333,11 @@ export class LegFields {
         if (!std || !this.leg.departure) return;
         const departure = instantOf(std, day, this.stations.of(codeOf(this.from)));
         this.std.value = this.#text(this.from, departure);
-        if (sta) this.sta.value = this.#followed = this.#text(this.to, arrivalOf(sta, day, this.stations.of(codeOf(this.to)), departure));
+        if (sta)
+            this.sta.value = this.#followed = this.#text(
+                this.to,
+                arrivalOf(sta, day, this.stations.of(codeOf(this.to)), departure),
+            );
     }
 }
 

@@ -34,10 +34,12 @@ const OFFERED_MAX = 8;
 function find(lines, text) {
     const wanted = text.trim().toLowerCase();
     if (!wanted) return null;
-    const names = lines.map(line => [line.registration, ...line.rotations.map(it => it.name)].map(it => it?.toLowerCase()));
+    const names = lines.map(line =>
+        [line.registration, ...line.rotations.map(it => it.name)].map(it => it?.toLowerCase()),
+    );
     const at = names.findIndex(it => it.includes(wanted));
     const near = at < 0 ? names.flatMap((it, index) => (it.some(name => name?.includes(wanted)) ? [index] : [])) : [at];
-    return near.length === 1 ? lines[near[0] ?? -1] ?? null : null;
+    return near.length === 1 ? (lines[near[0] ?? -1] ?? null) : null;
 }
 
 /**
@@ -50,12 +52,21 @@ function find(lines, text) {
 export function placeOn(line, moves) {
     const created = newId();
     return {
-        moves: moves.map(it => ({ ...it, rotation: line && (it.rotation ?? rotationFor(line, it.departure)?.id ?? created) })),
+        moves: moves.map(it => ({
+            ...it,
+            rotation: line && (it.rotation ?? rotationFor(line, it.departure)?.id ?? created),
+        })),
         /** @param {readonly { leg: Leg, rotation: string|null }[]} stored */
         creation: stored => {
             const first = stored.find(it => it.rotation === created)?.leg;
             // Use the same naming scheme as `chain_open_legs`.
-            return first ? newRotation(created, `${flightOf(first)} ${first.from} ${isoDay(first.day)}`, line?.registration ?? null) : [];
+            return first
+                ? newRotation(
+                      created,
+                      `${flightOf(first)} ${first.from} ${isoDay(first.day)}`,
+                      line?.registration ?? null,
+                  )
+                : [];
         },
     };
 }
@@ -68,7 +79,10 @@ async function seriesOn(scope, overlaps, line) {
     const selection = await scope.read();
     if (typeof selection === 'string') return selection;
     const others = selection.legs.filter(leg => line.rotations.every(it => it.id !== leg.rotation));
-    const { moves, creation } = placeOn(line, others.map(leg => ({ ...leg, leg, rotation: null })));
+    const { moves, creation } = placeOn(
+        line,
+        others.map(leg => ({ ...leg, leg, rotation: null })),
+    );
     const placed = await overlaps.resolve(moves);
     if (typeof placed === 'string') return placed;
     const statements = [...creation(placed.moves), ...place(placed.moves), ...placed.after];
@@ -87,34 +101,47 @@ export function openMove(board, changes, legs) {
     if (!first) return null;
     const lines = allLines(board.schedule);
     const hand = new Hand(board, whole, first);
-    const names = make('datalist', { id: 'planning-lines' }, ...lines.map(line => make('option', { value: nameOf(line) })));
+    const names = make(
+        'datalist',
+        { id: 'planning-lines' },
+        ...lines.map(line => make('option', { value: nameOf(line) })),
+    );
     const input = textInput('aircraft', '', { list: 'planning-lines', autofocus: '' });
     const offers = make('p', { class: 'offers' }, 'Looking for available aircraft…');
-    fittingLines(board, hand, lines).then(({ fitting, free }) => {
-        const found = fitting.length ? fitting : free;
-        const buttons = found.slice(0, OFFERED_MAX).map(line => button(nameOf(line), () => {
-            input.value = nameOf(line);
-            input.focus();
-            form.changed();
-        }));
-        const more = found.length > OFFERED_MAX ? [`and ${found.length - OFFERED_MAX} more`] : [];
-        const said = fitting.length ? 'Available:' : free.length ? 'Available, but with a violation:' : 'No aircraft of this type is available.';
-        offers.replaceChildren(said, ...buttons, ...more);
-    }, () => offers.remove());
+    fittingLines(board, hand, lines).then(
+        ({ fitting, free }) => {
+            const found = fitting.length ? fitting : free;
+            const buttons = found.slice(0, OFFERED_MAX).map(line =>
+                button(nameOf(line), () => {
+                    input.value = nameOf(line);
+                    input.focus();
+                    form.changed();
+                }),
+            );
+            const more = found.length > OFFERED_MAX ? [`and ${found.length - OFFERED_MAX} more`] : [];
+            const said = fitting.length
+                ? 'Available:'
+                : free.length
+                  ? 'Available, but with a violation:'
+                  : 'No aircraft of this type is available.';
+            offers.replaceChildren(said, ...buttons, ...more);
+        },
+        () => offers.remove(),
+    );
     const behind = tick('and all following legs of this aircraft');
     const [scope, overlaps] = [new Scope(board, whole), new Overlaps(board)];
     /** @type {Node[]} */
-    const fields = [
-        scope.subject,
-        field('Aircraft', input, 'A registration or a rotation name'), names,
-    ];
+    const fields = [scope.subject, field('Aircraft', input, 'A registration or a rotation name'), names];
     fields.push(offers, ...scope.elements, overlaps.element);
     if (first.rotation !== null) fields.push(behind.label);
     const form = new Form(board, changes, 'Assign to aircraft', fields, () => {
         behind.label.hidden = scope.isSeries;
         if (!scope.isSeries) overlaps.element.hidden = true;
         const line = find(lines, input.value);
-        if (!line) return input.value.trim() ? 'This name does not identify exactly one aircraft or rotation.' : 'Choose an aircraft.';
+        if (!line)
+            return input.value.trim()
+                ? 'This name does not identify exactly one aircraft or rotation.'
+                : 'Choose an aircraft.';
         const shown = board.lines.find(it => it.id === line.id) ?? line;
         if (scope.isSeries) return seriesOn(scope, overlaps, shown);
         if (behind.input.checked && first.rotation !== null) return fromHere(board, first, shown);
@@ -157,9 +184,18 @@ export function openSwap(board, changes, legs) {
         const line = board.lineOf(leg);
         if (line && !firsts.has(line)) firsts.set(line, leg);
     }
-    const [one, two] = [...firsts].map(([line, leg]) => ({ line, leg, registration: line.registration, later: laterRotations(board, leg) }));
+    const [one, two] = [...firsts].map(([line, leg]) => ({
+        line,
+        leg,
+        registration: line.registration,
+        later: laterRotations(board, leg),
+    }));
     if (!one || !two || firsts.size !== 2) {
-        report(board, 'warning', 'Select one leg in each of two rows (Ctrl+click). The aircraft swap from those legs onward.');
+        report(
+            board,
+            'warning',
+            'Select one leg in each of two rows (Ctrl+click). The aircraft swap from those legs onward.',
+        );
         return null;
     }
     // Later rotations are swapped only if both lines have an aircraft.
@@ -167,21 +203,40 @@ export function openSwap(board, changes, legs) {
     const from = [one, two].map(it => `${nameOf(it.line)} starting with ${nameOfLeg(it.leg)}`);
     const title = `${nameOf(one.line)} and ${nameOf(two.line)} swapped from ${dayName(shownDay(one.leg))}`;
     const until = dateInput('until', '');
-    const fields = [...from.map(it => make('p', { class: 'subject' }, it)), field('Last day (optional)', until, `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date.`)];
+    const fields = [
+        ...from.map(it => make('p', { class: 'subject' }, it)),
+        field(
+            'Last day (optional)',
+            until,
+            `The aircraft return to their own legs after the flights that start on this ${look.isLocal ? 'local' : 'UTC'} date.`,
+        ),
+    ];
     return new Form(board, changes, 'Swap aircraft', fields, async () => {
         if (!until.value && !until.validity.badInput) return { title, statements: swap(one, two), moves: [] };
         const last = readDay(until.value);
         if (last === null) return 'Complete the last day, or clear it.';
         if (last < Math.max(shownDay(one.leg), shownDay(two.leg))) return 'The swap ends before it starts.';
         const moves = [];
-        for (const [side, other] of /** @type {const} */ ([[one, two], [two, one]])) {
+        for (const [side, other] of /** @type {const} */ ([
+            [one, two],
+            [two, one],
+        ])) {
             const rotations = [side.leg.rotation ?? '', ...side.later].map(quoted).join(', ');
-            const read = await readLegs(board, `rotation_id IN (${rotations}) AND departure_time >= ${instant(side.leg.departure)} AND day_of_origin <= ${quoted(isoDay(last + 1))}`);
+            const read = await readLegs(
+                board,
+                `rotation_id IN (${rotations}) AND departure_time >= ${instant(side.leg.departure)} AND day_of_origin <= ${quoted(isoDay(last + 1))}`,
+            );
             if (read.length >= READ_MAX) return 'The swap has too many legs. Choose an earlier last day.';
-            const rotationAt = (/** @type {number} */ time) => (other.later.length ? rotationFor(other.line, Math.max(time, other.leg.departure))?.id : null) ?? other.leg.rotation;
+            const rotationAt = (/** @type {number} */ time) =>
+                (other.later.length ? rotationFor(other.line, Math.max(time, other.leg.departure))?.id : null) ??
+                other.leg.rotation;
             // The legs of a through flight stay together.
             const flights = new Set(read.filter(leg => shownDay(leg) <= last).map(flightKey));
-            moves.push(...read.filter(leg => flights.has(flightKey(leg))).map(leg => ({ ...leg, leg, rotation: rotationAt(leg.departure) })));
+            moves.push(
+                ...read
+                    .filter(leg => flights.has(flightKey(leg)))
+                    .map(leg => ({ ...leg, leg, rotation: rotationAt(leg.departure) })),
+            );
         }
         return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [] };
     }).open();

@@ -6,7 +6,18 @@ import { DAILY, readPeriod } from './calendar.js';
 import { readLegs, withIds } from './stored.js';
 
 /** The actions that open a dialog. */
-const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'allocate', 'ferry', 'build', 'fit']);
+const NAMES = /** @type {const} */ ([
+    'new',
+    'edit',
+    'copy',
+    'retime',
+    'cancel',
+    'assign',
+    'allocate',
+    'ferry',
+    'build',
+    'fit',
+]);
 
 /**
  * Returns to the Flights page when the next form closes. The page then confirms a saved change.
@@ -14,12 +25,16 @@ const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 
  * @param {string} back the page's address. Only its query is used, so that a link cannot lead to another site.
  */
 function returnToFlights(board, back) {
-    board.addEventListener('form-closed', event => {
-        const query = new URLSearchParams(back.split('?')[1]);
-        const change = /** @type {CustomEvent<string|null>} */ (event).detail;
-        if (change) query.set('saved', change);
-        location.replace(`${BASE}/flights${String(query) ? '?' : ''}${query}`);
-    }, { once: true });
+    board.addEventListener(
+        'form-closed',
+        event => {
+            const query = new URLSearchParams(back.split('?')[1]);
+            const change = /** @type {CustomEvent<string|null>} */ (event).detail;
+            if (change) query.set('saved', change);
+            location.replace(`${BASE}/flights${String(query) ? '?' : ''}${query}`);
+        },
+        { once: true },
+    );
 }
 
 /**
@@ -32,13 +47,28 @@ export async function followLink(board, actions, query) {
     if (!name) return report(board, 'error', `The link names an unknown action, “${query.get('do')}”.`);
     const [from = '', to = ''] = query.get('period')?.split('/') ?? [];
     const days = query.get('days');
-    const period = query.has('period') ? readPeriod(from, to, DAILY.filter(day => !days || days.includes(String(day))), query.get('rate') === '2' ? 2 : 1) : null;
+    const period = query.has('period')
+        ? readPeriod(
+              from,
+              to,
+              DAILY.filter(day => !days || days.includes(String(day))),
+              query.get('rate') === '2' ? 2 : 1,
+          )
+        : null;
     if (typeof period === 'string') return report(board, 'error', `The link has an invalid period. ${period}`);
     const leg = query.get('leg');
     // The board does not show a leg that another carrier operates.
-    const legs = leg && !board.leg(leg) && name !== 'ferry' ? await readLegs(board, withIds([leg])).catch(() => []) : null;
+    const legs =
+        leg && !board.leg(leg) && name !== 'ferry' ? await readLegs(board, withIds([leg])).catch(() => []) : null;
     if (legs?.length === 0) return report(board, 'error', 'The linked leg no longer exists.');
     const back = query.get('back');
     if (back) returnToFlights(board, back);
-    actions[name].run({ period, rotation: query.get('rotation'), asks: true, isSeries: query.has('series'), ...legs ? { legs } : {}, ...leg ? { arrival: leg } : {} });
+    actions[name].run({
+        period,
+        rotation: query.get('rotation'),
+        asks: true,
+        isSeries: query.has('series'),
+        ...(legs ? { legs } : {}),
+        ...(leg ? { arrival: leg } : {}),
+    });
 }

@@ -26,12 +26,22 @@ import { shownDay, shownOffset } from './timing.js';
  */
 async function find(board, moves) {
     const rows = moves.flatMap(({ rotation, departure, arrival }, at) =>
-        (rotation ? [`(${at}, uuid ${quoted(rotation)}, timestamptz ${instant(departure)}, timestamptz ${instant(arrival)})`] : []));
-    const found = rows.length ? await board.remote.rows(`SELECT move, carrier || flight_number || suffix, departure_airport || '–' || arrival_airport
+        rotation
+            ? [`(${at}, uuid ${quoted(rotation)}, timestamptz ${instant(departure)}, timestamptz ${instant(arrival)})`]
+            : [],
+    );
+    const found = rows.length
+        ? await board.remote.rows(
+              `SELECT move, carrier || flight_number || suffix, departure_airport || '–' || arrival_airport
         FROM (VALUES ${rows.join(', ')}) AS moved (move, rotation, departure, arrival)
         JOIN legs ON rotation_id = rotation AND departure_time < arrival AND arrival_time > departure
-        WHERE id <> ALL ($1::uuid[]) ORDER BY move, departure_time`, [moves.flatMap(it => it.leg.id || [])]) : [];
-    return found.flatMap(([at, flight, route]) => [moves[Number(at)] ?? []].flat().map(move => ({ move, other: `${flight} ${route}` })));
+        WHERE id <> ALL ($1::uuid[]) ORDER BY move, departure_time`,
+              [moves.flatMap(it => it.leg.id || [])],
+          )
+        : [];
+    return found.flatMap(([at, flight, route]) =>
+        [moves[Number(at)] ?? []].flat().map(move => ({ move, other: `${flight} ${route}` })),
+    );
 }
 
 export class Overlaps {
@@ -39,8 +49,12 @@ export class Overlaps {
     #unassign = tick('Leave these dates unassigned', false, { type: 'radio', name: 'overlaps', value: 'unassign' });
     #delay = tick('Propagate the delay', false, { type: 'radio', name: 'overlaps', value: 'delay' });
     #refit = tick('Refit them onto any aircraft', false, { type: 'radio', name: 'overlaps', value: 'refit' });
-    element = make('div', { class: 'overlaps', hidden: '' }, this.#list,
-        make('fieldset', { 'aria-label': 'Overlaps' }, this.#unassign.label, this.#delay.label, this.#refit.label));
+    element = make(
+        'div',
+        { class: 'overlaps', hidden: '' },
+        this.#list,
+        make('fieldset', { 'aria-label': 'Overlaps' }, this.#unassign.label, this.#delay.label, this.#refit.label),
+    );
 
     /** @param {Board} board */
     constructor(board) {
@@ -58,19 +72,37 @@ export class Overlaps {
         const found = await find(this.board, moves);
         this.element.hidden = !found.length;
         if (!found.length) return { moves: [...moves], after: [] };
-        this.#list.replaceChildren(table('Overlaps', ['Date', 'Flight', `New STD (${isUtc ? 'UTC' : 'local'})`, 'Overlaps'], found.map(({ move: { leg, departure }, other }) =>
-            [dayName(shownDay({ ...leg, departure })), flightOf(leg), clock(departure, shownOffset(this.board, isUtc, leg.from, departure, leg.departureOffset)), other])));
+        this.#list.replaceChildren(
+            table(
+                'Overlaps',
+                ['Date', 'Flight', `New STD (${isUtc ? 'UTC' : 'local'})`, 'Overlaps'],
+                found.map(({ move: { leg, departure }, other }) => [
+                    dayName(shownDay({ ...leg, departure })),
+                    flightOf(leg),
+                    clock(departure, shownOffset(this.board, isUtc, leg.from, departure, leg.departureOffset)),
+                    other,
+                ]),
+            ),
+        );
         const dates = new Set(found.map(it => it.move.occurrence));
         const blocked = moves.filter(it => dates.has(it.occurrence));
-        const isDelay = blocked.every(({ leg, departure, arrival, rotation }) =>
-            leg.id && rotation === leg.rotation && departure > leg.departure && departure - leg.departure === arrival - leg.arrival);
+        const isDelay = blocked.every(
+            ({ leg, departure, arrival, rotation }) =>
+                leg.id &&
+                rotation === leg.rotation &&
+                departure > leg.departure &&
+                departure - leg.departure === arrival - leg.arrival,
+        );
         this.#delay.input.disabled = !isDelay;
         if (isDelay && this.#delay.input.checked) {
             // Later legs go first, so that a leg does not push one that is about to move anyway.
-            const after = [...blocked].reverse().map(({ leg, departure }) => delay(leg.id, (departure - leg.departure) / MINUTE));
+            const after = [...blocked]
+                .reverse()
+                .map(({ leg, departure }) => delay(leg.id, (departure - leg.departure) / MINUTE));
             return { moves: moves.filter(it => !dates.has(it.occurrence)), after };
         }
-        if (!this.#unassign.input.checked && !this.#refit.input.checked) return `Legs would overlap on ${counted(dates.size, 'date')}. Choose how to make room.`;
+        if (!this.#unassign.input.checked && !this.#refit.input.checked)
+            return `Legs would overlap on ${counted(dates.size, 'date')}. Choose how to make room.`;
         const after = this.#refit.input.checked ? fitting(blocked) : [];
         return { moves: moves.map(it => (dates.has(it.occurrence) ? { ...it, rotation: null } : it)), after };
     }

@@ -25,7 +25,9 @@ import { Form } from './form.js';
 export function newPeriod(board, leg, { line, time }, length) {
     const registration = (line ?? (leg && board.lineOf(leg)))?.registration ?? [...board.airplanes.keys()][0];
     if (!registration) {
-        report(board, 'warning', 'The fleet has no aircraft yet.', [{ name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) }]);
+        report(board, 'warning', 'The fleet has no aircraft yet.', [
+            { name: 'Open Fleet', run: () => location.assign(`${BASE}/data/airplanes`) },
+        ]);
         return null;
     }
     const start = time === undefined && leg ? leg.departure : Math.round((time ?? board.span[0] + HOUR) / HOUR) * HOUR;
@@ -38,14 +40,20 @@ export function newPeriod(board, leg, { line, time }, length) {
  * @param {Period} period
  */
 export function periodFields(board, period) {
-    const names = [...board.airplanes].map(([name, { type }]) => /** @type {const} */ ([name, `${name} · ${type ?? 'no type'}`]));
+    const names = [...board.airplanes].map(
+        ([name, { type }]) => /** @type {const} */ ([name, `${name} · ${type ?? 'no type'}`]),
+    );
     const aircraft = selectInput('aircraft', names, period.registration);
     const [start, end] = [timeInput('start', period.start), timeInput('end', period.end)];
     const airport = textInput('airport', period.airport ?? '', { class: 'code', maxlength: '3', placeholder: 'Any' });
     const description = textInput('description', period.description ?? '');
     return {
         elements: [
-            fieldRow(field('Aircraft', aircraft), field(`Start (${formZone().name})`, start), field(`End (${formZone().name})`, end)),
+            fieldRow(
+                field('Aircraft', aircraft),
+                field(`Start (${formZone().name})`, start),
+                field(`End (${formZone().name})`, end),
+            ),
             fieldRow(field('Airport (optional)', airport), field('Description (optional)', description)),
         ],
         /** @returns {Period|string} */
@@ -55,7 +63,14 @@ export function periodFields(board, period) {
             if (from === null || to === null) return 'Complete the start and the end.';
             if (to <= from) return 'The end must be later than the start.';
             if (!/^(?:[A-Z0-9]{3})?$/.test(code)) return 'An airport code has three letters.';
-            return { ...period, registration: aircraft.value, start: from, end: to, airport: code || null, description: description.value.trim() || null };
+            return {
+                ...period,
+                registration: aircraft.value,
+                start: from,
+                end: to,
+                airport: code || null,
+                description: description.value.trim() || null,
+            };
         },
     };
 }
@@ -80,7 +95,9 @@ export function openPeriod(board, changes, leg, context) {
     const form = new Form(board, changes, before ? 'Maintenance period' : 'New maintenance period', elements, () => {
         const after = read();
         if (typeof after === 'string') return after;
-        return before && JSON.stringify(after) === JSON.stringify(before) ? 'Change a field, or delete the period.' : periodChange(before, after);
+        return before && JSON.stringify(after) === JSON.stringify(before)
+            ? 'Change a field, or delete the period.'
+            : periodChange(before, after);
     });
     if (before) form.save.parentElement?.prepend(remove);
     form.open();

@@ -23,19 +23,28 @@ const NAMED_MAX = 4;
  */
 export function table(name, headings, rows, total = rows.length) {
     const styles = headings.map(it => ({ class: it.startsWith('#') ? 'number' : '' }));
-    const head = make('tr', {}, ...headings.map((it, at) => make('th', { scope: 'col', ...styles[at] }, it.replace('#', ''))));
+    const head = make(
+        'tr',
+        {},
+        ...headings.map((it, at) => make('th', { scope: 'col', ...styles[at] }, it.replace('#', ''))),
+    );
     const body = rows.map(row => make('tr', {}, ...row.map((cell, at) => make('td', styles[at], cell))));
     const rest = `and ${(total - rows.length).toLocaleString('en')} more`;
-    if (total > rows.length) body.push(make('tr', {}, make('td', { colspan: String(headings.length), class: 'quiet' }, rest)));
-    return make('div', { class: 'listing', tabindex: '0', role: 'region', 'aria-label': name },
-        make('table', {}, make('thead', {}, head), make('tbody', {}, ...body)));
+    if (total > rows.length)
+        body.push(make('tr', {}, make('td', { colspan: String(headings.length), class: 'quiet' }, rest)));
+    return make(
+        'div',
+        { class: 'listing', tabindex: '0', role: 'region', 'aria-label': name },
+        make('table', {}, make('thead', {}, head), make('tbody', {}, ...body)),
+    );
 }
 
 /**
  * Lists the facts of a change.
  * @param {Effects} effects
  */
-export const factsOf = ({ facts }) => make('ul', { class: 'effects' }, ...facts.map(it => make('li', { class: it.is_loss ? 'loss' : '' }, it.text)));
+export const factsOf = ({ facts }) =>
+    make('ul', { class: 'effects' }, ...facts.map(it => make('li', { class: it.is_loss ? 'loss' : '' }, it.text)));
 
 /**
  * Lists the new violations and type mismatches. Violations that differ only in their dates share a line.
@@ -50,15 +59,21 @@ export function warningsOf({ counts, violations, mismatches }) {
         groups.set(key, { ...group, count: group.count + 1, days: group.days.add(violation.days[0]) });
     }
     const named = [...groups.values()].slice(0, NAMED_MAX);
-    const items = named.map(({ text, days }) => make('li', {}, days.size > 1 ? `${text} (and ${counted(days.size - 1, 'other day')})` : text));
+    const items = named.map(({ text, days }) =>
+        make('li', {}, days.size > 1 ? `${text} (and ${counted(days.size - 1, 'other day')})` : text),
+    );
     const rest = sumOf(counts.violations.new) - named.reduce((sum, it) => sum + it.count, 0);
     if (rest > 0) items.push(make('li', {}, `and ${counted(rest, 'more violation')}`));
     const types = mismatches.slice(0, NAMED_MAX);
     const others = counts.legs.mismatched - types.reduce((sum, it) => sum + it.legs, 0);
-    const warning = [...types.map(mismatchOf), ...others > 0 ? [`and ${counted(others, 'more leg')}`] : []].join('. ');
+    const warning = [...types.map(mismatchOf), ...(others > 0 ? [`and ${counted(others, 'more leg')}`] : [])].join(
+        '. ',
+    );
     return [
-        ...items.length ? [make('ul', { class: 'violations' }, ...items)] : [],
-        ...warning ? [make('p', { class: 'notice mismatch' }, `${warning}. This is a warning, not a violation.`)] : [],
+        ...(items.length ? [make('ul', { class: 'violations' }, ...items)] : []),
+        ...(warning
+            ? [make('p', { class: 'notice mismatch' }, `${warning}. This is a warning, not a violation.`)]
+            : []),
     ];
 }
 
@@ -86,7 +101,11 @@ export function legSection(board, title, legs, total) {
     /** @type {(leg: LegState, end: 0|1) => string} */
     const timeOn = (leg, end) => {
         const time = timeOf(end ? leg.arrival : leg.departure);
-        return timeText(time, dateOf(leg), shownOffset(board, !look.isLocal, end ? leg.to : leg.from, time, Number(leg.offsets[end])));
+        return timeText(
+            time,
+            dateOf(leg),
+            shownOffset(board, !look.isLocal, end ? leg.to : leg.from, time, Number(leg.offsets[end])),
+        );
     };
     const mode = look.isLocal ? 'local' : 'UTC';
     /** @type {[name: string, text: (leg: LegState) => string, isShownOnlyIfChanged?: boolean][]} */
@@ -98,19 +117,38 @@ export function legSection(board, title, legs, total) {
         [`STA (${mode})`, leg => timeOn(leg, 1)],
         ['Type', leg => leg.aircraft_type || 'none', true],
         ['Service', leg => leg.service_type, true],
-        ['Aircraft', leg => leg.aircraft.map(it => it.registration).join(', ') || (leg.rotation ? 'no aircraft' : 'unassigned')],
+        [
+            'Aircraft',
+            leg => leg.aircraft.map(it => it.registration).join(', ') || (leg.rotation ? 'no aircraft' : 'unassigned'),
+        ],
     ];
-    const columns = all.filter(([, text, isOptional]) => !isOptional || legs.some(({ before, after }) => before && after && text(before) !== text(after)));
-    const rows = legs.map(({ before, after }) => columns.map(([, text]) => transition(before && text(before), after && text(after))));
+    const columns = all.filter(
+        ([, text, isOptional]) =>
+            !isOptional || legs.some(({ before, after }) => before && after && text(before) !== text(after)),
+    );
+    const rows = legs.map(({ before, after }) =>
+        columns.map(([, text]) => transition(before && text(before), after && text(after))),
+    );
     const heading = make('h3', { class: legs.every(it => it.loss || it.before?.has_departed) ? 'warned' : '' }, title);
-    return total ? [heading, table(title, columns.map(([name]) => name), rows, total)] : [];
+    return total
+        ? [
+              heading,
+              table(
+                  title,
+                  columns.map(([name]) => name),
+                  rows,
+                  total,
+              ),
+          ]
+        : [];
 }
 
 /**
  * Returns the listed legs of one table.
  * @param {Effects['legs']} legs @param {import('../effects.js').ChangedLeg['loss']} loss @param {boolean} hasDeparted
  */
-const legsWith = (legs, loss, hasDeparted) => legs.filter(it => it.loss === loss && Boolean(it.before?.has_departed) === hasDeparted);
+const legsWith = (legs, loss, hasDeparted) =>
+    legs.filter(it => it.loss === loss && Boolean(it.before?.has_departed) === hasDeparted);
 
 /**
  * Returns the tables of the departed, the cancelled and the unassigned legs.
@@ -119,10 +157,25 @@ const legsWith = (legs, loss, hasDeparted) => legs.filter(it => it.loss === loss
  */
 export const lossesOf = (board, { counts, legs, unassigned, departed }) => [
     ...legSection(board, 'Departed legs that are cancelled', legsWith(legs, 'cancelled', true), departed.cancelled),
-    ...legSection(board, 'Departed legs that become unassigned', legsWith(legs, 'unassigned', true), departed.unassigned),
+    ...legSection(
+        board,
+        'Departed legs that become unassigned',
+        legsWith(legs, 'unassigned', true),
+        departed.unassigned,
+    ),
     ...legSection(board, 'Departed legs that change', legsWith(legs, null, true), departed.others),
-    ...legSection(board, 'Cancelled legs', legsWith(legs, 'cancelled', false), counts.legs.cancelled - departed.cancelled),
-    ...legSection(board, 'Legs that become unassigned', legsWith(legs, 'unassigned', false), unassigned - departed.unassigned),
+    ...legSection(
+        board,
+        'Cancelled legs',
+        legsWith(legs, 'cancelled', false),
+        counts.legs.cancelled - departed.cancelled,
+    ),
+    ...legSection(
+        board,
+        'Legs that become unassigned',
+        legsWith(legs, 'unassigned', false),
+        unassigned - departed.unassigned,
+    ),
 ];
 
 /**
@@ -133,5 +186,13 @@ export const lossesOf = (board, { counts, legs, unassigned, departed }) => [
 export function changesOf(board, effects) {
     const { counts, legs, unassigned, departed } = effects;
     const lost = counts.legs.cancelled + unassigned + departed.others;
-    return [...lossesOf(board, effects), ...legSection(board, lost ? 'Other changed legs' : 'Changed legs', legsWith(legs, null, false), counts.legs.total - lost)];
+    return [
+        ...lossesOf(board, effects),
+        ...legSection(
+            board,
+            lost ? 'Other changed legs' : 'Changed legs',
+            legsWith(legs, null, false),
+            counts.legs.total - lost,
+        ),
+    ];
 }

@@ -19,10 +19,23 @@ import { changesOf, legSection, lossesOf, table } from './preview.js';
  * @param {string} title
  * @param {string[]} lines
  */
-const list = (title, lines) => (lines.length ? [table(title, [title], lines.map(it => [make('span', { class: 'wraps' }, worded(it))]))] : []);
+const list = (title, lines) =>
+    lines.length
+        ? [
+              table(
+                  title,
+                  [title],
+                  lines.map(it => [make('span', { class: 'wraps' }, worded(it))]),
+              ),
+          ]
+        : [];
 
 /** @param {{ skipped_airplanes: string[] }} outcome */
-const skippedOf = outcome => list('Aircraft that stay unchanged', outcome.skipped_airplanes.map(it => `${it} has overlapping or shared rotations`));
+const skippedOf = outcome =>
+    list(
+        'Aircraft that stay unchanged',
+        outcome.skipped_airplanes.map(it => `${it} has overlapping or shared rotations`),
+    );
 
 /**
  * @param {FerryFlight[]} flights
@@ -31,11 +44,15 @@ const skippedOf = outcome => list('Aircraft that stay unchanged', outcome.skippe
 function ferryFlightsOf(flights, add) {
     const rows = flights.map(flight => {
         const free = freeTimeOf(flight);
-        const action = free ? button('Save and add', () => add(flight), 'Saves the repair, and opens the form for this ferry flight') : '';
+        const action = free
+            ? button('Save and add', () => add(flight), 'Saves the repair, and opens the form for this ferry flight')
+            : '';
         return [flight.registration, `${flight.from}–${flight.to}`, free ? periodTimes(free) : 'Never', action];
     });
     const title = 'Needed ferry flights';
-    return rows.length ? [make('h3', {}, title), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)] : [];
+    return rows.length
+        ? [make('h3', {}, title), table(title, ['Aircraft', 'Route', 'Aircraft is free', 'Ferry flight'], rows)]
+        : [];
 }
 
 /**
@@ -45,7 +62,8 @@ function ferryFlightsOf(flights, add) {
 function unreachableText({ registration, to, due, is_check }) {
     const time = Date.parse(due) * 1000;
     const where = `at ${to}${Number.isNaN(time) ? '' : ` on ${dayName(dayOf(time, formZone().offset(time)))}`}`;
-    return is_check ? `${registration} has no time for the ferry flights of its check ${where}. Move the check to another station or time.`
+    return is_check
+        ? `${registration} has no time for the ferry flights of its check ${where}. Move the check to another station or time.`
         : `${registration} cannot reach its departure ${where}. Repair until a later day, or unassign that leg.`;
 }
 
@@ -61,13 +79,28 @@ export function repairPreview(board, effects, { notices }, addFerry) {
     return outcomesOf(notices, 'repair').flatMap(outcome => {
         const { moved, opened, delayed, delay_minutes, ferry_flights, unreachable, remaining } = outcome;
         return [
-            ...opened.count && outcome.can_raise_max_delay ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')] : [],
+            ...(opened.count && outcome.can_raise_max_delay
+                ? [make('p', { class: 'hint' }, 'A longer delay may leave fewer legs unassigned.')]
+                : []),
             ...lossesOf(board, effects),
             ...linesOf(unreachable, unreachableText).map(text => make('p', { class: 'notice' }, text)),
             ...ferryFlightsOf(ferry_flights.items, addFerry),
-            ...legSection(board, `Delays of ${duration(delay_minutes)} in total`, flown.filter(it => it.before?.departure !== it.after?.departure), delayed.count),
-            ...legSection(board, 'Changes of aircraft', flown.filter(it => it.before?.aircraft[0]?.registration !== it.after?.aircraft[0]?.registration), moved),
-            ...list('Remaining violations', linesOf(remaining, it => it)),
+            ...legSection(
+                board,
+                `Delays of ${duration(delay_minutes)} in total`,
+                flown.filter(it => it.before?.departure !== it.after?.departure),
+                delayed.count,
+            ),
+            ...legSection(
+                board,
+                'Changes of aircraft',
+                flown.filter(it => it.before?.aircraft[0]?.registration !== it.after?.aircraft[0]?.registration),
+                moved,
+            ),
+            ...list(
+                'Remaining violations',
+                linesOf(remaining, it => it),
+            ),
             ...skippedOf(outcome),
         ];
     });
@@ -81,7 +114,9 @@ export function repairPreview(board, effects, { notices }, addFerry) {
  */
 export function fitPreview(board, effects, { notices }) {
     const outcomes = outcomesOf(notices, 'fit').flatMap(outcome => {
-        const left = outcome.still_open ? [make('p', { class: 'warned' }, `No aircraft fits ${counted(outcome.still_open, 'leg')}.`)] : [];
+        const left = outcome.still_open
+            ? [make('p', { class: 'warned' }, `No aircraft fits ${counted(outcome.still_open, 'leg')}.`)]
+            : [];
         return [...left, ...skippedOf(outcome)];
     });
     return [...outcomes, ...changesOf(board, effects)];

@@ -56,7 +56,12 @@ export function fitting(moves) {
     }
     const [type, ...others] = new Set(moves.map(it => it.leg.type));
     const types = type && !others.length ? `, ARRAY[${quoted(type)}]` : '';
-    return [LONGER_TIMEOUT, ...periods.map(({ from, to, isPast }) => ({ sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types})` }))];
+    return [
+        LONGER_TIMEOUT,
+        ...periods.map(({ from, to, isPast }) => ({
+            sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types})`,
+        })),
+    ];
 }
 
 /**
@@ -71,14 +76,24 @@ export function openOutOfService(board, changes, leg, context) {
     if (!period) return;
     // If the period has begun and the planner has not clicked on its start, start it now.
     const [openedAt, now] = [Date.now() * 1000, nextMinute()];
-    const hasBegun = context.time === undefined && period.start < now && now < Math.max(period.end, leg ? 0 : board.span[1]);
+    const hasBegun =
+        context.time === undefined && period.start < now && now < Math.max(period.end, leg ? 0 : board.span[1]);
     const times = hasBegun ? { start: now, end: now + DAY } : {};
     const { elements, read } = periodFields(board, { ...period, ...times, description: 'Out of service' });
-    const days = selectInput('days', [1, 2, 3, 7, 14].map(it => [String(it), `${counted(it, 'day')} after the end`]), '2');
-    const delay = selectInput('max_delay', DELAYS.map(it => [String(it), it ? duration(it) : 'No delays']), String(DEFAULT_DELAY));
+    const days = selectInput(
+        'days',
+        [1, 2, 3, 7, 14].map(it => [String(it), `${counted(it, 'day')} after the end`]),
+        '2',
+    );
+    const delay = selectInput(
+        'max_delay',
+        DELAYS.map(it => [String(it), it ? duration(it) : 'No delays']),
+        String(DEFAULT_DELAY),
+    );
     const limits = fieldRow(
         field('Longest delay', delay, 'Curfews, slots and crews are not checked.'),
-        field('Repair until', days, 'By then, all aircraft are back on their own legs.'));
+        field('Repair until', days, 'By then, all aircraft are back on their own legs.'),
+    );
     /** @type {FerryFlight|null} */
     let ferry = null;
     /** @param {FerryFlight} chosen */
@@ -86,21 +101,34 @@ export function openOutOfService(board, changes, leg, context) {
         ferry = chosen;
         form.form.requestSubmit();
     };
-    const form = new Form(board, changes, 'Take out of service', [...elements, limits], () => {
-        ferry = null;
-        const entered = read();
-        if (typeof entered === 'string') return entered;
-        const { registration, airport, start, end } = entered;
-        const isPast = start < openedAt;
-        // An aircraft needs time to reach the airport of a future check.
-        const from = airport && !isPast ? start - DAY : start;
-        const window = `${windowStart(from, isPast)}, ${instant(end + Number(days.value) * DAY)}`;
-        const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
-        const call = { sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})` };
-        const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
-        const onSaved = () => void (ferry && openFerry(board, changes, ferry));
-        return { title: `${registration} out of service, ${periodTimes(entered)}`, statements, moves: [], period: entered, onSaved };
-    }, { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) });
+    const form = new Form(
+        board,
+        changes,
+        'Take out of service',
+        [...elements, limits],
+        () => {
+            ferry = null;
+            const entered = read();
+            if (typeof entered === 'string') return entered;
+            const { registration, airport, start, end } = entered;
+            const isPast = start < openedAt;
+            // An aircraft needs time to reach the airport of a future check.
+            const from = airport && !isPast ? start - DAY : start;
+            const window = `${windowStart(from, isPast)}, ${instant(end + Number(days.value) * DAY)}`;
+            const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
+            const call = { sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})` };
+            const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
+            const onSaved = () => void (ferry && openFerry(board, changes, ferry));
+            return {
+                title: `${registration} out of service, ${periodTimes(entered)}`,
+                statements,
+                moves: [],
+                period: entered,
+                onSaved,
+            };
+        },
+        { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) },
+    );
     form.open();
 }
 
@@ -125,7 +153,12 @@ async function readOutside(board, from, to, isPast) {
         FROM open_legs WHERE departure_time < ${instant(from)} OR departure_time >= ${instant(to)}`);
     const [count, included, first, last] = row.map(Number);
     const [start, end] = wholeDays(first * 1e6, last * 1e6);
-    return { count, departed: count - included, from: Math.min(from, isPast ? start : Math.max(start, nextMinute())), to: Math.max(to, end) };
+    return {
+        count,
+        departed: count - included,
+        from: Math.min(from, isPast ? start : Math.max(start, nextMinute())),
+        to: Math.max(to, end),
+    };
 }
 
 /**
@@ -142,26 +175,54 @@ export function openFit(board, changes, legs, context) {
     const season = linked ?? (reading.countOpen(...span) ? null : reading.poolSeason);
     // The edges are rounded to pixels and may reach into the adjacent days.
     const edge = 2 * board.scale.perPixel;
-    const [first, last] = [legs[0]?.departure ?? season?.[0] ?? span[0] + edge, legs.at(-1)?.arrival ?? season?.[1] ?? span[1] - edge];
+    const [first, last] = [
+        legs[0]?.departure ?? season?.[0] ?? span[0] + edge,
+        legs.at(-1)?.arrival ?? season?.[1] ?? span[1] - edge,
+    ];
     const [firstDay, initialTo] = wholeDays(first, last);
     // If the period has begun, start it now, so that departed legs keep their aircraft.
     const [openedAt, now] = [Date.now() * 1000, nextMinute()];
     const initialFrom = now > firstDay && now < initialTo ? now : firstDay;
     const [start, end] = [timeInput('start', initialFrom), timeInput('end', initialTo)];
-    const hint = make('p', { class: 'quiet' }, 'Other legs change aircraft only to make room. None is delayed or unassigned, and no violation is added.');
+    const hint = make(
+        'p',
+        { class: 'quiet' },
+        'Other legs change aircraft only to make room. None is delayed or unassigned, and no violation is added.',
+    );
     const period = fieldRow(field(`Departures from (${formZone().name})`, start), field('Until', end));
     const outside = new Suggestion();
-    new Form(board, changes, 'Fit unassigned legs', [period, outside.element, hint], async () => {
-        const [from, to] = [readTime(start, initialFrom), readTime(end, initialTo)];
-        if (from === null || to === null) return 'Complete the start and the end.';
-        if (to <= from) return 'The end must be later than the start.';
-        const { count, departed, ...all } = await readOutside(board, from, to, from < openedAt);
-        if (from !== readTime(start, initialFrom) || to !== readTime(end, initialTo)) return 'The period has changed.';
-        const past = departed ? ` To include ${counted(departed, 'departed leg')}, enter an earlier start.` : '';
-        const text = `${counted(count, 'unassigned leg is', 'unassigned legs are')} outside this period.${past}`;
-        if (!count) outside.hide();
-        else outside.show(text, departed ? 'Include all others' : 'Include all', count > departed ? [[start, timeValue(all.from)], [end, timeValue(all.to)]] : []);
-        const statements = [LONGER_TIMEOUT, { sql: `CALL fit_open_legs(${windowStart(from, from < openedAt)}, ${instant(to)})` }];
-        return { title: `Unassigned legs fitted, ${periodTimes({ start: from, end: to })}`, statements, moves: [] };
-    }, { details: (effects, answer) => fitPreview(board, effects, answer) }).open();
+    new Form(
+        board,
+        changes,
+        'Fit unassigned legs',
+        [period, outside.element, hint],
+        async () => {
+            const [from, to] = [readTime(start, initialFrom), readTime(end, initialTo)];
+            if (from === null || to === null) return 'Complete the start and the end.';
+            if (to <= from) return 'The end must be later than the start.';
+            const { count, departed, ...all } = await readOutside(board, from, to, from < openedAt);
+            if (from !== readTime(start, initialFrom) || to !== readTime(end, initialTo))
+                return 'The period has changed.';
+            const past = departed ? ` To include ${counted(departed, 'departed leg')}, enter an earlier start.` : '';
+            const text = `${counted(count, 'unassigned leg is', 'unassigned legs are')} outside this period.${past}`;
+            if (!count) outside.hide();
+            else
+                outside.show(
+                    text,
+                    departed ? 'Include all others' : 'Include all',
+                    count > departed
+                        ? [
+                              [start, timeValue(all.from)],
+                              [end, timeValue(all.to)],
+                          ]
+                        : [],
+                );
+            const statements = [
+                LONGER_TIMEOUT,
+                { sql: `CALL fit_open_legs(${windowStart(from, from < openedAt)}, ${instant(to)})` },
+            ];
+            return { title: `Unassigned legs fitted, ${periodTimes({ start: from, end: to })}`, statements, moves: [] };
+        },
+        { details: (effects, answer) => fitPreview(board, effects, answer) },
+    ).open();
 }

@@ -26,8 +26,8 @@ import { Stations, shifted, shownDay, shownOffset } from './timing.js';
  * @param {Moment} moment
  * @param {string} airport
  */
-const momentName = (moment, airport) => ('by' in moment ? shiftName(moment.by)
-    : `to ${clock(moment.at * MINUTE)} ${moment.isUtc ? 'UTC' : `at ${airport}`}`);
+const momentName = (moment, airport) =>
+    'by' in moment ? shiftName(moment.by) : `to ${clock(moment.at * MINUTE)} ${moment.isUtc ? 'UTC' : `at ${airport}`}`;
 
 /**
  * Opens the retiming form.
@@ -47,8 +47,9 @@ export function openRetime(board, changes, legs, preset = null) {
     const fields = [
         scope.subject,
         field(isOne ? 'STD' : 'STD of the first leg', time, 'A shift (+0:10, -1:00) or a time (09:45)'),
-        ...scope.elements, overlaps.element,
-        ...isOne && first.rotation !== null ? [behind.label, giveWay.label] : [],
+        ...scope.elements,
+        overlaps.element,
+        ...(isOne && first.rotation !== null ? [behind.label, giveWay.label] : []),
     ];
     return new Form(board, changes, `Retime ${isOne ? flightOf(first) : selectionName(legs)}`, fields, async () => {
         // These options are mutually exclusive because each determines which legs move.
@@ -56,19 +57,31 @@ export function openRetime(board, changes, legs, preset = null) {
         behind.input.disabled = giveWay.input.checked;
         giveWay.input.disabled = behind.input.checked;
         const typed = readMoment(time.value, !look.isLocal);
-        if (!typed) return time.value.trim() ? `“${time.value}” is neither a time nor a number of minutes with + or -.` : 'Enter a time.';
+        if (!typed)
+            return time.value.trim()
+                ? `“${time.value}” is neither a time nor a number of minutes with + or -.`
+                : 'Enter a time.';
         const selection = await scope.read();
         if (typeof selection === 'string') return selection;
         const [leg = first] = selection.selected;
         if (!scope.isSeries && (behind.input.checked || giveWay.input.checked)) {
             overlaps.element.hidden = true;
-            return leg.rotation === null ? 'This leg is now unassigned, so no legs follow it.' : (behind.input.checked ? fromHere : pushed)(board, leg, typed);
+            return leg.rotation === null
+                ? 'This leg is now unassigned, so no legs follow it.'
+                : (behind.input.checked ? fromHere : pushed)(board, leg, typed);
         }
         // Several flights keep their distances.
         const moment = isOne ? typed : { by: minutesTo(board, leg, typed) };
         const moves = selection.legs.map(it => {
             const departure = departureInSeries(board, it, moment);
-            return { leg: it, departure, arrival: departure + it.arrival - it.departure, rotation: it.rotation, occurrence: it.occurrence, line: board.lineOf(it) };
+            return {
+                leg: it,
+                departure,
+                arrival: departure + it.arrival - it.departure,
+                rotation: it.rotation,
+                occurrence: it.occurrence,
+                line: board.lineOf(it),
+            };
         });
         const placed = await overlaps.resolve(moves);
         if (typeof placed === 'string') return placed;
@@ -76,7 +89,13 @@ export function openRetime(board, changes, legs, preset = null) {
         if (!statements.length) return selection.legs.length ? 'No legs would move.' : NO_LEGS;
         const title = `${isOne ? flightOf(leg) : selectionName(legs)} retimed ${momentName(moment, leg.from)}`;
         if (scope.isSeries || !overlaps.element.hidden) return { title: title + selection.days, statements, moves: [] };
-        return { title, statements, moves: placed.moves, scope: withIds(legs.map(it => it.id)), actions: dateActions(board, changes, placed.moves) };
+        return {
+            title,
+            statements,
+            moves: placed.moves,
+            scope: withIds(legs.map(it => it.id)),
+            actions: dateActions(board, changes, placed.moves),
+        };
     }).open();
 }
 
@@ -91,13 +110,17 @@ function departureZone(board, leg) {
 
 /**
  * Returns a leg's new departure. It moves as far as its model, so a clock change between the two legs adds no hour.
- * @param {Board} board @param {import('./series.js').Member} leg @param {Moment} moment
+ * @param {Board} board @param {import('./series-legs.js').Member} leg @param {Moment} moment
  */
 function departureInSeries(board, leg, moment) {
     const [{ model }, zone] = [leg, departureZone(board, leg)];
     if ('by' in moment || !model) return movedDeparture(leg, moment, zone);
     const departureOffset = shownOffset(board, moment.isUtc, model.from, model.departure, model.departureOffset);
-    return shifted(leg.initial.departure, movedDeparture({ ...model, departureOffset }, moment, null) - model.departure, moment.isUtc ? 0 : zone ?? 0);
+    return shifted(
+        leg.initial.departure,
+        movedDeparture({ ...model, departureOffset }, moment, null) - model.departure,
+        moment.isUtc ? 0 : (zone ?? 0),
+    );
 }
 
 /**

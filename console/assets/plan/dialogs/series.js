@@ -5,32 +5,28 @@ import { make } from '../../board/page.js';
 import { look } from '../../board/theme.js';
 import { DAY, dayName, isoDay, weekday } from '../../board/time.js';
 import { counted, nameOfLeg } from '../words.js';
-import { daysOf, laterPeriod, laterWeekdays, missedDay, missingDays, periodName, periodOf, readPeriod, startingOn } from './calendar.js';
-import { Suggestion, dateInput, field, fieldRow, modeInput, readDay, selectInput, tick, weekdayTicks } from './fields.js';
+import {
+    daysOf,
+    laterPeriod,
+    laterWeekdays,
+    missingDays,
+    periodName,
+    periodOf,
+    readPeriod,
+    startingOn,
+} from './calendar.js';
+import { dateInput, field, fieldRow, modeInput, readDay, selectInput, tick, weekdayTicks } from './fields.js';
 import { selectionName } from './leg.js';
+import { MissedDays } from './missed-days.js';
+import { membersOf, readFlights } from './series-legs.js';
 import { READ_MAX, readLegs, withIds } from './stored.js';
 import { shownDay } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../rules.js').Leg} Leg */
 /** @typedef {import('./calendar.js').Period} Period */
-/** @typedef {import('./stored.js').StoredLeg} StoredLeg */
-/**
- * A leg in scope. The legs of one `occurrence` repeat the selection on another day. `initial` is the leg's state when the
- * form opened. `model` is that of the selected leg, if both had the same local times or the same times in UTC.
- * `isSame` is whether they had the same times in the time mode.
- * @typedef {StoredLeg & { occurrence: number, initial: Leg, model: Leg|null, isSame: boolean }} Member
- */
-/**
- * The current state of the legs that a form changes. `selected` are the legs that the user chose. `days` ends the title of
- * the change. If the form defines the series, it loses the `cancelled` legs, gains the `added` days and lacks the `gaps`.
- * @typedef {{ selected: StoredLeg[], legs: Member[], days: string, cancelled: Member[], added: number[], gaps: number[] }} Selection
- */
-/**
- * For each selected leg, the legs that share its flight and route, and whether they are in its series. All keys are ids.
- * @typedef {Record<string, Record<string, boolean>>} Membership
- */
-/** @typedef {{ local: Membership, utc: Membership, legs: Map<string, StoredLeg> }} Flights */
+/** @typedef {import('./series-legs.js').Flights} Flights */
+/** @typedef {import('./series-legs.js').Selection} Selection */
 
 /** The maximum number of selected legs, and of days between them, that can be repeated as series. */
 const SELECTED_MAX = 8;
@@ -42,17 +38,6 @@ const CHOICES = {
     add: { series: 'Series' },
     edit: { series: 'Whole series', following: 'This and later legs', days: 'Only some days' },
 };
-
-/**
- * Reads all legs that share a flight and route with one of the legs, and their series in both time modes.
- * @param {Board} board @param {readonly Leg[]} legs
- * @returns {Promise<Flights>}
- */
-async function readFlights(board, legs) {
-    const [local, utc] = await Promise.all([false, true].map(utc => board.remote.json('series', { legs: legs.map(it => it.id), utc })));
-    const ids = [...new Set(Object.values(local).flatMap(Object.keys))];
-    return { local, utc, legs: new Map((ids.length ? await readLegs(board, withIds(ids)) : []).map(it => [it.id, it])) };
-}
 
 /** The choice between the selected legs and their series, with the fields of the period and the time mode. */
 export class Scope {
@@ -71,7 +56,6 @@ export class Scope {
     /** The name of the selected legs. */
     subject = make('p', { class: 'subject' });
     #hint = make('p', { class: 'hint' });
-    #missed = { firstDay: new Suggestion(), lastDay: new Suggestion() };
     /**
      * Called after the time mode has changed, with the number of days by which the dates have moved.
      * @type {((days: number) => void)|null}
@@ -93,24 +77,57 @@ export class Scope {
         this.purpose = purpose;
         this.preset = preset;
         this.start = start;
-        this.hasSeries = legs.length <= SELECTED_MAX && legs.every(it => Math.abs(it.day - (legs[0]?.day ?? 0)) <= SPREAD_MAX);
-        const names = { leg: legs.length > 1 ? 'These legs' : legs.length ? 'One leg' : 'One date', ...CHOICES[purpose] };
+        this.hasSeries =
+            legs.length <= SELECTED_MAX && legs.every(it => Math.abs(it.day - (legs[0]?.day ?? 0)) <= SPREAD_MAX);
+        const names = {
+            leg: legs.length > 1 ? 'These legs' : legs.length ? 'One leg' : 'One date',
+            ...CHOICES[purpose],
+        };
         const refusal = this.hasSeries ? {} : { disabled: '', title: `Select up to ${SELECTED_MAX} legs of one week.` };
-        this.choices = Object.entries(names)
-            .map(([value, name], at) => tick(name, false, { type: 'radio', name: 'scope', value, ...at ? refusal : {} }));
+        this.choices = Object.entries(names).map(([value, name], at) =>
+            tick(name, false, { type: 'radio', name: 'scope', value, ...(at ? refusal : {}) }),
+        );
         this.from = dateInput('period_from', isoDay(shownDay(start)));
         this.to = dateInput('period_to', '');
         this.ticks = weekdayTicks([weekday(shownDay(start)) + 1]);
-        this.rate = selectInput('rate', [['1', 'Weekly'], ['2', 'Every 2 weeks']], '1');
+        this.rate = selectInput(
+            'rate',
+            [
+                ['1', 'Weekly'],
+                ['2', 'Every 2 weeks'],
+            ],
+            '1',
+        );
         this.others = tick('', false, { name: 'other_times' });
         this.others.label.append(make('span'));
         this.others.label.hidden = true;
-        const fields = fieldRow(field('Period from', this.from), field('Period to', this.to), field('Frequency', this.rate));
-        const missed = Object.values(this.#missed).map(it => it.element);
-        this.series = make('div', { class: 'series' }, fields, this.ticks.element, this.#hint, ...missed, this.others.label);
-        this.single = fieldRow(...date ? [date] : []);
-        const choices = make('fieldset', { class: 'scope', 'aria-label': 'Scope' }, ...this.choices.map(it => it.label));
-        const mode = make('label', { class: 'tick' }, 'Times and dates in', modeInput(board, () => this.#convert()));
+        const fields = fieldRow(
+            field('Period from', this.from),
+            field('Period to', this.to),
+            field('Frequency', this.rate),
+        );
+        this.missed = new MissedDays(this.from, this.to);
+        this.series = make(
+            'div',
+            { class: 'series' },
+            fields,
+            this.ticks.element,
+            this.#hint,
+            ...this.missed.elements,
+            this.others.label,
+        );
+        this.single = fieldRow(...(date ? [date] : []));
+        const choices = make(
+            'fieldset',
+            { class: 'scope', 'aria-label': 'Scope' },
+            ...this.choices.map(it => it.label),
+        );
+        const mode = make(
+            'label',
+            { class: 'tick' },
+            'Times and dates in',
+            modeInput(board, () => this.#convert()),
+        );
         this.elements = [choices, this.single, this.series, fieldRow(mode)];
         this.#listen(choices);
         this.choose(preset ? 'series' : 'leg');
@@ -129,10 +146,12 @@ export class Scope {
             this.ticks.element.querySelector('input')?.focus();
             this.ticks.element.dispatchEvent(new KeyboardEvent('keydown', { key }));
         });
-        for (const it of [this.from, this.to, this.rate, this.ticks.element]) it.addEventListener('input', () => this.#edited.add(it));
+        for (const it of [this.from, this.to, this.rate, this.ticks.element])
+            it.addEventListener('input', () => this.#edited.add(it));
         this.from.addEventListener('input', () => {
             const day = readDay(this.from.value);
-            if (day !== null && !this.legs.length && !this.#edited.has(this.ticks.element)) this.ticks.days = [weekday(day) + 1];
+            if (day !== null && !this.legs.length && !this.#edited.has(this.ticks.element))
+                this.ticks.days = [weekday(day) + 1];
         });
     }
 
@@ -141,7 +160,11 @@ export class Scope {
         for (const { input } of this.choices) input.checked = input.value === choice;
         this.series.hidden = !this.isSeries;
         this.single.hidden = this.isSeries || !this.single.childElementCount;
-        this.ticks.element.querySelector('legend')?.replaceChildren(this.#definesSeries || this.purpose === 'add' ? 'Days of operation' : 'Only on these days');
+        this.ticks.element
+            .querySelector('legend')
+            ?.replaceChildren(
+                this.#definesSeries || this.purpose === 'add' ? 'Days of operation' : 'Only on these days',
+            );
         // Days that were entered to select legs must not cancel the others.
         if (this.#definesSeries) this.#edited.clear();
         this.#fill();
@@ -179,10 +202,17 @@ export class Scope {
         if (this.legs.length >= READ_MAX) return `Select fewer than ${counted(READ_MAX, 'leg')}.`;
         const selected = await readLegs(this.board, withIds(this.legs.map(it => it.id)));
         const [first] = selected;
-        if (!first || selected.length < this.legs.length) return this.legs.length > 1 ? 'Some of these legs no longer exist.' : 'This leg no longer exists.';
+        if (!first || selected.length < this.legs.length)
+            return this.legs.length > 1 ? 'Some of these legs no longer exist.' : 'This leg no longer exists.';
         const unchanged = { selected, cancelled: [], added: [], gaps: [] };
         if (!this.isSeries) {
-            const legs = selected.map(it => ({ ...it, occurrence: first.day, initial: this.#initial(it), model: null, isSame: true }));
+            const legs = selected.map(it => ({
+                ...it,
+                occurrence: first.day,
+                initial: this.#initial(it),
+                model: null,
+                isSame: true,
+            }));
             return { ...unchanged, legs, days: ` on ${dayName(shownDay(first))}` };
         }
         await this.filled;
@@ -191,53 +221,40 @@ export class Scope {
         const period = await this.period();
         if (typeof period === 'string') return period;
         const before = this.#definesSeries ? this.#replacedPeriod(period) : null;
-        this.#offerMissedDays(before ?? period, period);
+        this.missed.offer(before ?? period, period, this.#today());
         const days = new Set(daysOf(period));
-        const found = this.#members(flights, first, selected, new Set([...days, ...before ? daysOf(before) : []]));
+        const found = membersOf(
+            flights,
+            this.#opened,
+            first,
+            selected,
+            new Set([...days, ...(before ? daysOf(before) : [])]),
+        );
         const others = found.filter(it => !it.isSame).length;
         this.others.label.hidden = !others;
-        this.others.label.lastElementChild?.replaceChildren(`Include ${counted(others, 'leg')} with other times on these days`);
+        this.others.label.lastElementChild?.replaceChildren(
+            `Include ${counted(others, 'leg')} with other times on these days`,
+        );
         const members = found.filter(it => it.isSame || this.others.input.checked);
-        const selection = { ...unchanged, legs: members.filter(it => days.has(it.occurrence)), days: `, ${periodName(period)}` };
+        const selection = {
+            ...unchanged,
+            legs: members.filter(it => days.has(it.occurrence)),
+            days: `, ${periodName(period)}`,
+        };
         if (!before) return selection;
         const flown = new Set(found.map(it => it.occurrence));
-        const missing = missingDays(before, period, found.filter(it => it.isSame).map(it => it.occurrence), flown);
+        const missing = missingDays(
+            before,
+            period,
+            found.filter(it => it.isSame).map(it => it.occurrence),
+            flown,
+        );
         return { ...selection, ...missing, cancelled: members.filter(it => !days.has(it.occurrence)) };
-    }
-
-    /**
-     * A period starts and ends on the old weekdays, so a new weekday can miss the first or the last week.
-     * @param {Period} before @param {Period} after
-     */
-    #offerMissedDays(before, after) {
-        for (const [end, input, verb] of /** @type {const} */ ([['firstDay', this.from, 'starts after'], ['lastDay', this.to, 'ends before']])) {
-            const day = missedDay(before, after, end);
-            if (day === undefined || day < (this.#today() ?? -Infinity)) this.#missed[end].hide();
-            else this.#missed[end].show(`The period ${verb} ${dayName(day)}.`, `Include ${dayName(day)}`, [[input, isoDay(day)]]);
-        }
     }
 
     /** @param {Leg} leg */
     #initial(leg) {
         return this.#opened?.legs.get(leg.id) ?? leg;
-    }
-
-    /**
-     * Returns the legs that repeat a selected leg on one of the days, and whether they are in its series.
-     * @param {Flights} flights @param {Leg} first @param {readonly Leg[]} selected @param {ReadonlySet<number>} days
-     */
-    #members(flights, first, selected, days) {
-        const date = (/** @type {Leg} */ leg) => shownDay(this.#initial(leg));
-        return [...flights.legs.values()].flatMap(leg => {
-            const occurrence = (/** @type {Leg} */ chosen) => date(leg) - date(chosen) + date(first);
-            const like = selected.filter(it => flights.local[it.id]?.[leg.id] !== undefined && days.has(occurrence(it)));
-            const [local, utc] = /** @type {const} */ (['local', 'utc'])
-                .map(mode => like.find(it => this.#opened?.[mode][it.id]?.[leg.id] ?? flights[mode][it.id]?.[leg.id]));
-            const same = look.isLocal ? local : utc;
-            const model = same ?? local ?? utc;
-            if (!like[0]) return [];
-            return [{ ...leg, occurrence: occurrence(model ?? like[0]), initial: this.#initial(leg), model: model ? this.#initial(model) : null, isSame: Boolean(same) }];
-        });
     }
 
     async #readFlights() {
@@ -257,7 +274,9 @@ export class Scope {
         const [[leg], opened] = [this.legs, this.#opened];
         if (!leg || !opened) return [];
         const from = this.#isWhole ? -Infinity : this.#initial(leg).day;
-        return [...opened.legs.values()].filter(it => it.day >= from && opened[isLocal ? 'local' : 'utc'][leg.id]?.[it.id]);
+        return [...opened.legs.values()].filter(
+            it => it.day >= from && opened[isLocal ? 'local' : 'utc'][leg.id]?.[it.id],
+        );
     }
 
     /**
@@ -303,7 +322,13 @@ export class Scope {
         if (!leg || !this.#opened) return null;
         if (today !== null) return startingOn(this.#periodFrom(today), today);
         // A return flight can depart on the day after its leg.
-        return laterPeriod(periodOf(this.#seriesIn(look.isLocal).map(it => shownDay(it)), shownDay(leg)), shownDay(this.start) - shownDay(leg));
+        return laterPeriod(
+            periodOf(
+                this.#seriesIn(look.isLocal).map(it => shownDay(it)),
+                shownDay(leg),
+            ),
+            shownDay(this.start) - shownDay(leg),
+        );
     }
 
     /** Writes the default period into the fields that the user has not changed, and explains their effect. */
@@ -317,16 +342,29 @@ export class Scope {
         if (!this.#edited.has(this.rate)) this.rate.value = String(period.rate);
         if (!this.#edited.has(this.ticks.element)) this.ticks.days = [...period.weekdays];
         const firstDay = this.#today() ?? -Infinity;
-        const [own, inOtherMode] = [look.isLocal, !look.isLocal].map(isLocal => this.#seriesIn(isLocal).filter(it => shownDay(it) >= firstDay));
+        const [own, inOtherMode] = [look.isLocal, !look.isLocal].map(isLocal =>
+            this.#seriesIn(isLocal).filter(it => shownDay(it) >= firstDay),
+        );
         const more = this.preset && !this.#definesSeries ? 0 : inOtherMode.filter(it => !own.includes(it)).length;
-        const listed = this.preset && this.#definesSeries ? daysOf(this.preset).filter(day => day >= firstDay).length : own.length;
+        const listed =
+            this.preset && this.#definesSeries ? daysOf(this.preset).filter(day => day >= firstDay).length : own.length;
         const skipsDeparted = Number.isFinite(firstDay) && period.firstDay >= firstDay;
         this.#hint.textContent = [
             skipsDeparted ? 'Departed legs stay unchanged, unless you extend the period to them.' : '',
-            listed < own.length ? `These are ${counted(own.length, 'leg')}, from several rows of Flights. For your row alone, choose “${CHOICES.edit.days}”.` : '',
-            this.#definesSeries ? 'Days that you remove are cancelled, and new days are added.' : this.purpose === 'add' ? '' : 'Legs on other days stay unchanged.',
-            more ? `Across a clock change, choose ${look.isLocal ? 'UTC' : 'local time'} below to include ${counted(more, 'more leg')}.` : '',
-        ].join(' ').trim();
+            listed < own.length
+                ? `These are ${counted(own.length, 'leg')}, from several rows of Flights. For your row alone, choose “${CHOICES.edit.days}”.`
+                : '',
+            this.#definesSeries
+                ? 'Days that you remove are cancelled, and new days are added.'
+                : this.purpose === 'add'
+                  ? ''
+                  : 'Legs on other days stay unchanged.',
+            more
+                ? `Across a clock change, choose ${look.isLocal ? 'UTC' : 'local time'} below to include ${counted(more, 'more leg')}.`
+                : '',
+        ]
+            .join(' ')
+            .trim();
     }
 
     /** Rewrites the dates after the time mode has changed, so that they refer to the same legs. */

@@ -37,10 +37,25 @@ export async function readLegs(board, condition) {
         const text = (/** @type {number} */ at) => row[at] ?? '';
         const number = (/** @type {number} */ at) => Number(row[at]);
         return {
-            id: text(0), rotation: row[1] ?? null, carrier: text(2), number: number(3), suffix: text(4), day: number(5),
-            from: text(6), to: text(7), departure: Math.round(number(8) * 1e6), arrival: Math.round(number(9) * 1e6),
-            departureOffset: number(10), arrivalOffset: number(11), type: text(12), service: text(13),
-            sequence: number(14), variation: number(15), operator: row[16] ?? null, revision: text(17), isShared: false,
+            id: text(0),
+            rotation: row[1] ?? null,
+            carrier: text(2),
+            number: number(3),
+            suffix: text(4),
+            day: number(5),
+            from: text(6),
+            to: text(7),
+            departure: Math.round(number(8) * 1e6),
+            arrival: Math.round(number(9) * 1e6),
+            departureOffset: number(10),
+            arrivalOffset: number(11),
+            type: text(12),
+            service: text(13),
+            sequence: number(14),
+            variation: number(15),
+            operator: row[16] ?? null,
+            revision: text(17),
+            isShared: false,
         };
     });
 }
@@ -51,11 +66,26 @@ export async function readLegs(board, condition) {
  * @returns {import('../statements.js').Statement}
  */
 export function insertLegs(legs) {
-    const rows = legs.map(leg => [
-        idOrNull(leg.rotation), quoted(leg.carrier), leg.number, quoted(leg.suffix), quoted(isoDay(leg.day)), quoted(leg.from),
-        quoted(leg.to), instant(leg.departure), instant(leg.arrival), leg.departureOffset, leg.arrivalOffset,
-        idOrNull(leg.type || null), quoted(leg.service), leg.sequence ?? 1, leg.variation ?? 1, idOrNull(leg.operator ?? null),
-    ].join(', '));
+    const rows = legs.map(leg =>
+        [
+            idOrNull(leg.rotation),
+            quoted(leg.carrier),
+            leg.number,
+            quoted(leg.suffix),
+            quoted(isoDay(leg.day)),
+            quoted(leg.from),
+            quoted(leg.to),
+            instant(leg.departure),
+            instant(leg.arrival),
+            leg.departureOffset,
+            leg.arrivalOffset,
+            idOrNull(leg.type || null),
+            quoted(leg.service),
+            leg.sequence ?? 1,
+            leg.variation ?? 1,
+            idOrNull(leg.operator ?? null),
+        ].join(', '),
+    );
     const sql = `INSERT INTO legs (rotation_id, carrier, flight_number, suffix, day_of_origin, departure_airport, arrival_airport,
     departure_time, arrival_time, departure_utc_offset, arrival_utc_offset, aircraft_type, service_type,
     leg_sequence, itinerary_variation, operating_carrier)\n  VALUES (${rows.join('),\n    (')})`;

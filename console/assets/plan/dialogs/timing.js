@@ -28,7 +28,11 @@ const TIME = /^(\d{1,2}):?(\d\d)\s*(z|utc)?\s*(?:([+\-−])\s*(\d))?$/i;
 export function readTime(text, isUtc) {
     const [, hours, minutes, zulu, sign, days] = TIME.exec(text.trim()) ?? [];
     if (!hours || Number(hours) > 23 || Number(minutes) > 59) return null;
-    return { minutes: Number(hours) * 60 + Number(minutes), isUtc: isUtc || Boolean(zulu), days: days ? Number(days) * (sign === '+' ? 1 : -1) : null };
+    return {
+        minutes: Number(hours) * 60 + Number(minutes),
+        isUtc: isUtc || Boolean(zulu),
+        days: days ? Number(days) * (sign === '+' ? 1 : -1) : null,
+    };
 }
 
 /**
@@ -43,14 +47,16 @@ export const offsetAt = (station, time) => (typeof station === 'number' ? statio
  * time zone later.
  * @param {Board} board @param {boolean} isUtc @param {string} code @param {number} time @param {number} offset the leg's
  */
-export const shownOffset = (board, isUtc, code, time, offset) => (isUtc ? 0 : zoneAt(board.airports, code)?.offset(time) ?? offset);
+export const shownOffset = (board, isUtc, code, time, offset) =>
+    isUtc ? 0 : (zoneAt(board.airports, code)?.offset(time) ?? offset);
 
 /**
  * Returns a leg's date in a time mode: its day of origin, or the UTC date of its departure.
  * @param {{ day: number, departure?: number }} leg
  * @param {boolean} [isLocal]
  */
-export const shownDay = ({ day, departure }, isLocal = look.isLocal) => (isLocal || departure === undefined ? day : dayOf(departure));
+export const shownDay = ({ day, departure }, isLocal = look.isLocal) =>
+    isLocal || departure === undefined ? day : dayOf(departure);
 
 /**
  * Returns the timestamp at which a station's clock shows `shift` more than at `time`.
@@ -124,7 +130,12 @@ export class Stations {
         const stored = zoneAt(this.board.airports, code);
         if (stored) return stored;
         const usual = knownZone(code) ?? zoneAt(chosenZones, code);
-        const [time, offset] = code === leg.from ? [leg.departure, leg.departureOffset] : code === leg.to ? [leg.arrival, leg.arrivalOffset] : [];
+        const [time, offset] =
+            code === leg.from
+                ? [leg.departure, leg.departureOffset]
+                : code === leg.to
+                  ? [leg.arrival, leg.arrivalOffset]
+                  : [];
         if (time === undefined || offset === undefined) return usual ?? 0;
         return usual?.offset(time) === offset ? usual : offset;
     }
@@ -136,11 +147,15 @@ export class Stations {
      * @param {Leg} [first] the first leg of the flight, whose local date the day of origin follows
      */
     repeated(leg, days, first = leg) {
-        const later = (/** @type {Leg} */ it) => shifted(it.departure, days * DAY, look.isLocal ? this.of(it.from, it) : 0);
+        const later = (/** @type {Leg} */ it) =>
+            shifted(it.departure, days * DAY, look.isLocal ? this.of(it.from, it) : 0);
         const localDay = (/** @type {number} */ time) => dayOf(time, offsetAt(this.of(first.from, first), time));
         const [departure, day] = [later(leg), leg.day + localDay(later(first)) - localDay(first.departure)];
         const arrival = departure + leg.arrival - leg.departure;
-        const [departureOffset, arrivalOffset] = [offsetAt(this.of(leg.from, leg), departure), offsetAt(this.of(leg.to, leg), arrival)];
+        const [departureOffset, arrivalOffset] = [
+            offsetAt(this.of(leg.from, leg), departure),
+            offsetAt(this.of(leg.to, leg), arrival),
+        ];
         return { ...leg, day, departure, arrival, departureOffset, arrivalOffset, rotation: null };
     }
 
@@ -154,14 +169,24 @@ export class Stations {
         /** @type {Map<string, string[]>} */
         const legsByAssignments = new Map();
         for (const { leg, ...times } of moves) {
-            const assignments = /** @type {const} */ ([['from', 'departure'], ['to', 'arrival']]).flatMap(([airport, end]) => {
-                const code = edited[airport] ?? leg[airport];
-                const offset = offsetAt(this.of(code, leg), times[end]);
-                const isUnchanged = code === leg[airport] && (times[end] === leg[end] || offset === leg[`${end}Offset`]);
-                return isUnchanged || zoneAt(this.board.airports, code) ? [] : [`${end}_utc_offset = ${offset}`];
-            }).join(', ');
-            if (assignments) legsByAssignments.set(assignments, [...legsByAssignments.get(assignments) ?? [], leg.id]);
+            const assignments = /** @type {const} */ ([
+                ['from', 'departure'],
+                ['to', 'arrival'],
+            ])
+                .flatMap(([airport, end]) => {
+                    const code = edited[airport] ?? leg[airport];
+                    const offset = offsetAt(this.of(code, leg), times[end]);
+                    const isUnchanged =
+                        code === leg[airport] && (times[end] === leg[end] || offset === leg[`${end}Offset`]);
+                    return isUnchanged || zoneAt(this.board.airports, code) ? [] : [`${end}_utc_offset = ${offset}`];
+                })
+                .join(', ');
+            if (assignments)
+                legsByAssignments.set(assignments, [...(legsByAssignments.get(assignments) ?? []), leg.id]);
         }
-        return [...legsByAssignments].map(([assignments, ids]) => ({ sql: `UPDATE legs SET ${assignments}\n  WHERE ${withIds(ids)}`, rows: ids.length }));
+        return [...legsByAssignments].map(([assignments, ids]) => ({
+            sql: `UPDATE legs SET ${assignments}\n  WHERE ${withIds(ids)}`,
+            rows: ids.length,
+        }));
     }
 }

@@ -36,25 +36,42 @@ export function openUndo(board, changes, id, entry) {
             form.save.focus();
         });
         // Skipping an entry keeps it from blocking the undo of earlier ones.
-        const skip = button('Skip this change', () => {
-            if (entry) changes.journal.forget(entry);
-            form.close();
-            board.say('');
-        }, 'Keep the change and remove it from the undo history');
-        const offered = [...ids.length ? [include] : [], ...entry ? [skip] : []];
+        const skip = button(
+            'Skip this change',
+            () => {
+                if (entry) changes.journal.forget(entry);
+                form.close();
+                board.say('');
+            },
+            'Keep the change and remove it from the undo history',
+        );
+        const offered = [...(ids.length ? [include] : []), ...(entry ? [skip] : [])];
         return offered.length ? [make('p', { class: 'offers' }, ...offered)] : [];
     };
-    const form = new Form(board, changes, `${verb} this change?`, [subject, origin], async () => {
-        const [row] = await board.remote.rows(CHANGE, [id]);
-        if (!row) return 'This change does not exist in this database.';
-        const [user, at, note] = row;
-        const time = timeOf(at ?? '');
-        const when = `${dayName(dayOf(time), true)} at ${clock(time)} UTC`;
-        subject.textContent = entry?.title ?? note ?? '';
-        origin.textContent = `${entry?.undone ? 'Undone' : 'Saved'} by ${user} on ${when}. ${verb} applies to the whole change`
-            + `${later.length ? ` and to ${counted(later.length, 'later change')}` : ''}. Later changes to other legs or fields are kept.`;
-        const title = entry?.title ?? `Undo of ${note ? `“${note}”` : `the change by ${user} on ${when}`}`;
-        return { title, statements: undo(id, ...later), moves: [], ...entry ? { reverts: entry } : {} };
-    }, { save: `${verb} the whole change`, isDestructive: true, remedies, refusals: { [NOT_REVERTIBLE]: `This change cannot be ${entry?.undone ? 'redone' : 'undone'}` } });
+    const form = new Form(
+        board,
+        changes,
+        `${verb} this change?`,
+        [subject, origin],
+        async () => {
+            const [row] = await board.remote.rows(CHANGE, [id]);
+            if (!row) return 'This change does not exist in this database.';
+            const [user, at, note] = row;
+            const time = timeOf(at ?? '');
+            const when = `${dayName(dayOf(time), true)} at ${clock(time)} UTC`;
+            subject.textContent = entry?.title ?? note ?? '';
+            origin.textContent =
+                `${entry?.undone ? 'Undone' : 'Saved'} by ${user} on ${when}. ${verb} applies to the whole change` +
+                `${later.length ? ` and to ${counted(later.length, 'later change')}` : ''}. Later changes to other legs or fields are kept.`;
+            const title = entry?.title ?? `Undo of ${note ? `“${note}”` : `the change by ${user} on ${when}`}`;
+            return { title, statements: undo(id, ...later), moves: [], ...(entry ? { reverts: entry } : {}) };
+        },
+        {
+            save: `${verb} the whole change`,
+            isDestructive: true,
+            remedies,
+            refusals: { [NOT_REVERTIBLE]: `This change cannot be ${entry?.undone ? 'redone' : 'undone'}` },
+        },
+    );
     return form.open();
 }

@@ -9,12 +9,15 @@ import { field, fieldRow, selectInput } from './fields.js';
  * @param {string} code
  */
 function zoneField(code) {
-    const names = /** @type {{ supportedValuesOf(key: string): string[] }} */ (/** @type {unknown} */ (Intl)).supportedValuesOf('timeZone');
+    const names = /** @type {{ supportedValuesOf(key: string): string[] }} */ (
+        /** @type {unknown} */ (Intl)
+    ).supportedValuesOf('timeZone');
     const options = [...new Set([...names, 'UTC'])]
         .map(name => /** @type {const} */ ([name, name.split('/').reverse().join(', ').replaceAll('_', ' ')]))
         .sort((a, b) => a[1].localeCompare(b[1]));
     const select = selectInput(`zone_${code}`, [['', 'Choose a city…'], ...options], chosenZones.get(code)?.zone ?? '');
-    for (const name of ['input', 'change']) select.addEventListener(name, () => chosenZones.set(code, { zone: select.value }));
+    for (const name of ['input', 'change'])
+        select.addEventListener(name, () => chosenZones.set(code, { zone: select.value }));
     return field(`Time zone of ${code}`, select, 'To keep it for all users, enter it under Data, Airports.');
 }
 

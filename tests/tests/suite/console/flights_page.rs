@@ -105,7 +105,7 @@ fn flights_page_preloads_the_modules_that_its_scripts_import() {
     let scripts = page.split("<script type=\"module\" src=\"").skip(1);
     let mut imports = 0;
     for script in scripts.filter_map(|rest| rest.split('"').next()) {
-        for line in client.get(script).body.lines().filter(|line| line.starts_with("import ")) {
+        for line in client.get(script).body.lines().filter(|line| line.contains(" from '.")) {
             let name = line.rsplit('/').next().unwrap().trim_end_matches("';");
             let mut preloads = page.split("rel=\"modulepreload\" href=\"").skip(1);
             assert!(preloads.any(|rest| rest.split('"').next().unwrap().ends_with(name)), "{name}");

@@ -1,0 +1,74 @@
+// The fields that add a return flight to a new leg.
+
+import { MINUTE, dayOf, duration } from '../../board/time.js';
+import { field, fieldRow, textInput, tick } from './fields.js';
+import { flightText, readFlight } from './leg.js';
+import { offsetAt } from './timing.js';
+
+/** @typedef {import('./stored.js').NewLeg} NewLeg */
+/** @typedef {import('./timing.js').Stations} Stations */
+
+/** The optional return flight of a new leg. Its fields follow that leg until the user edits them. */
+export class ReturnFlight {
+    tick = tick('Add return flight', false, { name: 'return' });
+    flight = textInput('return_flight', '', { class: 'code' });
+    turn = textInput('return_turn', '');
+    block = textInput('return_block', '');
+    fields = fieldRow(
+        field('Return flight', this.flight),
+        field('Ground time before it', this.turn),
+        field('Its block time', this.block),
+    );
+    /** @type {Set<EventTarget|null>} */
+    #edited = new Set();
+
+    constructor() {
+        this.fields.hidden = true;
+        this.fields.addEventListener('input', ({ target }) => this.#edited.add(target));
+        this.tick.input.addEventListener('input', () => (this.fields.hidden = !this.tick.input.checked));
+    }
+
+    /**
+     * Returns the return flights of legs, or a prompt.
+     * @template {NewLeg} T
+     * @param {T[]} legs @param {Stations} stations @param {number} minimum the ground time
+     */
+    of(legs, stations, minimum) {
+        const [first] = legs;
+        if (!first || !this.tick.input.checked) return [];
+        const defaults = [
+            flightText({ carrier: first.carrier, number: first.number + 1 }),
+            duration(minimum / MINUTE),
+            duration((first.arrival - first.departure) / MINUTE),
+        ];
+        for (const [at, input] of [this.flight, this.turn, this.block].entries())
+            if (!this.#edited.has(input)) input.value = defaults[at] ?? '';
+        const flight = readFlight(this.flight);
+        const [turn, block] = [this.turn, this.block].map(({ value }) => {
+            const [, hours, minutes] = /^(?:(\d{1,2}):)?(\d{1,4})$/.exec(value.trim()) ?? [];
+            return (Number(hours ?? 0) * 60 + Number(minutes)) * MINUTE;
+        });
+        if (!flight) return 'Enter the number of the return flight, such as RB155.';
+        if (turn === undefined || Number.isNaN(turn) || !block)
+            return 'Enter the ground time and the block time as 1:30, or in minutes.';
+        return legs.map(leg => {
+            const [departure, arrival] = [leg.arrival + turn, leg.arrival + turn + block];
+            const [departureOffset, arrivalOffset] = [
+                offsetAt(stations.of(leg.to), departure),
+                offsetAt(stations.of(leg.from), arrival),
+            ];
+            return {
+                ...leg,
+                ...flight,
+                from: leg.to,
+                to: leg.from,
+                departure,
+                arrival,
+                departureOffset,
+                arrivalOffset,
+                day: dayOf(departure, departureOffset),
+                sequence: 1,
+            };
+        });
+    }
+}
