@@ -3,6 +3,7 @@
 #![expect(clippy::unwrap_used, reason = "a failed step fails the test")]
 
 mod blocking;
+mod commands;
 mod lifetime;
 mod memory;
 #[cfg(debug_assertions)]
