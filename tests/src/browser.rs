@@ -60,6 +60,10 @@ const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 /// The duration of one pointer move.
 const MOVE: Duration = Duration::from_millis(30);
 
+/// The first and the longest pause while waiting for a condition. Each check takes CPU time from the page.
+const PAUSE_MIN: Duration = Duration::from_millis(20);
+const PAUSE_MAX: Duration = Duration::from_millis(120);
+
 /// The maximum number of attempts to start the driver. It picks a port that is free for IPv6, and exits if the port is
 /// in use for IPv4.
 const DRIVER_STARTS_MAX: usize = 5;
@@ -145,6 +149,7 @@ impl Browser {
         let script =
             format!("try {{ return ({expression}) || null }} catch (error) {{ return null }}");
         let until = Instant::now() + DEADLINE;
+        let mut pause = PAUSE_MIN;
         loop {
             let value = self.run(&script);
             if !value.is_null() {
@@ -158,7 +163,8 @@ impl Browser {
                 self.text(),
                 self.log()
             );
-            std::thread::sleep(Duration::from_millis(20));
+            std::thread::sleep(pause);
+            pause = (2 * pause).min(PAUSE_MAX);
         }
     }
 
@@ -214,8 +220,7 @@ impl Browser {
     }
 
     fn element(&self, selector: &str) -> String {
-        self.wait(&format!("document.querySelector({})", json!(selector)));
-        let found = self.post("element", &json!({ "using": "css selector", "value": selector }));
+        let found = self.wait(&format!("document.querySelector({})", json!(selector)));
         text(&found[ELEMENT])
     }
 

@@ -286,12 +286,15 @@ impl Cluster {
     }
 }
 
+/// The longest pause that a slow attempt causes in [`poll`].
+const BACKOFF_MAX: Duration = Duration::from_millis(250);
+
 /// Polls `look` until it succeeds. Panics with its last error after the deadline.
 pub fn eventually<T>(what: &str, look: impl FnMut() -> Result<T, String>) -> T {
     poll(what, (Duration::from_millis(50), DEADLINE), look)
 }
 
-/// Like [`eventually`], with the caller's pause between attempts and timeout.
+/// Like [`eventually`], with the caller's minimum pause between attempts and timeout.
 pub fn poll<T>(
     what: &str,
     (pause, timeout): (Duration, Duration),
@@ -299,10 +302,12 @@ pub fn poll<T>(
 ) -> T {
     let until = Instant::now() + timeout;
     loop {
+        let began = Instant::now();
         match look() {
             Ok(found) => return found,
             Err(seen) => assert!(Instant::now() < until, "not: {what}; {seen}"),
         }
-        std::thread::sleep(pause);
+        // An attempt often starts a process. Pausing in proportion leaves the CPU to the servers that it waits for.
+        std::thread::sleep((2 * began.elapsed()).min(BACKOFF_MAX).max(pause));
     }
 }

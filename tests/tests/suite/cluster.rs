@@ -42,7 +42,7 @@ fn every_node_accepts_writes_and_returns_the_same_data() {
 
 #[test]
 fn roles_and_views_are_the_same_on_all_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 3);
     cluster.node(2).run("CREATE ROLE planner LOGIN; GRANT SELECT ON legs TO planner;");
     cluster.node(3).run("CREATE VIEW names AS SELECT name FROM rotations;");
     for node in 1..=3 {
@@ -95,7 +95,7 @@ async fn nodes_are_killed_under_load_and_nothing_acknowledged_is_lost() {
 
 #[test]
 fn node_without_quorum_rejects_writes_and_serves_eventual_reads() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.node(3).run("INSERT INTO airports (code) VALUES ('FRA');");
     let eventual = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
     let count = "SET rotabase.consistency = eventual; SELECT count(*) FROM airports;";

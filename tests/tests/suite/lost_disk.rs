@@ -78,7 +78,7 @@ fn prepared_directory_without_events_rejects_statements_at_a_members_address() {
 
 #[test]
 fn a_member_is_started_again_with_the_arguments_it_has_joined_with() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.kill(1);
     let (data, peer, seed) = (cluster.data(1), cluster.peer(1).to_owned(), cluster.peer(2));
     let again = Server::start_on(&data, &["--peer", &peer, "--join", seed]);

@@ -19,7 +19,7 @@ fn leaderless(server: &Server) -> usize {
 
 #[test]
 fn a_node_that_is_cut_off_is_not_ready_until_it_is_back() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, 3);
     for node in 1..=3 {
         eventually("it is ready", || {
             is_ready(cluster.node(node)).then_some(()).ok_or(String::new())
@@ -36,7 +36,7 @@ fn a_node_that_is_cut_off_is_not_ready_until_it_is_back() {
         eventually("it is not ready", || (!is_ready(left)).then_some(()).ok_or(String::new()));
         println!("node {cut_off} was ready for {:?} after it was cut off", held.elapsed());
         eventually("no shard has a leader", || match leaderless(left) {
-            16 => Ok(()),
+            3 => Ok(()),
             some => Err(some.to_string()),
         });
         for node in &others {

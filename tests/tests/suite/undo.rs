@@ -103,7 +103,7 @@ async fn concurrent_undos_restore_the_schedule_on_three_nodes() {
 
 #[test]
 fn notes_and_undo_need_no_more_than_a_majority() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.kill(3);
     for code in ["FRA", "MUC"] {
         let ask = |sql: &str| cluster.node(1).psql(sql);

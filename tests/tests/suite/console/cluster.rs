@@ -17,7 +17,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
 
 #[test]
 fn planners_continue_when_a_node_is_killed() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.node(1).psql(SCHEDULE).expect_success();
     let find = "SELECT id FROM legs WHERE flight_number = 201 AND day_of_origin = '2026-11-03'";
     let leg = asked(cluster.node(1), find);
