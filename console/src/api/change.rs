@@ -27,7 +27,7 @@ const LOCK_TIMEOUT: &str = "5s";
 /// The request body: the statements of a change, and the violations to report.
 #[derive(Clone, Debug, Deserialize)]
 pub(crate) struct ChangeRequest {
-    statements: Vec<Statement>,
+    statements: Vec<ChangeStatement>,
     /// The step of the scenario to revert before the statements.
     reverts: Option<String>,
     /// Whether to roll the transaction back instead of committing it.
@@ -55,7 +55,7 @@ pub(crate) struct ChangeRequest {
 }
 
 #[derive(Clone, Debug, Deserialize)]
-struct Statement {
+struct ChangeStatement {
     sql: String,
     #[serde(default)]
     parameters: Vec<Parameter>,
@@ -80,29 +80,29 @@ pub(crate) struct ChangeResult {
 
 /// Previews or commits a change. It retries after a conflict, and recognises a change that the browser has resent.
 pub(crate) async fn answer(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     Json(change): Json<ChangeRequest>,
 ) -> Result<SessionResult<ChangeResult>> {
     describe_save(change.title.as_deref().unwrap_or("Your change"), change.key.as_deref());
-    let result = attempt_with_retries(&visit, change).await;
+    let result = attempt_with_retries(&request, change).await;
     if !result.as_ref().is_ok_and(|it| it.value.outdated.is_some()) {
-        record_failure(&visit, result.as_ref().err());
+        record_failure(&request, result.as_ref().err());
     }
     result
 }
 
 async fn attempt_with_retries(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     mut change: ChangeRequest,
 ) -> Result<SessionResult<ChangeResult>> {
     let mut attempts = 1;
     loop {
-        let refusal = match attempt(visit, change.clone()).await {
+        let refusal = match attempt(request, change.clone()).await {
             // If an earlier request committed this change, the rows differ from those that the client expects.
             Ok(made)
                 if made.value.outdated.is_some() && change.key.is_some() && !change.preview =>
             {
-                let committed = find_committed(visit, change.key).await?;
+                let committed = find_committed(request, change.key).await?;
                 return Ok(if committed.value.change.is_some() { committed } else { made });
             }
             Ok(made) => return Ok(made),
@@ -115,7 +115,7 @@ async fn attempt_with_retries(
                 return Err(error.with_hint("Try again once its transaction has ended.").into());
             }
             _ if refusal.error.constraint.as_deref() == Some("changes_idempotency_key") => {
-                return find_committed(visit, change.key).await;
+                return find_committed(request, change.key).await;
             }
             // A cluster rejects keys during a rolling upgrade, and planners must be able to work meanwhile.
             SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if change.key.is_some() => change.key = None,
@@ -126,15 +126,15 @@ async fn attempt_with_retries(
 
 /// Returns the result for a resent change, whose key an earlier request has committed.
 async fn find_committed(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     key: Option<String>,
 ) -> Result<SessionResult<ChangeResult>> {
     const SQL: &str =
         "SELECT id FROM changes WHERE idempotency_key = $1 AND changed_by = current_user
         ORDER BY changed_at DESC LIMIT 1";
     let settings = [("rotabase.consistency".to_owned(), "strong".to_owned())].into();
-    let own = visit.clone();
-    let result = visit.work(settings, move |session| {
+    let own = request.clone();
+    let result = request.work(settings, move |session| {
         Box::pin(async move {
             let change = match own.scenario {
                 Some(_) => key.filter(|key| own.step(key).is_some()),
@@ -147,7 +147,7 @@ async fn find_committed(
 }
 
 async fn attempt(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     change: ChangeRequest,
 ) -> Result<SessionResult<ChangeResult>> {
     let mut settings = settings();
@@ -156,16 +156,16 @@ async fn attempt(
         ("rotabase.note", change.note.clone()),
         ("rotabase.idempotency_key", change.key.clone().filter(|_| !change.preview)),
         // A resent change finds its step under the key.
-        (CORRELATION, change.key.clone().filter(|_| visit.scenario.is_some())),
+        (CORRELATION, change.key.clone().filter(|_| request.scenario.is_some())),
     ] {
         settings.extend(value.map(|value| (name.to_owned(), value)));
     }
     let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
     let transaction =
         Transaction { begin: Some("BEGIN"), settings, is_preview: change.preview, seen };
-    let revert = change.reverts.as_deref().map(|step| visit.revert(step)).transpose()?;
+    let revert = change.reverts.as_deref().map(|step| request.revert(step)).transpose()?;
     let result =
-        preview_or_save(visit, transaction, |session| Box::pin(apply(session, revert, change)))
+        preview_or_save(request, transaction, |session| Box::pin(apply(session, revert, change)))
             .await?;
     let notices = result.notices.iter().map(notice).collect();
     Ok(result.map(|(mut made, ending)| {

@@ -137,35 +137,35 @@ const CONFLICTS: &str = "SELECT leg_id, period_id, problem FROM maintenance_viol
 
 /// Handles `/api/legs`: returns legs and their violations.
 pub(crate) async fn answer(
-    visit: AuthenticatedRequest,
-    Json(request): Json<LegsRequest>,
+    request: AuthenticatedRequest,
+    Json(body): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = request.plan.clone().settings();
-    let condition = unassigned_condition(&request.filter)?;
-    Ok(visit.work(settings, move |session| legs(session, request, condition)).await?.into_bytes())
+    let settings = body.plan.clone().settings();
+    let condition = unassigned_condition(&body.filter)?;
+    Ok(request.work(settings, move |session| legs(session, body, condition)).await?.into_bytes())
 }
 
 /// Handles `/api/days`: returns block minutes and leg counts per rotation and day.
 pub(crate) async fn handle_days(
-    visit: AuthenticatedRequest,
-    Json(request): Json<LegsRequest>,
+    request: AuthenticatedRequest,
+    Json(body): Json<LegsRequest>,
 ) -> Result<Response> {
-    let settings = request.plan.clone().settings();
-    Ok(visit.work(settings, move |session| days(session, request)).await?.into_bytes())
+    let settings = body.plan.clone().settings();
+    Ok(request.work(settings, move |session| days(session, body)).await?.into_bytes())
 }
 
 type Outcome<T> = std::result::Result<T, SqlError>;
 
 fn legs(
     session: &mut Session,
-    request: LegsRequest,
+    body: LegsRequest,
     condition: Option<String>,
 ) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
         group_reads(session).await?;
-        let parameters = request.parameters();
+        let parameters = body.parameters();
         let (mut rows, mut violations) = (Vec::new(), Vec::new());
-        if !request.rotations.is_empty() {
+        if !body.rotations.is_empty() {
             rows = read(session, LEGS, &parameters).await?;
             for sql in VIOLATIONS {
                 violations.extend(texts(session, sql, &parameters[..1]).await?);
@@ -177,11 +177,11 @@ fn legs(
         {
             conflicts = reply.text_rows(session);
         }
-        if request.open {
+        if body.open {
             rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
         }
         violations.extend(texts(session, DESIGNATORS, &parameters[1..]).await?);
-        let places = places(&request.rotations);
+        let places = places(&body.rotations);
         let mut codes = Codes::default();
         let mut columns = Columns::new(&LEG_COLUMNS);
         let in_minutes = rows.iter().all(|row| row[TIMES].iter().all(|at| minutes(at).is_some()));
@@ -192,7 +192,7 @@ fn legs(
             "legs": rows.len(),
             "in_minutes": in_minutes,
             "codes": codes.names,
-            "rotations": request.rotations,
+            "rotations": body.rotations,
             "violations": violations,
             "maintenance_conflicts": conflicts,
         });
@@ -218,9 +218,9 @@ async fn read(
     Ok(reply.rows)
 }
 
-fn days(session: &mut Session, request: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
+fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
-        let rows = ask(session, DAYS, &request.parameters()).await?.rows;
+        let rows = ask(session, DAYS, &body.parameters()).await?.rows;
         let day = |row: &Vec<Datum>| match row.get(1) {
             Some(Datum::Date(day)) => since_1970(*day),
             _ => 0,
@@ -228,8 +228,8 @@ fn days(session: &mut Session, request: LegsRequest) -> BoxFuture<'_, Outcome<Ve
         let (first, last) = (rows.iter().map(day).min(), rows.iter().map(day).max());
         let first = first.unwrap_or(0);
         let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
-        let places = places(&request.rotations);
-        let cells = request.rotations.len() * width;
+        let places = places(&body.rotations);
+        let cells = body.rotations.len() * width;
         let (mut minutes, mut legs) = (vec![0_u16; cells], vec![0_u8; cells]);
         for row in &rows {
             let [Datum::Uuid(rotation), _, Datum::Int8(count), Datum::Float8(block)] =
@@ -247,7 +247,7 @@ fn days(session: &mut Session, request: LegsRequest) -> BoxFuture<'_, Outcome<Ve
             columns.put(0, &value.to_le_bytes());
         }
         columns.put(1, &legs);
-        let head = json!({ "first_day": first, "days": width, "rotations": request.rotations });
+        let head = json!({ "first_day": first, "days": width, "rotations": body.rotations });
         Ok(columns.finish(&head))
     })
 }

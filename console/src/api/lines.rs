@@ -58,18 +58,18 @@ const VIOLATIONS: &str = "SELECT rotation_id, kind, count(*) FROM schedule_viola
 
 /// Returns an object of row lists. Rows are arrays, which the browser reads by position.
 pub(crate) async fn answer(
-    visit: AuthenticatedRequest,
-    Json(request): Json<LinesRequest>,
+    request: AuthenticatedRequest,
+    Json(body): Json<LinesRequest>,
 ) -> Result<SessionResult<Value>> {
-    let condition = condition(&request.filter)?;
-    let unassigned = unassigned_condition(&request.filter)?;
-    let settings = request.plan.clone().settings();
-    visit.work(settings, move |session| read(session, request, condition, unassigned)).await
+    let condition = condition(&body.filter)?;
+    let unassigned = unassigned_condition(&body.filter)?;
+    let settings = body.plan.clone().settings();
+    request.work(settings, move |session| read(session, body, condition, unassigned)).await
 }
 
 fn read(
     session: &mut Session,
-    request: LinesRequest,
+    body: LinesRequest,
     condition: Option<String>,
     unassigned: Option<String>,
 ) -> BoxFuture<'_, std::result::Result<Value, SqlError>> {
@@ -81,7 +81,7 @@ fn read(
                 min(departure_time)
              FROM legs WHERE departure_time >= $1 AND departure_time < $2{filter} GROUP BY 1"
         );
-        let sums = match [request.from, request.to] {
+        let sums = match [body.from, body.to] {
             days @ [Some(_), Some(_)] => rows(&ask(session, &in_view, &days).await?),
             _ => Vec::new(),
         };

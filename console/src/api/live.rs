@@ -199,23 +199,23 @@ pub(crate) struct LiveParams {
 
 /// Upgrades to a WebSocket and sends notifications until the board disconnects or its login ends.
 pub(crate) async fn answer(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     Extension(live): Extension<Arc<Live>>,
     Query(known): Query<LiveParams>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response> {
     const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')
         AND (current_setting('rotabase.scenario') = '' OR has_table_privilege('scenarios', 'SELECT'))";
-    if visit.row(SQL, &[]).await? != ["t"] {
+    if request.row(SQL, &[]).await? != ["t"] {
         return Err(HttpError::forbidden("permission denied for table legs"));
     }
     let after = known.after.map(|text| text.parse::<Positions>()).transpose();
     let after = after.map_err(|error| HttpError::malformed(error.to_string()))?;
-    Ok(upgrade.on_upgrade(move |socket| send_notifications(visit, live, after, socket)))
+    Ok(upgrade.on_upgrade(move |socket| send_notifications(request, live, after, socket)))
 }
 
 async fn send_notifications(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     live: Arc<Live>,
     after: Option<Positions>,
     mut socket: WebSocket,
@@ -226,7 +226,7 @@ async fn send_notifications(
         return;
     }
     let shown = |name| ShownScenario::new(&live.database, name, after.as_ref());
-    let mut scenario = visit.scenario.as_deref().map(shown);
+    let mut scenario = request.scenario.as_deref().map(shown);
     let mut checks = tokio::time::interval(LOGIN_CHECKED_EVERY);
     let mut pings = tokio::time::interval(PING_INTERVAL);
     let mut catalog = live.database.catalog_generation();
@@ -248,10 +248,10 @@ async fn send_notifications(
                 (before != catalog).then(|| Message::text(reload(&live.positions())))
             }
         };
-        let database = &visit.console.database;
-        if !visit.console.logins.has(&visit.token, database) {
+        let database = &request.console.database;
+        if !request.console.logins.has(&request.token, database) {
             // The board of a removed user closes. After an expired login, it keeps its unsaved input.
-            let is_removed = database.login(&visit.login.role).is_none_or(|it| !it.can_login);
+            let is_removed = database.login(&request.login.role).is_none_or(|it| !it.can_login);
             let code = if is_removed { close_code::POLICY } else { close_code::NORMAL };
             let frame = CloseFrame { code, reason: "the login has ended".into() };
             let _ = socket.send(Message::Close(Some(frame))).await;

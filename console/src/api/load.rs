@@ -21,7 +21,7 @@ use crate::sessions::AuthenticatedRequest;
 
 /// Imports a file, or previews the import. The tag counts the rows of all sheets.
 pub(crate) async fn load(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     Query(options): Query<ImportOptions>,
     body: Body,
 ) -> Result<Response> {
@@ -33,7 +33,7 @@ pub(crate) async fn load(
         is_preview,
         seen: None,
     };
-    let result = preview_or_save(&visit, transaction, |session| {
+    let result = preview_or_save(&request, transaction, |session| {
         Box::pin(async move { Ok(Applied::new(upload.store(session).await?, None)) })
     });
     let result = result.await;
@@ -74,8 +74,8 @@ fn with_reading(mut fields: Value, report: &Report) -> Value {
 
 /// Exports a file as a download.
 pub(crate) async fn unload(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     Query(options): Query<ExportOptions>,
 ) -> Result<Response> {
-    download(&visit, &options).await
+    download(&request, &options).await
 }

@@ -10,12 +10,12 @@ use crate::sessions::{
 };
 
 /// Logs an API client out.
-pub(crate) async fn log_out(visit: AuthenticatedRequest) -> Response {
-    authentication::end(&visit, StatusCode::NO_CONTENT)
+pub(crate) async fn log_out(request: AuthenticatedRequest) -> Response {
+    authentication::end(&request, StatusCode::NO_CONTENT)
 }
 
 /// Handles `/api/me`: returns the current role, its privileges and the server version.
-pub(crate) async fn me(visit: AuthenticatedRequest) -> Result<SessionResult<Value>> {
+pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Value>> {
     const SQL: &str = concat!(
         "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), current_setting('server_version'),
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
@@ -33,7 +33,7 @@ pub(crate) async fn me(visit: AuthenticatedRequest) -> Result<SessionResult<Valu
         ", has_table_privilege('scenarios', 'UPDATE'), has_table_privilege('leg_history', 'SELECT'),
         has_table_privilege('rotations', 'SELECT')"
     );
-    let outcome = visit
+    let outcome = request
         .work(Settings::new(), |session| Box::pin(async move { texts(session, SQL, &[]).await }))
         .await?;
     Ok(outcome.map(|rows| {

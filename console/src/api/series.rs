@@ -35,7 +35,7 @@ type Flight = BTreeMap<String, bool>;
 
 /// Returns the [`Flight`] of each requested leg. It is empty if the leg does not exist.
 pub(super) async fn answer(
-    visit: AuthenticatedRequest,
+    request: AuthenticatedRequest,
     Json(SeriesRequest { legs, utc, plan }): Json<SeriesRequest>,
 ) -> Result<SessionResult<BTreeMap<String, Flight>>> {
     if legs.len() > LEGS_MAX {
@@ -43,7 +43,7 @@ pub(super) async fn answer(
             "cannot find the series of more than {LEGS_MAX} legs"
         )));
     }
-    let result = visit.work(plan.settings(), move |session| {
+    let result = request.work(plan.settings(), move |session| {
         Box::pin(async move {
             group_reads(session).await?;
             let mut flights = BTreeMap::new();

@@ -29,14 +29,14 @@ pub(crate) struct SqlRequest {
 
 /// Returns the result of the last statement, with the results of the earlier ones in its `before` field.
 pub(crate) async fn answer(
-    visit: AuthenticatedRequest,
-    Json(request): Json<SqlRequest>,
+    request: AuthenticatedRequest,
+    Json(body): Json<SqlRequest>,
 ) -> Result<SessionResult<Value>> {
-    let SqlRequest { sql, parameters, settings: wanted, plan } = request;
+    let SqlRequest { sql, parameters, settings: wanted, plan } = body;
     let mut settings = plan.settings();
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
-    let outcome = visit
+    let outcome = request
         .work(settings, move |session| {
             Box::pin(async move { run(session, &sql, &parameters).await })
         })

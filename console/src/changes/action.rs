@@ -68,11 +68,12 @@ impl Action {
     /// Previews the action, or saves it if it has the confirmed outcome.
     pub(crate) async fn run(
         self,
-        visit: &AuthenticatedRequest,
+        request: &AuthenticatedRequest,
         confirmation: Option<Confirmation>,
     ) -> Result<Outcome> {
         let transaction = transaction(confirmation.as_ref());
-        let result = preview_or_save(visit, transaction, |session| Box::pin(self.observe(session)));
+        let result =
+            preview_or_save(request, transaction, |session| Box::pin(self.observe(session)));
         Ok(match result.await?.value {
             (_, Ending::Saved(change)) => Outcome::Saved(change.unwrap_or_default()),
             (preview, _) => Outcome::Previewed(Preview { rejected: confirmation, ..preview }),
@@ -83,14 +84,14 @@ impl Action {
     /// [`Outcome::Saved`] holds it.
     pub(crate) async fn save(
         self,
-        visit: &AuthenticatedRequest,
+        request: &AuthenticatedRequest,
         note: &str,
     ) -> Result<(u64, String)> {
         // The step of a scenario is read from the open transaction.
-        let begin = (visit.scenario.is_some() || self.statements.len() > 1).then_some("BEGIN");
+        let begin = (request.scenario.is_some() || self.statements.len() > 1).then_some("BEGIN");
         let transaction =
             Transaction { begin, settings: with_note(note), is_preview: false, seen: None };
-        let result = preview_or_save(visit, transaction, |session| {
+        let result = preview_or_save(request, transaction, |session| {
             Box::pin(async move { Ok(Applied::new(self.apply(session).await?, None)) })
         });
         Ok(match result.await?.value {

@@ -48,7 +48,7 @@ impl Assignments {
     /// Reads the airplanes and the sizes of the rotations at `at`, the time of the change.
     pub(super) async fn reassignments(
         &self,
-        visit: &AuthenticatedRequest,
+        request: &AuthenticatedRequest,
         at: &str,
     ) -> Result<Reassignments> {
         let moved =
@@ -64,7 +64,7 @@ impl Assignments {
             (OWNERS, as_of(array(ids))),
             (SIZES, as_of(array(self.former.keys().map(String::as_str)))),
         ];
-        let [owners, sizes] = visit.read(statements).await?;
+        let [owners, sizes] = request.read(statements).await?;
         let owners: BTreeMap<String, String> =
             owners.into_iter().map(|row| values(row).into()).collect();
         let after = |id: &str| owners.get(id).map(String::as_str);

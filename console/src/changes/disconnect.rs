@@ -49,10 +49,10 @@ struct SaveState {
 impl SaveState {
     /// Stores the failure, if any, with the login.
     fn report(self) {
-        let Some((visit, error)) = self.failure.filter(|_| !self.is_settled) else { return };
+        let Some((request, error)) = self.failure.filter(|_| !self.is_settled) else { return };
         let title = self.title.unwrap_or_else(|| "Your change".to_owned());
-        let id = token(visit.console.random.as_ref());
-        let mut saves = visit.login.failed_saves.lock();
+        let id = token(request.console.random.as_ref());
+        let mut saves = request.login.failed_saves.lock();
         if saves.len() >= FAILED_SAVES_MAX {
             saves.remove(0);
         }
@@ -70,13 +70,13 @@ pub(crate) fn describe_save(title: &str, key: Option<&str>) {
 }
 
 /// Records why the current request's save has failed, or with `None` that the request can no longer lose work.
-pub(crate) fn record_failure(visit: &AuthenticatedRequest, error: Option<&HttpError>) {
+pub(crate) fn record_failure(request: &AuthenticatedRequest, error: Option<&HttpError>) {
     let _ = SAVE.try_with(|save| {
         let mut save = save.lock();
         save.is_settled |= error.is_none();
-        save.failure = error.map(|it| (visit.clone(), it.clone()));
+        save.failure = error.map(|it| (request.clone(), it.clone()));
         if save.is_settled && save.key.is_some() {
-            visit.login.failed_saves.lock().retain(|it| it.key != save.key);
+            request.login.failed_saves.lock().retain(|it| it.key != save.key);
         }
     });
 }

@@ -37,10 +37,10 @@ impl SeriesFix {
     /// Like [`Action::run`]. Also returns the result for each leg.
     pub(crate) async fn run(
         self,
-        visit: &AuthenticatedRequest,
+        request: &AuthenticatedRequest,
         confirmation: Option<Confirmation>,
     ) -> Result<(Outcome, Vec<DayFix>)> {
-        let result = preview_or_save(visit, transaction(confirmation.as_ref()), |session| {
+        let result = preview_or_save(request, transaction(confirmation.as_ref()), |session| {
             Box::pin(self.observe(session))
         });
         Ok(match result.await?.value {

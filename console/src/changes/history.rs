@@ -82,10 +82,10 @@ impl ChangeRow {
         }
     }
 
-    pub(crate) async fn find(visit: &AuthenticatedRequest, id: &str) -> Result<Self> {
+    pub(crate) async fn find(request: &AuthenticatedRequest, id: &str) -> Result<Self> {
         let is_id = id.len() == 36 && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
         let sql = format!("{CHANGES} WHERE id = $1::uuid");
-        let rows = if is_id { visit.rows(&sql, &[id]).await? } else { Vec::new() };
+        let rows = if is_id { request.rows(&sql, &[id]).await? } else { Vec::new() };
         rows.into_iter()
             .next()
             .map(Self::new)
@@ -93,23 +93,23 @@ impl ChangeRow {
     }
 
     /// Describes the change in one line.
-    pub(crate) async fn description(&self, visit: &AuthenticatedRequest) -> String {
-        describe(visit, std::slice::from_ref(self)).await.into_iter().map(|it| it.0).collect()
+    pub(crate) async fn description(&self, request: &AuthenticatedRequest) -> String {
+        describe(request, std::slice::from_ref(self)).await.into_iter().map(|it| it.0).collect()
     }
 }
 
 /// Samples each of `changes`, given as its id and the maximum number of rows per table, and returns the result of
 /// `digest` for each. Rows of tables that the role cannot read are omitted.
 pub(crate) async fn sample<T: Send + 'static>(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     changes: Vec<(String, u64)>,
     digest: impl Fn(usize, Vec<Difference>) -> T + Send + 'static,
 ) -> Result<Vec<T>> {
     const TABLES: &str = "SELECT name FROM unnest(string_to_array($1, ',')) name
         WHERE has_table_privilege(name, 'SELECT')";
-    let tables = visit.rows(TABLES, &[&Target::ALL.map(Target::table).join(",")]).await?;
+    let tables = request.rows(TABLES, &[&Target::ALL.map(Target::table).join(",")]).await?;
     let readable: Vec<String> = tables.into_iter().map(values).map(|[name]| name).collect();
-    let snapshot = visit.console.database.projections().snapshot();
+    let snapshot = request.console.database.projections().snapshot();
     let task = tokio::task::spawn_blocking(move || {
         let mut digests = Vec::with_capacity(changes.len());
         for (index, (id, rows_max)) in changes.into_iter().enumerate() {
@@ -127,7 +127,7 @@ pub(crate) async fn sample<T: Send + 'static>(
 
 /// Describes each change, and counts the legs that it affects. If the log cannot be read, the description is the extent.
 pub(crate) async fn describe(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     changes: &[ChangeRow],
 ) -> Vec<(String, u64)> {
     let is_small =
@@ -142,11 +142,12 @@ pub(crate) async fn describe(
             if exact[index] { Assignments::of(&rows) } else { Assignments::default() },
         )
     };
-    let mut digests = sample(visit, sizes.collect(), digest).await.unwrap_or_default().into_iter();
+    let mut digests =
+        sample(request, sizes.collect(), digest).await.unwrap_or_default().into_iter();
     let mut described = Vec::new();
     for ChangeRow { extent, at, note, .. } in changes {
         let (phrases, assignments) = digests.next().unwrap_or_default();
-        let aircraft = assignments.reassignments(visit, at).await.unwrap_or_default();
+        let aircraft = assignments.reassignments(request, at).await.unwrap_or_default();
         let phrases: Vec<String> = aircraft.phrase().into_iter().chain(phrases).collect();
         let text = match (phrases.is_empty(), is_small(*extent)) {
             (true, _) => extent.to_string(),

@@ -59,15 +59,15 @@ pub(crate) enum Ending {
 
 /// Calls `apply` in the transaction, and then commits it or rolls it back.
 pub(crate) async fn preview_or_save<T: Send + 'static>(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     Transaction { begin, mut settings, is_preview, seen }: Transaction,
     apply: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<Applied<T>>> + Send + 'static,
 ) -> Result<SessionResult<(T, Ending)>> {
     let begin = begin.or((is_preview || seen.is_some()).then_some(BEGIN_SNAPSHOT));
     let correlation = settings.entry(CORRELATION.to_owned());
-    let correlation = correlation.or_insert_with(|| token(visit.console.random.as_ref())).clone();
-    let own = visit.clone();
-    let result = visit.work(settings, move |session| {
+    let correlation = correlation.or_insert_with(|| token(request.console.random.as_ref())).clone();
+    let own = request.clone();
+    let result = request.work(settings, move |session| {
         Box::pin(async move {
             if let Some(begin) = begin {
                 session.run_text(begin, &[], 0).await?;
@@ -85,37 +85,40 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
         })
     });
     if is_preview {
-        record_failure(visit, None);
+        record_failure(request, None);
         return while_connected(result).await;
     }
     let result = result.await;
     match result.as_ref().map(|it| &it.value.1) {
-        Err(error) => record_failure(visit, Some(error)),
+        Err(error) => record_failure(request, Some(error)),
         Ok(Ending::Outdated) => {
             let error = error!(SERIALIZATION_FAILURE, "the schedule changed after the preview");
-            record_failure(visit, Some(&error.into()));
+            record_failure(request, Some(&error.into()));
         }
         // The caller decides whether it is a failure that nothing changed.
         Ok(Ending::Saved(None)) => {}
-        Ok(_) => record_failure(visit, None),
+        Ok(_) => record_failure(request, None),
     }
     result
 }
 
 /// Commits the session's transaction, and returns its id as [`Ending::Saved`] holds it.
 async fn commit(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     session: &mut Session,
     id: String,
 ) -> SqlResult<Option<String>> {
-    let rows =
-        if visit.scenario.is_some() { session.changed_rows(steps::ROWS_MAX).await? } else { None };
+    let rows = if request.scenario.is_some() {
+        session.changed_rows(steps::ROWS_MAX).await?
+    } else {
+        None
+    };
     let mut replaced = session.replaced_entries();
     replaced.extend(session.replaced_deletions(rows.as_deref().unwrap_or_default())?);
     if session.transaction_status() != b'I' {
         session.run_text("COMMIT", &[], 0).await?;
     }
-    let Some(scenario) = visit.scenario.clone() else {
+    let Some(scenario) = request.scenario.clone() else {
         // An error would suggest that the change was not saved.
         return Ok(change_of(session, &id).await.unwrap_or(Some(String::new())));
     };
@@ -123,8 +126,8 @@ async fn commit(
     if rows.is_empty() {
         return Ok(None);
     }
-    let role = visit.login.role.clone();
-    visit.console.steps.add(Step { id: id.clone(), role, scenario, rows, replaced });
+    let role = request.login.role.clone();
+    request.console.steps.add(Step { id: id.clone(), role, scenario, rows, replaced });
     Ok(Some(id))
 }
 

@@ -4,8 +4,8 @@ use crate::error::Result;
 use crate::sessions::AuthenticatedRequest;
 
 /// Creates an empty scenario.
-pub(crate) async fn start(visit: &AuthenticatedRequest, name: &str, comment: &str) -> Result<()> {
-    visit
+pub(crate) async fn start(request: &AuthenticatedRequest, name: &str, comment: &str) -> Result<()> {
+    request
         .within(None)
         .rows("CALL create_scenario($1, nullif($2, ''))", &[name, comment])
         .await
@@ -13,8 +13,8 @@ pub(crate) async fn start(visit: &AuthenticatedRequest, name: &str, comment: &st
 }
 
 /// Drops a scenario with all its changes.
-pub(crate) async fn discard(visit: &AuthenticatedRequest, name: &str) -> Result<()> {
-    visit.within(None).rows("CALL drop_scenario($1)", &[name]).await?;
-    visit.console.steps.forget(name);
+pub(crate) async fn discard(request: &AuthenticatedRequest, name: &str) -> Result<()> {
+    request.within(None).rows("CALL drop_scenario($1)", &[name]).await?;
+    request.console.steps.forget(name);
     Ok(())
 }

@@ -275,8 +275,8 @@ fn series_expression(name: &str, time_mode: TimeMode, source: &str) -> String {
 }
 
 /// Returns the tables of a whole workbook. It omits the child tables in which the role sees no rows.
-async fn workbook_tables(visit: &AuthenticatedRequest) -> Result<Vec<&'static Table>> {
-    let found = visit.work(BTreeMap::new(), |session| {
+async fn workbook_tables(request: &AuthenticatedRequest) -> Result<Vec<&'static Table>> {
+    let found = request.work(BTreeMap::new(), |session| {
         Box::pin(async move {
             let mut found = Vec::new();
             for table in exported_tables().collect::<Vec<_>>() {
@@ -295,37 +295,37 @@ async fn workbook_tables(visit: &AuthenticatedRequest) -> Result<Vec<&'static Ta
 
 /// Returns the file that `options` describe, as a download.
 pub(crate) async fn download(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     options: &ExportOptions,
 ) -> Result<Response> {
-    let (time_mode, source) = (options.time_mode()?, visit.console.database.stamp_source());
+    let (time_mode, source) = (options.time_mode()?, request.console.database.stamp_source());
     // Without a time mode, a CSV file follows the role's time zone and output styles, as it does in psql.
     let uses_defaults = options.format == "csv" && time_mode.is_none() && !options.stamps;
     let settings = without_timeout(if uses_defaults { BTreeMap::new() } else { settings() });
     let (content_type, name, body) = match options.format.as_str() {
         "ssim" | "ssm" => {
             let sql = options.schedule_statement()?;
-            ("text/plain; charset=us-ascii", "schedule", visit.copy_out(settings, sql).await?)
+            ("text/plain; charset=us-ascii", "schedule", request.copy_out(settings, sql).await?)
         }
         "csv" => {
             let table = options.table()?.or_else(|| Table::find("legs"));
             let table = table.ok_or_else(|| SqlError::internal("legs cannot be exported"))?;
-            let body = csv(visit, settings, &options.csv_query(table, &source)?).await?;
+            let body = csv(request, settings, &options.csv_query(table, &source)?).await?;
             ("text/csv; charset=utf-8", table.name, body)
         }
         "xlsx" => {
             let (table, time_mode) = (options.table()?, time_mode.unwrap_or(TimeMode::Utc));
-            let uses_zones =
-                time_mode == TimeMode::Local && !visit.rows(MAY_READ_ZONES, &[]).await?.is_empty();
+            let uses_zones = time_mode == TimeMode::Local
+                && !request.rows(MAY_READ_ZONES, &[]).await?.is_empty();
             let tables = match table {
                 Some(only) => vec![only],
-                None => workbook_tables(visit).await?,
+                None => workbook_tables(request).await?,
             };
             let sheets = tables
                 .into_iter()
                 .map(|it| options.sheet(it, time_mode, uses_zones, &source))
                 .collect::<Result<_>>()?;
-            let body = workbook(visit, settings, sheets, time_mode).await?;
+            let body = workbook(request, settings, sheets, time_mode).await?;
             (WORKBOOK, table.map_or("schedule", |it| it.name), body.into())
         }
         other => {
@@ -334,21 +334,21 @@ pub(crate) async fn download(
             )));
         }
     };
-    Ok(attachment(visit, (name, &options.format), content_type, body))
+    Ok(attachment(request, (name, &options.format), content_type, body))
 }
 
 /// Returns a workbook with one sheet as a download.
 pub(super) async fn workbook_download(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     name: &str,
     sheet: SheetQuery,
 ) -> Result<Response> {
-    let body = workbook(visit, without_timeout(settings()), vec![sheet], TimeMode::Utc).await?;
-    Ok(attachment(visit, (name, "xlsx"), WORKBOOK, body.into()))
+    let body = workbook(request, without_timeout(settings()), vec![sheet], TimeMode::Utc).await?;
+    Ok(attachment(request, (name, "xlsx"), WORKBOOK, body.into()))
 }
 
 fn attachment(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     (name, format): (&str, &str),
     content_type: &str,
     body: Body,
@@ -357,7 +357,7 @@ fn attachment(
     let plain = |it: &String| {
         format!("-scenario-{}", it.replace(|it: char| !it.is_ascii_alphanumeric(), "-"))
     };
-    let scenario = visit.scenario.as_ref().map(plain).unwrap_or_default();
+    let scenario = request.scenario.as_ref().map(plain).unwrap_or_default();
     let disposition = format!("attachment; filename=\"{name}{scenario}.{format}\"");
     let content_type = (header::CONTENT_TYPE, content_type.to_owned());
     ([content_type, (header::CONTENT_DISPOSITION, disposition)], body).into_response()
@@ -370,11 +370,11 @@ fn without_timeout(mut settings: BTreeMap<String, String>) -> BTreeMap<String, S
 
 /// Runs the export of an SSIM file or of messages without keeping it. Returns its number of legs and its warnings.
 pub(crate) async fn try_schedule(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     options: &ExportOptions,
 ) -> Result<SessionResult<u64>> {
     let sql = options.schedule_statement()?;
-    let tried = visit.work(without_timeout(settings()), move |session| {
+    let tried = request.work(without_timeout(settings()), move |session| {
         Box::pin(async move {
             let mut copy = session.copy_out(&sql).await?;
             loop {
@@ -390,12 +390,12 @@ pub(crate) async fn try_schedule(
 
 /// Streams the rows of a query as a CSV file in which a spreadsheet leaves all text as it is.
 pub(crate) async fn csv(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     settings: BTreeMap<String, String>,
     query: &str,
 ) -> Result<Body> {
     let described = query.to_owned();
-    let columns = visit.work(settings.clone(), move |session| {
+    let columns = request.work(settings.clone(), move |session| {
         Box::pin(async move {
             let statement = session.prepare(&described, &[]).await?;
             Ok(statement.columns.clone())
@@ -409,7 +409,7 @@ pub(crate) async fn csv(
     let texts: Vec<bool> =
         columns.as_deref().unwrap_or_default().iter().map(|it| is_text(it.ty)).collect();
     let sql = format!("COPY ({query}\n) TO STDOUT WITH (FORMAT csv, HEADER, ENCODING 'UTF8')");
-    let chunks = visit.copy_out(settings, sql).await?.into_data_stream();
+    let chunks = request.copy_out(settings, sql).await?.into_data_stream();
     let (mut parser, mut is_heading) = (Parser::new(b',', usize::MAX), true);
     Ok(Body::from_stream(chunks.map(move |chunk| -> std::result::Result<Vec<u8>, axum::Error> {
         let mut out = Vec::new();
@@ -430,13 +430,13 @@ pub(crate) async fn csv(
 
 /// Writes a workbook whose sheets all show the same point in time.
 async fn workbook(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     settings: BTreeMap<String, String>,
     sheets: Vec<SheetQuery>,
     time_mode: TimeMode,
 ) -> Result<Vec<u8>> {
-    let directory = visit.console.database.path().to_owned();
-    let written = visit.work(settings, move |session| {
+    let directory = request.console.database.path().to_owned();
+    let written = request.work(settings, move |session| {
         Box::pin(async move {
             let (sender, receiver) = mpsc::channel(BATCHES_MAX);
             let _permit = WORKBOOK_PERMITS.acquire().await;

@@ -120,13 +120,13 @@ impl Selection {
     }
 
     /// Returns the report as an Excel download.
-    pub(crate) async fn download(&self, visit: &AuthenticatedRequest) -> Result<Response> {
+    pub(crate) async fn download(&self, request: &AuthenticatedRequest) -> Result<Response> {
         let report = self.report()?;
         let sheet = SheetQuery {
             title: report.title,
             columns: report.columns.iter().collect(),
             query: self.query()?,
         };
-        workbook_download(visit, report.name, sheet).await
+        workbook_download(request, report.name, sheet).await
     }
 }

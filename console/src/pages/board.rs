@@ -10,32 +10,35 @@ use rotabase_queries::error::SqlState;
 use super::common::{Reader, layout};
 use crate::api::live::Live;
 
-pub(super) async fn page(Reader(visit): Reader, Extension(live): Extension<Arc<Live>>) -> Response {
-    let files = &visit.console.files;
+pub(super) async fn page(
+    Reader(request): Reader,
+    Extension(live): Extension<Arc<Live>>,
+) -> Response {
+    let files = &request.console.files;
     let more = html! {
         script type="module" async src=(files.address("board/early.js")) {}
         @for style in ["board.css", "plan.css"] { link rel="stylesheet" href=(files.address(style)); }
         @for module in files.board_modules() { link rel="modulepreload" href=(module); }
         script type="module" src=(files.address("board/main.js")) {}
     };
-    let is_empty = match visit.has_no_legs().await {
+    let is_empty = match request.has_no_legs().await {
         Err(refusal) if refusal.error.state == SqlState::INSUFFICIENT_PRIVILEGE => {
-            return layout::answer(&visit, "/", "Board", html! {}, Err(refusal)).await;
+            return layout::answer(&request, "/", "Board", html! {}, Err(refusal)).await;
         }
         // Ignore other errors: the board's script reports them and retries.
         is_empty => is_empty.unwrap_or(false),
     };
     let body = html! {
-        @if is_empty { p.note { (layout::empty_schedule(&visit).await) } }
+        @if is_empty { p.note { (layout::empty_schedule(&request).await) } }
         main #board data-position=(live.positions()) { noscript { p.note { "The board requires JavaScript. The other pages work without it." } } }
     };
-    layout::page(&visit, "/", "Board", more, body).await
+    layout::page(&request, "/", "Board", more, body).await
 }
 
 /// Opens the board at the next unassigned leg, or at the first one if all have departed.
-pub(super) async fn unassigned(Reader(visit): Reader) -> Response {
+pub(super) async fn unassigned(Reader(request): Reader) -> Response {
     const NEXT: &str =
         "SELECT id FROM open_legs ORDER BY departure_time < now(), departure_time LIMIT 1";
-    let board = visit.row(NEXT, &[]).await.map(|[id]| visit.link_to_leg(&id).redirect());
-    layout::or_error(&visit, "/", "Board", board).await
+    let board = request.row(NEXT, &[]).await.map(|[id]| request.link_to_leg(&id).redirect());
+    layout::or_error(&request, "/", "Board", board).await
 }

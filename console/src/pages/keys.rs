@@ -78,8 +78,8 @@ const PAGES: (&str, Keys) = (
     ],
 );
 
-pub(super) async fn page(Reader(visit): Reader) -> Response {
-    let may_edit = visit.rights("legs").await.is_ok_and(|it| it.update);
+pub(super) async fn page(Reader(request): Reader) -> Response {
+    let may_edit = request.rights("legs").await.is_ok_and(|it| it.update);
     let board = if may_edit { &BOARD[..] } else { &BOARD[..1] };
     let body = html! {
         main.page.keys data-part {
@@ -98,5 +98,5 @@ pub(super) async fn page(Reader(visit): Reader) -> Response {
             }
         }
     };
-    layout::page(&visit, "/keys", "Keyboard shortcuts", html! {}, body).await
+    layout::page(&request, "/keys", "Keyboard shortcuts", html! {}, body).await
 }

@@ -121,6 +121,6 @@ fn login_again(refusal: &HttpError, LoginForm { user, key, next, .. }: &LoginFor
 }
 
 /// Ends the login and redirects to the login page.
-pub(super) async fn leave(Reader(visit): Reader) -> Response {
-    authentication::end(&visit, Address::in_plan("/login").redirect())
+pub(super) async fn leave(Reader(request): Reader) -> Response {
+    authentication::end(&request, Address::in_plan("/login").redirect())
 }

@@ -20,7 +20,7 @@ pub(super) async fn page(State(console): State<Arc<ConsoleState>>, request: Requ
         return HttpError::new(StatusCode::NOT_FOUND, SqlState::PROTOCOL_VIOLATION, message)
             .into_response();
     }
-    let Reader(visit) = match Reader::from_request_parts(&mut parts, &console).await {
+    let Reader(request) = match Reader::from_request_parts(&mut parts, &console).await {
         Ok(reader) => reader,
         Err(response) => return response,
     };
@@ -28,10 +28,10 @@ pub(super) async fn page(State(console): State<Arc<ConsoleState>>, request: Requ
         main.page.message {
             h1 { "Page not found" }
             p { "There is no page at " code { (path) } ". The link may be wrong or incomplete." }
-            p.actions { a.button.main href=(visit.link("/")) { "Go to the board" } }
+            p.actions { a.button.main href=(request.link("/")) { "Go to the board" } }
         }
     };
-    let mut response = layout::page(&visit, "", "Page not found", html! {}, body).await;
+    let mut response = layout::page(&request, "", "Page not found", html! {}, body).await;
     *response.status_mut() = StatusCode::NOT_FOUND;
     response
 }

@@ -22,36 +22,44 @@ pub(super) struct View {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Query(selection): Query<Selection>,
     Query(view): Query<View>,
 ) -> Response {
     let response = async {
-        let selection = with_station(&visit, selection).await?;
+        let selection = with_station(&request, selection).await?;
         if view.format == "xlsx" {
-            return selection.download(&visit).await;
+            return selection.download(&request).await;
         }
-        let body = body(&visit, &selection, view.page).await;
-        Ok(layout::answer(&visit, "/reports", "Reports", html! {}, body).await)
+        let body = body(&request, &selection, view.page).await;
+        Ok(layout::answer(&request, "/reports", "Reports", html! {}, body).await)
     };
-    layout::or_error(&visit, "/reports", "Reports", response.await).await
+    layout::or_error(&request, "/reports", "Reports", response.await).await
 }
 
 /// Selects the busiest station for the report of a station, unless the user has chosen one.
-async fn with_station(visit: &AuthenticatedRequest, mut selection: Selection) -> Result<Selection> {
+async fn with_station(
+    request: &AuthenticatedRequest,
+    mut selection: Selection,
+) -> Result<Selection> {
     const BUSIEST: &str =
         "SELECT departure_airport FROM legs GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1";
     if selection.report == "station" && selection.station.trim().is_empty() {
-        [selection.station] = visit.row(BUSIEST, &[]).await?;
+        [selection.station] = request.row(BUSIEST, &[]).await?;
     }
     Ok(selection)
 }
 
-async fn body(visit: &AuthenticatedRequest, selection: &Selection, page: usize) -> Result<Markup> {
+async fn body(
+    request: &AuthenticatedRequest,
+    selection: &Selection,
+    page: usize,
+) -> Result<Markup> {
     let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
-    let rows =
-        visit.query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new()).await?;
-    let address = visit.link("/reports").and([
+    let rows = request
+        .query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new())
+        .await?;
+    let address = request.link("/reports").and([
         ("report", report.name),
         ("from", from),
         ("to", to),
@@ -80,7 +88,7 @@ async fn body(visit: &AuthenticatedRequest, selection: &Selection, page: usize) 
                     @for it in &REPORTS { a href=(address.with("report", it.name)) aria-current=[(it.name == report.name).then_some("true")] { (it.title) } }
                 }
             }
-            form.box.fields method="get" action=(visit.link("/reports")) aria-label="Selection" {
+            form.box.fields method="get" action=(request.link("/reports")) aria-label="Selection" {
                 input type="hidden" name="report" value=(report.name);
                 @if report.name == "station" { label { span { "Station" } input name="station" value=(station) size="5" maxlength="3"; } }
                 label { span { "Period from" } input type="date" name="from" value=(from); }

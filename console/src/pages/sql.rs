@@ -85,28 +85,28 @@ struct Given {
 
 /// Shows the page with a prefilled statement. It does not run the statement, because following a link must have no
 /// effect.
-pub(super) async fn page(Reader(visit): Reader, Query(asked): Query<PageParams>) -> Response {
+pub(super) async fn page(Reader(request): Reader, Query(asked): Query<PageParams>) -> Response {
     let answer = html! { section #answer data-part {} };
-    show(&visit, &asked, answer).await
+    show(&request, &asked, answer).await
 }
 
-pub(super) async fn run(Reader(visit): Reader, Form(asked): Form<PageParams>) -> Response {
+pub(super) async fn run(Reader(request): Reader, Form(asked): Form<PageParams>) -> Response {
     if asked.give == "csv" {
-        return match csv(&visit, &asked).await {
+        return match csv(&request, &asked).await {
             Ok(response) => response,
-            Err(refusal) => show(&visit, &asked, failed(&asked.sql, &refusal.error, 0)).await,
+            Err(refusal) => show(&request, &asked, failed(&asked.sql, &refusal.error, 0)).await,
         };
     }
     let (given, prefix) = if asked.give == "plan" {
-        (plan(&visit, asked.sql.clone()).await, EXPLAIN_QUERY.len())
+        (plan(&request, asked.sql.clone()).await, EXPLAIN_QUERY.len())
     } else {
-        (run_text(&visit, asked.sql.clone(), settings(&asked)).await, 0)
+        (run_text(&request, asked.sql.clone(), settings(&asked)).await, 0)
     };
     let answer = match given {
-        Ok(given) => self::given(&visit, &given),
+        Ok(given) => self::given(&request, &given),
         Err(refusal) => failed(&asked.sql, &refusal.error, prefix),
     };
-    show(&visit, &asked, answer).await
+    show(&request, &asked, answer).await
 }
 
 fn settings(asked: &PageParams) -> Settings {
@@ -114,8 +114,12 @@ fn settings(asked: &PageParams) -> Settings {
     [("default_transaction_read_only".to_owned(), read_only.to_owned())].into()
 }
 
-async fn run_text(visit: &AuthenticatedRequest, sql: String, settings: Settings) -> Result<Given> {
-    let outcome = visit
+async fn run_text(
+    request: &AuthenticatedRequest,
+    sql: String,
+    settings: Settings,
+) -> Result<Given> {
+    let outcome = request
         .work(settings, move |session| {
             Box::pin(async move {
                 // The banner states where the statements write.
@@ -138,8 +142,8 @@ fn with_rows(replies: Vec<Reply>, session: &Session) -> Vec<(Vec<TextRow>, Reply
 
 /// Returns the plan of one statement. A query runs, so that its plan has measured times. A write never runs, even if
 /// the user allows changes: both attempts use a read-only transaction.
-async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
-    let result = visit.work(Settings::new(), move |session| {
+async fn plan(request: &AuthenticatedRequest, sql: String) -> Result<Given> {
+    let result = request.work(Settings::new(), move |session| {
         Box::pin(async move {
             let (begun, query) = (Instant::now(), format!("{EXPLAIN_QUERY}{sql}"));
             // The prefix applies only to the first statement, and a later one could end the transaction.
@@ -167,9 +171,9 @@ async fn plan(visit: &AuthenticatedRequest, sql: String) -> Result<Given> {
 }
 
 /// Returns the rows of a query as a CSV download.
-async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
+async fn csv(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
-    let rows = export::csv(visit, settings(asked), query);
+    let rows = export::csv(request, settings(asked), query);
     let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;
@@ -182,26 +186,26 @@ async fn csv(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Respons
     Ok((headers, rows).into_response())
 }
 
-async fn show(visit: &AuthenticatedRequest, asked: &PageParams, answer: Markup) -> Response {
-    let more = layout::script(visit, "pages/sql.js");
-    let tables = tables(visit).await.unwrap_or_default();
+async fn show(request: &AuthenticatedRequest, asked: &PageParams, answer: Markup) -> Response {
+    let more = layout::script(request, "pages/sql.js");
+    let tables = tables(request).await.unwrap_or_default();
     let body = html! {
         main.page.split.sql {
             (layout::title("SQL", "Statements are read-only unless you allow changes", &html! {}))
             aside aria-label="Statements" {
                 section.group #saved hidden { h2 { "Saved" } ul {} }
-                (group(visit, "Examples", EXAMPLES.iter().map(|(name, sql)| (*name, *sql, ""))))
-                (group(visit, "Tables", tables.iter().map(|[name, query, columns]| (name.as_str(), query.as_str(), columns.as_str()))))
+                (group(request, "Examples", EXAMPLES.iter().map(|(name, sql)| (*name, *sql, ""))))
+                (group(request, "Tables", tables.iter().map(|[name, query, columns]| (name.as_str(), query.as_str(), columns.as_str()))))
             }
-            section.main { (form(visit, asked)) (answer) }
+            section.main { (form(request, asked)) (answer) }
         }
     };
-    layout::page(visit, "/sql", "SQL", more, body).await
+    layout::page(request, "/sql", "SQL", more, body).await
 }
 
-fn form(visit: &AuthenticatedRequest, asked: &PageParams) -> Markup {
+fn form(request: &AuthenticatedRequest, asked: &PageParams) -> Markup {
     html! {
-        form #statement method="post" action=(visit.link("/sql")) {
+        form #statement method="post" action=(request.link("/sql")) {
             textarea name="sql" rows="7" spellcheck="false" autocapitalize="none" autofocus aria-label="Statement"
                 placeholder="SELECT … FROM legs" { (asked.sql) }
             div.bar {
@@ -218,7 +222,7 @@ fn form(visit: &AuthenticatedRequest, asked: &PageParams) -> Markup {
 }
 
 fn group<'s>(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     title: &str,
     statements: impl Iterator<Item = (&'s str, &'s str, &'s str)>,
 ) -> Markup {
@@ -227,7 +231,7 @@ fn group<'s>(
             h2 { (title) }
             ul {
                 @for (name, sql, about) in statements {
-                    li { a href=(visit.link("/sql").with("sql", sql)) title=[Some(about).filter(|it| !it.is_empty())] { (name) } }
+                    li { a href=(request.link("/sql").with("sql", sql)) title=[Some(about).filter(|it| !it.is_empty())] { (name) } }
                 }
             }
         }
@@ -235,15 +239,15 @@ fn group<'s>(
 }
 
 /// Returns the relations that the role can read, each with a sample query and its column names.
-async fn tables(visit: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
+async fn tables(request: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
     const TABLES: &str = "SELECT table_name, 'SELECT * FROM ' || quote_ident(table_name) || ' LIMIT 100',
             string_agg(column_name, ', ' ORDER BY ordinal_position)
         FROM information_schema.columns WHERE table_schema = 'public' GROUP BY table_name ORDER BY table_name";
-    let rows = visit.rows(TABLES, &[]).await?;
+    let rows = request.rows(TABLES, &[]).await?;
     Ok(rows.into_iter().map(values).collect())
 }
 
-fn given(visit: &AuthenticatedRequest, given: &Given) -> Markup {
+fn given(request: &AuthenticatedRequest, given: &Given) -> Markup {
     html! {
         section #answer data-part {
             @for notice in &given.notices { (layout::notice(notice)) }
@@ -252,7 +256,7 @@ fn given(visit: &AuthenticatedRequest, given: &Given) -> Markup {
                 p.notice { "The setting has had no effect, because it ends with the run. Put it before the statements that need it." }
             }
             @if given.is_open { p.notice { "The transaction was not committed and has been rolled back. Add COMMIT, or remove BEGIN." } }
-            @for (rows, reply) in &given.results { (result(visit, reply, rows)) }
+            @for (rows, reply) in &given.results { (result(request, reply, rows)) }
             p.quiet.took { (took(given.took)) }
         }
     }
@@ -267,16 +271,16 @@ fn took(took: Duration) -> String {
     }
 }
 
-fn result(visit: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Markup {
+fn result(request: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Markup {
     let is_plan = reply.columns.len() == 1 && reply.columns[0].name == "QUERY PLAN";
     html! {
         @if is_plan {
             pre.plan tabindex="0" { @for line in rows.iter().flatten().flatten() { (line) "\n" } }
         } @else if reply.columns.is_empty() {
-            (copied(visit, reply))
+            (copied(request, reply))
             p.success { code { (reply.tag) } }
         } @else {
-            div.scroll tabindex="0" { (table(visit, &reply.columns, rows)) }
+            div.scroll tabindex="0" { (table(request, &reply.columns, rows)) }
             p.pages {
                 @if reply.has_more { "The first " (grouped(rows.len())) " rows. Download the CSV for all rows." }
                 @else if rows.len() == 1 { "1 row" } @else { (grouped(rows.len())) " rows" }
@@ -287,7 +291,7 @@ fn result(visit: &AuthenticatedRequest, reply: &Reply, rows: &[TextRow]) -> Mark
 }
 
 /// Renders the first lines of the output of a `COPY … TO STDOUT`, which a reply holds in chunks of bytes.
-fn copied(visit: &AuthenticatedRequest, reply: &Reply) -> Markup {
+fn copied(request: &AuthenticatedRequest, reply: &Reply) -> Markup {
     let chunks = reply
         .rows
         .iter()
@@ -297,11 +301,11 @@ fn copied(visit: &AuthenticatedRequest, reply: &Reply) -> Markup {
     let shown: Vec<u8> = lines.by_ref().take(ROWS_MAX).flatten().copied().collect();
     html! {
         @if !shown.is_empty() { pre.plan tabindex="0" { (String::from_utf8_lossy(&shown)) } }
-        @if lines.next().is_some() { p.pages { "The first " (ROWS_MAX) " lines. The " a href=(visit.link("/data")) { "Data page" } " downloads whole files." } }
+        @if lines.next().is_some() { p.pages { "The first " (ROWS_MAX) " lines. The " a href=(request.link("/data")) { "Data page" } " downloads whole files." } }
     }
 }
 
-fn table(visit: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
+fn table(request: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow]) -> Markup {
     let types: Vec<String> = columns.iter().map(|column| column.ty.to_string()).collect();
     let is_number = |at: usize| {
         matches!(
@@ -319,7 +323,7 @@ fn table(visit: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextRow
                             td.number[is_number(at)] {
                                 @match value {
                                     None => span.null { "null" },
-                                    Some(id) if columns[at].name == "leg_id" => a href=(visit.link_to_leg(id)) title="Show on the board" { (id) },
+                                    Some(id) if columns[at].name == "leg_id" => a href=(request.link_to_leg(id)) title="Show on the board" { (id) },
                                     Some(text) => (text),
                                 }
                             }

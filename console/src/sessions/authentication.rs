@@ -43,11 +43,11 @@ pub(crate) async fn begin(
 
 /// Replaces all logins of the request's role with one for its new password. Adds that login's cookie to `answer`.
 pub(crate) fn renew(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     verifier: ScramVerifier,
     answer: Response,
 ) -> Response {
-    let AuthenticatedRequest { console, peer, login, .. } = visit;
+    let AuthenticatedRequest { console, peer, login, .. } = request;
     console.logins.remove_role(&login.role);
     register(console, peer, Login::new(login.role.clone(), Some(verifier), peer), answer)
 }
@@ -59,8 +59,8 @@ fn register(console: &ConsoleState, peer: &Peer, login: Login, answer: Response)
 }
 
 /// Fails if the request's role has another password. Failures count towards the login throttle.
-pub(crate) async fn confirm(visit: &AuthenticatedRequest, password: &str) -> Result<()> {
-    let AuthenticatedRequest { console, peer, login, .. } = visit;
+pub(crate) async fn confirm(request: &AuthenticatedRequest, password: &str) -> Result<()> {
+    let AuthenticatedRequest { console, peer, login, .. } = request;
     let verifier = console.database.login(&login.role).and_then(|it| it.verifier);
     if verifier.is_none() || verify_password(console, peer, &login.role, password, verifier).await?
     {
@@ -70,9 +70,9 @@ pub(crate) async fn confirm(visit: &AuthenticatedRequest, password: &str) -> Res
 }
 
 /// Ends the login and its sessions, and clears the cookie in `answer`.
-pub(crate) fn end(visit: &AuthenticatedRequest, answer: impl IntoResponse) -> Response {
-    visit.console.logins.remove(&visit.token);
-    let cookie = cookie(&visit.console, &visit.peer, "", 0);
+pub(crate) fn end(request: &AuthenticatedRequest, answer: impl IntoResponse) -> Response {
+    request.console.logins.remove(&request.token);
+    let cookie = cookie(&request.console, &request.peer, "", 0);
     with_cookie(answer.into_response(), &cookie)
 }
 

@@ -52,7 +52,7 @@ pub(crate) struct Login {
     pub(crate) role: String,
     /// The verifier of the password used to log in, if one was required.
     proved: Option<ScramVerifier>,
-    visitor: ClientInfo,
+    client: ClientInfo,
     begun: Instant,
     used: Mutex<Instant>,
     /// One permit for each session that may be in use.
@@ -67,7 +67,7 @@ impl Login {
     /// Creates a login for an authenticated role.
     pub(crate) fn new(role: String, proved: Option<ScramVerifier>, peer: &Peer) -> Self {
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
-        let visitor = ClientInfo {
+        let client = ClientInfo {
             peer: Some(peer.address),
             tls: peer.is_encrypted,
             settings: SETTINGS.map(owned).to_vec(),
@@ -77,7 +77,7 @@ impl Login {
         Self {
             role,
             proved,
-            visitor,
+            client,
             begun: now,
             used: Mutex::new(now),
             places: Arc::new(Semaphore::new(SESSIONS_MAX)),
@@ -109,8 +109,8 @@ impl Login {
         if let Some((_, session)) = self.idle.lock().pop() {
             return Ok(session);
         }
-        let visitor = ClientInfo { peer: Some(address), ..self.visitor.clone() };
-        Ok(database.session_of(&self.role, visitor)?)
+        let client = ClientInfo { peer: Some(address), ..self.client.clone() };
+        Ok(database.session_of(&self.role, client)?)
     }
 
     /// Returns a session to the pool.

@@ -29,7 +29,7 @@ use crate::error::{HttpError, Result, SqlResult};
 const PIECES_MAX: usize = 4;
 
 /// A statement with its parameters.
-type Statement = (&'static str, Vec<Option<String>>);
+type SqlWithParameters = (&'static str, Vec<Option<String>>);
 
 /// The role's privileges on a table.
 #[derive(Clone, Copy)]
@@ -137,7 +137,7 @@ impl AuthenticatedRequest {
     /// Runs the statements in order in one session and returns their rows. Times are in UTC.
     pub(crate) async fn read<const N: usize>(
         &self,
-        statements: [Statement; N],
+        statements: [SqlWithParameters; N],
     ) -> Result<[Vec<TextRow>; N]> {
         self.read_with(settings(), statements).await
     }
@@ -146,7 +146,7 @@ impl AuthenticatedRequest {
     pub(crate) async fn read_with<const N: usize>(
         &self,
         settings: Settings,
-        statements: [Statement; N],
+        statements: [SqlWithParameters; N],
     ) -> Result<[Vec<TextRow>; N]> {
         let result = self.work(settings, move |session| {
             Box::pin(async move {
@@ -214,10 +214,10 @@ impl AuthenticatedRequest {
     /// aborts the body, which the browser reports as a failed download.
     pub(crate) async fn copy_out(&self, settings: Settings, sql: String) -> Result<Body> {
         let (sender, mut pieces) = mpsc::channel::<SqlResult<Bytes>>(PIECES_MAX);
-        let visit = self.clone();
+        let request = self.clone();
         tokio::spawn(async move {
             let out = sender.clone();
-            let work = visit.work(settings, move |session| {
+            let work = request.work(settings, move |session| {
                 Box::pin(async move { give(session, &sql, &out).await })
             });
             if let Err(refusal) = work.await {

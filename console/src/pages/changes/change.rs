@@ -19,14 +19,18 @@ const LEGS_REPORTED_MAX: [u64; 2] = [2000, 100_000];
 /// The same two limits for airplanes and airports, each of which can affect a season's legs.
 const OTHERS_REPORTED_MAX: [u64; 2] = [20, 200];
 
-pub(super) async fn page(Reader(visit): Reader, times: Times, Path(id): Path<String>) -> Response {
-    let body = body(&visit, times, &id).await;
-    layout::answer(&visit, "/changes", "Change", html! {}, body).await
+pub(super) async fn page(
+    Reader(request): Reader,
+    times: Times,
+    Path(id): Path<String>,
+) -> Response {
+    let body = body(&request, times, &id).await;
+    layout::answer(&request, "/changes", "Change", html! {}, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
-    let change = ChangeRow::find(visit, id).await?;
-    let may_undo = visit.within(None).rights("legs").await?.update;
+async fn body(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
+    let change = ChangeRow::find(request, id).await?;
+    let may_undo = request.within(None).rights("legs").await?.update;
     let buttons = html! {
         @if change.extent.legs > 0 { (times.switch(&Address::of_change(&change.id, ""))) }
         @if change.undone_by.is_empty() && may_undo {
@@ -35,7 +39,7 @@ async fn body(visit: &AuthenticatedRequest, times: Times, id: &str) -> Result<Ma
     };
     Ok(html! {
         main.page {
-            (facts(visit, &change, &buttons).await)
+            (facts(request, &change, &buttons).await)
             section.box { h2 { "New and resolved violations" } p { (violations_link(&change, "Show violations")) } }
             @if change.extent.legs > 0 {
                 section { h2 { "Legs" } div { a href=(Address::of_change(&change.id, "/legs")) data-part="view" { "Show changed legs" } } }
@@ -46,12 +50,12 @@ async fn body(visit: &AuthenticatedRequest, times: Times, id: &str) -> Result<Ma
 
 /// Renders the description of a change as the page's title, with its author, time and reason.
 pub(super) async fn facts(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     change: &ChangeRow,
     buttons: &Markup,
 ) -> Markup {
     html! {
-        (layout::title(&change.description(visit).await, "", buttons))
+        (layout::title(&change.description(request).await, "", buttons))
         p.facts {
             b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
@@ -63,20 +67,20 @@ pub(super) async fn facts(
 
 /// Shows the legs of a change with their values before and after it.
 pub(super) async fn legs(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Response {
-    let body = read_legs(&visit, times, &id).await.map(|legs| html! { main.page { (legs) } });
-    layout::part(&visit, &headers, "/changes", "Legs of a change", body).await
+    let body = read_legs(&request, times, &id).await.map(|legs| html! { main.page { (legs) } });
+    layout::part(&request, &headers, "/changes", "Legs of a change", body).await
 }
 
-async fn read_legs(visit: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
+async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
     const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
-    let change = ChangeRow::find(visit, id).await?;
+    let change = ChangeRow::find(request, id).await?;
     let samples =
-        history::sample(visit, vec![(change.id.clone(), LEGS_MAX)], |_, rows| rows).await?;
+        history::sample(request, vec![(change.id.clone(), LEGS_MAX)], |_, rows| rows).await?;
     let (mut legs, others): (Vec<Difference>, Vec<Difference>) = samples
         .into_iter()
         .flatten()
@@ -85,7 +89,7 @@ async fn read_legs(visit: &AuthenticatedRequest, times: Times, id: &str) -> Resu
     legs.sort_by_cached_key(|leg| text(leg.latest(), "departure_time").to_owned());
     let rotations = legs.iter().flat_map(|leg| [&leg.before, &leg.after]);
     let rotations = array(rotations.filter_map(|leg| leg["rotation_id"].as_str()));
-    let [names] = visit.read([(ROTATIONS, vec![rotations])]).await?;
+    let [names] = request.read([(ROTATIONS, vec![rotations])]).await?;
     // The sample supplies the names of the rotations that the change deleted.
     let deleted = others.iter().map(|it| [it.key.clone(), text(it.latest(), "name").to_owned()]);
     let label = |[id, name]: [String; 2]| (id, format!("rotation {}", layout::named(&name)));
@@ -93,7 +97,7 @@ async fn read_legs(visit: &AuthenticatedRequest, times: Times, id: &str) -> Resu
     let table = html! {
         table.rows.sortable {
             thead { tr { th { "Leg" } th { "Date (" (zone(times)) ")" } th { "Route" } th { "Change (" (zone(times)) " times)" } } }
-            tbody { @for leg in &legs { (row(visit, times, leg, &names)) } }
+            tbody { @for leg in &legs { (row(request, times, leg, &names)) } }
         }
     };
     Ok(html! {
@@ -107,7 +111,7 @@ async fn read_legs(visit: &AuthenticatedRequest, times: Times, id: &str) -> Resu
 }
 
 fn row(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     changed: &Difference,
     names: &RotationLabels,
@@ -116,7 +120,7 @@ fn row(
     let (day, format) = (text(leg, "day_of_origin"), RowFormat::new(times, changed.earliest()));
     html! {
         tr {
-            td { a.whole href=(visit.link_to_leg(key)) { b { (flight(leg)) "/" (time::airline_day(day)) } } }
+            td { a.whole href=(request.link_to_leg(key)) { b { (flight(leg)) "/" (time::airline_day(day)) } } }
             td.tight data-sort=(format.date) { (time::day(format.date)) }
             td.tight { (text(leg, "departure_airport")) "–" (text(leg, "arrival_airport")) }
             td {
@@ -158,18 +162,18 @@ pub(super) fn undo_links(change: &ChangeRow) -> Markup {
 
 /// Shows how many violations a change added and resolved.
 pub(super) async fn violations(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     headers: HeaderMap,
     Path(id): Path<String>,
 ) -> Response {
-    let body = effects(&visit, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href=(Address::of_change(&id, "")) { "View change" } } } });
-    layout::part(&visit, &headers, "/changes", "Violations of a change", body).await
+    let body = effects(&request, &id).await.map(|effects| html! { main.page { p { (effects) } p { a href=(Address::of_change(&id, "")) { "View change" } } } });
+    layout::part(&request, &headers, "/changes", "Violations of a change", body).await
 }
 
-async fn effects(visit: &AuthenticatedRequest, id: &str) -> Result<Markup> {
+async fn effects(request: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     const EFFECTS: &str = "SELECT kind, count(*) FILTER (WHERE effect = 'appeared'), count(*) FILTER (WHERE effect = 'ended')
         FROM violations_of_change($1::uuid) GROUP BY kind ORDER BY kind";
-    let rows = visit.rows(EFFECTS, &[id]).await?;
+    let rows = request.rows(EFFECTS, &[id]).await?;
     let rows: Vec<[String; 3]> = rows.into_iter().map(values).collect();
     Ok(html! {
         span.effects data-part {

@@ -54,20 +54,20 @@ impl Filter {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(filter): Query<Filter>,
     Query(view): Query<review::View>,
 ) -> Response {
-    if visit.scenario.is_some() {
-        return review::page(&visit, times, &view, None).await;
+    if request.scenario.is_some() {
+        return review::page(&request, times, &view, None).await;
     }
-    let more = layout::script(&visit, "pages/changes.js");
-    let body = body(&visit, &filter).await;
-    layout::answer(&visit, "/changes", "Changes", more, body).await
+    let more = layout::script(&request, "pages/changes.js");
+    let body = body(&request, &filter).await;
+    layout::answer(&request, "/changes", "Changes", more, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     const WANTED: &str = "WHERE changed_at < $1 AND changed_at > $2 AND ($3 = '' OR changed_by = $3)
             AND CASE $4 WHEN 'others' THEN changed_by <> current_user WHEN 'me' THEN changed_by = current_user ELSE true END
             AND ($5 = '' OR strpos(lower(note), lower($5)) > 0)
@@ -81,15 +81,15 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
         Some(filter.find.clone()),
         Some((ROWS + 1).to_string()),
     ];
-    let rows = visit.query(format!("{CHANGES} {WANTED}"), parameters).await?;
+    let rows = request.query(format!("{CHANGES} {WANTED}"), parameters).await?;
     let has_more = rows.len() > ROWS;
     let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
-    let descriptions = history::describe(visit, &changes).await;
+    let descriptions = history::describe(request, &changes).await;
     let table = html! {
         table.rows.sortable.changes {
             thead { tr { th { "When" } th { "User" } th { "Change" } th.number { "Legs" } th { "Reason" } th { "Violations" } } }
             tbody {
-                @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &visit.login.role)) }
+                @for (change, description) in changes.iter().zip(&descriptions) { (row(change, description, filter, &request.login.role)) }
             }
         }
     };
@@ -160,10 +160,10 @@ pub(super) struct Since {
 
 /// Returns the number of changes that other roles have made since a timestamp.
 pub(super) async fn news(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Query(Since { since }): Query<Since>,
 ) -> Result<String> {
     const NEWS: &str = "SELECT count(*) FROM (SELECT 1 FROM changes WHERE changed_at > $1 AND changed_by <> current_user LIMIT $2) news";
-    let [count] = visit.row(NEWS, &[&since, &NEWS_MAX.to_string()]).await?;
+    let [count] = request.row(NEWS, &[&since, &NEWS_MAX.to_string()]).await?;
     Ok(count)
 }

@@ -15,8 +15,8 @@ use crate::format::Address;
 use crate::pages::common::{Reader, layout};
 use crate::sessions::{AuthenticatedRequest, bound};
 
-pub(super) async fn page(Reader(visit): Reader, Path(id): Path<String>) -> Response {
-    respond(&visit, &id, None).await
+pub(super) async fn page(Reader(request): Reader, Path(id): Path<String>) -> Response {
+    respond(&request, &id, None).await
 }
 
 #[derive(Debug, Deserialize)]
@@ -29,16 +29,16 @@ pub(super) struct UndoForm {
 
 /// Undoes a change and redirects to the page of the new change.
 pub(super) async fn save(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(id): Path<String>,
     Form(UndoForm { note, seen }): Form<UndoForm>,
 ) -> Response {
     if let Some(seen) = seen {
-        return respond(&visit, &id, Some(Confirmation { seen, note })).await;
+        return respond(&request, &id, Some(Confirmation { seen, note })).await;
     }
-    match action(&id).save(&visit, &note).await {
+    match action(&id).save(&request, &note).await {
         Ok((_, undo)) => undone(&id, &undo),
-        Err(refusal) => not_undone(&visit, &id, &refusal).await,
+        Err(refusal) => not_undone(&request, &id, &refusal).await,
     }
 }
 
@@ -51,27 +51,27 @@ fn undone(id: &str, undo: &str) -> Response {
 }
 
 async fn respond(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     id: &str,
     confirmation: Option<Confirmation>,
 ) -> Response {
-    let change = match ChangeRow::find(visit, id).await {
+    let change = match ChangeRow::find(request, id).await {
         Ok(change) => change,
-        Err(refusal) => return layout::or_error(visit, "/changes", "Undo", Err(refusal)).await,
+        Err(refusal) => return layout::or_error(request, "/changes", "Undo", Err(refusal)).await,
     };
     let is_confirmed = confirmation.is_some();
-    let form = match action(&change.id).run(visit, confirmation).await {
+    let form = match action(&change.id).run(request, confirmation).await {
         Ok(Outcome::Saved(undo)) => return undone(&change.id, &undo),
         Ok(Outcome::Previewed(preview)) => preview.form(&html! {
             h2 { "Preview" @if preview.facts.is_empty() { ": the undo reverts " (change.extent) } }
             p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
             (preview.controls("Undo this change", false, "", &Address::of_change(&change.id, "")))
         }),
-        Err(refusal) if is_confirmed => return not_undone(visit, id, &refusal).await,
+        Err(refusal) if is_confirmed => return not_undone(request, id, &refusal).await,
         Err(refusal) => html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(refusal)) } },
     };
-    let body = html! { main.page { (facts(visit, &change, &html! {}).await) (form) } };
-    layout::page(visit, "/changes", "Undo", html! {}, body).await
+    let body = html! { main.page { (facts(request, &change, &html! {}).await) (form) } };
+    layout::page(request, "/changes", "Undo", html! {}, body).await
 }
 
 /// Renders the error of an undo. The page identifies the change, and a link takes the place of the hint about SQL.
@@ -93,7 +93,7 @@ fn undo_error(mut refusal: HttpError) -> Markup {
     }
 }
 
-async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
+async fn not_undone(request: &AuthenticatedRequest, id: &str, refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
             (layout::title("The change was not undone", "", &html! {}))
@@ -101,5 +101,5 @@ async fn not_undone(visit: &AuthenticatedRequest, id: &str, refusal: &HttpError)
             p.actions { a.button href=(Address::of_change(id, "")) { "View change" } }
         }
     };
-    layout::rejection(visit, "/changes", "Undo", refusal, Ok(body)).await
+    layout::rejection(request, "/changes", "Undo", refusal, Ok(body)).await
 }

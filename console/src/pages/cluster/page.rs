@@ -48,15 +48,15 @@ const OWN_SETTINGS: &str = "{application_name,session_authorization,statement_ti
     rotabase.consistency}";
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Extension(samples): Extension<Arc<Samples>>,
 ) -> Response {
-    let more = layout::script(&visit, "pages/cluster.js");
-    let body = body(&visit, &samples).await;
-    layout::answer(&visit, "/cluster", "Cluster", more, body).await
+    let more = layout::script(&request, "pages/cluster.js");
+    let body = body(&request, &samples).await;
+    layout::answer(&request, "/cluster", "Cluster", more, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, samples: &Samples) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Markup> {
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
@@ -65,8 +65,8 @@ async fn body(visit: &AuthenticatedRequest, samples: &Samples) -> Result<Markup>
     let all_settings = (SETTINGS, vec![Some(OWN_SETTINGS.to_owned())]);
     let statements = [nodes, shards, sessions, storage, all_settings];
     let [nodes, shards, sessions, storage, all_settings] =
-        visit.read_with(settings, statements).await?;
-    let database = &visit.console.database;
+        request.read_with(settings, statements).await?;
+    let database = &request.console.database;
     let (reports, upstream) = (database.node_reports().await, database.connectivity().upstream);
     let nodes: Vec<Node> = nodes.into_iter().map(|row| node(row, &reports)).collect();
     let shards: Vec<Shard> = shards.into_iter().map(shard).collect();
@@ -77,8 +77,8 @@ async fn body(visit: &AuthenticatedRequest, samples: &Samples) -> Result<Markup>
             (samples.charts())
             section { h2 { "Nodes" } (nodes::table(&nodes, upstream.as_ref())) }
             @if let Some(upstream) = &upstream { section { h2 { "Upstream" } (nodes::upstream(upstream)) } }
-            section { h2 { "Read replicas" } (nodes::replicas(&nodes, visit.is_administrator())) }
-            section { h2 { "Sessions" } (self::sessions(visit, sessions)) }
+            section { h2 { "Read replicas" } (nodes::replicas(&nodes, request.is_administrator())) }
+            section { h2 { "Sessions" } (self::sessions(request, sessions)) }
             div.halves {
                 section { h2 { "Shards" } (listing::frame("Shards", &self::shards(&shards, &nodes))) }
                 section { h2 { "Storage on this node" } (listing::frame("Storage", &self::storage(storage))) }
@@ -139,18 +139,18 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
     }
 }
 
-fn sessions(visit: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
+fn sessions(request: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
     let (idle, busy): (Vec<_>, Vec<_>) =
         rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
     html! {
-        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(visit, &busy))) }
+        @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(request, &busy))) }
         @if !idle.is_empty() {
-            details { summary { (idle.len()) " idle" } (listing::frame("Idle sessions", &session_rows(visit, &idle))) }
+            details { summary { (idle.len()) " idle" } (listing::frame("Idle sessions", &session_rows(request, &idle))) }
         }
     }
 }
 
-fn session_rows(visit: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup {
+fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup {
     html! {
         table.rows.sessions {
             thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
@@ -165,7 +165,7 @@ fn session_rows(visit: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup {
                         td { code title=(query) { (query) } }
                         td {
                             @if is_active && may_cancel == "t" {
-                                form method="post" action=(visit.link("/cluster/cancel")) {
+                                form method="post" action=(request.link("/cluster/cancel")) {
                                     input type="hidden" name="pid" value=(pid);
                                     button.danger type="submit" { "Stop" }
                                 }
@@ -258,11 +258,14 @@ pub(super) struct Cancel {
 }
 
 /// Cancels the running statement of another session.
-pub(super) async fn cancel(Reader(visit): Reader, Form(Cancel { pid }): Form<Cancel>) -> Response {
+pub(super) async fn cancel(
+    Reader(request): Reader,
+    Form(Cancel { pid }): Form<Cancel>,
+) -> Response {
     const CANCEL: &str = "SELECT pg_cancel_backend($1)";
-    let cancelled = visit.rows(CANCEL, &[&pid.to_string()]).await;
-    let response = cancelled.map(|_| visit.link("/cluster").redirect());
-    layout::or_error(&visit, "/cluster", "Cancel", response).await
+    let cancelled = request.rows(CANCEL, &[&pid.to_string()]).await;
+    let response = cancelled.map(|_| request.link("/cluster").redirect());
+    layout::or_error(&request, "/cluster", "Cancel", response).await
 }
 
 #[cfg(test)]

@@ -30,9 +30,9 @@ pub(crate) fn is_lagging(upstream: &UpstreamState) -> bool {
 }
 
 /// Renders the header's alarm. It runs no statement, so it neither delays a page nor needs a quorum.
-pub(crate) fn render(visit: &AuthenticatedRequest) -> Markup {
-    let text = alarm_text(&visit.console.database.connectivity());
-    html! { @if let Some(text) = text { a.alarm href=(visit.link("/cluster")) { (text) } } }
+pub(crate) fn render(request: &AuthenticatedRequest) -> Markup {
+    let text = alarm_text(&request.console.database.connectivity());
+    html! { @if let Some(text) = text { a.alarm href=(request.link("/cluster")) { (text) } } }
 }
 
 /// Returns the text of the alarm, and the number of failed saves in a header. Polling does not keep the login alive.

@@ -47,15 +47,16 @@ struct Head {
     scenarios: Selector,
 }
 
-async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
+async fn head(request: &AuthenticatedRequest) -> Result<Head> {
     const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery(),
         has_table_privilege('rotations', 'SELECT') AND has_table_privilege('airplanes', 'SELECT') AND has_table_privilege('airports', 'SELECT')";
     const COUNTS: &str =
         "SELECT (SELECT count(*) FROM schedule_violations), (SELECT count(*) FROM open_legs)";
-    let [may_read, is_replica, may_read_fleet] = visit.row(RIGHTS, &[]).await?.map(|it| it == "t");
+    let [may_read, is_replica, may_read_fleet] =
+        request.row(RIGHTS, &[]).await?.map(|it| it == "t");
     // Ignore a failed count, so that a partitioned node can still show its pages.
     let counts: Option<[String; 2]> =
-        if may_read { visit.row(COUNTS, &[]).await.ok() } else { None };
+        if may_read { request.row(COUNTS, &[]).await.ok() } else { None };
     let [violations, unassigned] = counts.unwrap_or_default().map(|it| it.parse().unwrap_or(0));
     let is_readable = |path| may_read && (may_read_fleet || !FLEET_PAGES.contains(&path));
     Ok(Head {
@@ -63,52 +64,52 @@ async fn head(visit: &AuthenticatedRequest) -> Result<Head> {
         is_replica,
         violations,
         unassigned,
-        scenarios: Selector::read(visit).await,
-        alarm: alarm::render(visit),
+        scenarios: Selector::read(request).await,
+        alarm: alarm::render(request),
     })
 }
 
 /// Renders a page with the navigation bar. `more` is added to the HTML head.
 pub(crate) async fn page(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     path: &str,
     title: &str,
     more: Markup,
     body: Markup,
 ) -> Response {
     describe_save(&format!("Your change on the page \"{title}\""), None);
-    let head = match head(visit).await {
+    let head = match head(request).await {
         Ok(head) => head,
-        Err(refusal) => return failed(visit, &refusal),
+        Err(refusal) => return failed(request, &refusal),
     };
-    let files = &visit.console.files;
+    let files = &request.console.files;
     let more = html! {
         script type="module" src=(files.address("pages/frame.js")) {}
         @if path != "/" { @for module in files.page_modules() { link rel="modulepreload" href=(module); } }
         (more)
     };
     let body = html! {
-        (header(visit, &head, path)) (head.scenarios.banner(visit, path)) (unsaved::render(visit)) (body)
+        (header(request, &head, path)) (head.scenarios.banner(request, path)) (unsaved::render(request)) (body)
     };
     let addresses = [files.address("style.css"), files.address("pages/icon.svg")];
-    let scenario = visit.scenario.as_ref().map(|name| format!("[{name}] ")).unwrap_or_default();
+    let scenario = request.scenario.as_ref().map(|name| format!("[{name}] ")).unwrap_or_default();
     document(&format!("{scenario}{title} · Rotabase"), &addresses, &more, &body).into_response()
 }
 
 /// Renders a page with its body, or with the error that occurred while reading the body.
 pub(crate) async fn answer(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     path: &str,
     title: &str,
     more: Markup,
     body: Result<Markup>,
 ) -> Response {
     match body {
-        Ok(body) => page(visit, path, title, more, body).await,
+        Ok(body) => page(request, path, title, more, body).await,
         Err(refusal) => {
-            record_failure(visit, Some(&refusal));
-            let body = html! { main.page.message { (refused(&refusal, &visit.login.role)) } };
-            let mut response = page(visit, path, title, html! {}, body).await;
+            record_failure(request, Some(&refusal));
+            let body = html! { main.page.message { (refused(&refusal, &request.login.role)) } };
+            let mut response = page(request, path, title, html! {}, body).await;
             *response.status_mut() = refusal.status;
             response
         }
@@ -117,27 +118,27 @@ pub(crate) async fn answer(
 
 /// Returns the response, or renders the page for the error that prevented it.
 pub(crate) async fn or_error(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     path: &str,
     title: &str,
     response: Result<Response>,
 ) -> Response {
     match response {
         Ok(response) => response,
-        Err(refusal) => answer(visit, path, title, html! {}, Err(refusal)).await,
+        Err(refusal) => answer(request, path, title, html! {}, Err(refusal)).await,
     }
 }
 
 /// Like [`answer`], for a body that contains the error `refusal`, whose status the response gets.
 pub(crate) async fn rejection(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     path: &str,
     title: &str,
     refusal: &HttpError,
     body: Result<Markup>,
 ) -> Response {
-    record_failure(visit, Some(refusal));
-    let mut response = answer(visit, path, title, html! {}, body).await;
+    record_failure(request, Some(refusal));
+    let mut response = answer(request, path, title, html! {}, body).await;
     *response.status_mut() = refusal.status;
     response
 }
@@ -156,14 +157,14 @@ pub(crate) fn title(title: &str, subtitle: &str, buttons: &Markup) -> Markup {
 /// Renders a fragment that other pages embed. A navigation gets a full page. A script, which fetches many fragments,
 /// gets only the fragment.
 pub(crate) async fn part(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     headers: &HeaderMap,
     path: &str,
     title: &str,
     body: Result<Markup>,
 ) -> Response {
     if !is_fragment_request(headers) {
-        return answer(visit, path, title, html! {}, body).await;
+        return answer(request, path, title, html! {}, body).await;
     }
     match body {
         Ok(body) => bare(title, body).into_response(),
@@ -190,45 +191,45 @@ fn refused(refusal: &HttpError, role: &str) -> Markup {
     html! { h1 { (title) } p { (advice) } (error(refusal)) }
 }
 
-fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
+fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
     let entry = |(other, name): (&str, &str)| {
         html! {
-            a href=(visit.link(other)) aria-current=[(other == path).then_some("page")] {
+            a href=(request.link(other)) aria-current=[(other == path).then_some("page")] {
                 (name)
                 @if other == "/violations" && head.violations > 0 { " " b.count { (grouped(head.violations)) } }
-                @if other == "/changes" && visit.scenario.is_none() { " " b.count.news hidden title="Changes by other users since your last visit" {} }
+                @if other == "/changes" && request.scenario.is_none() { " " b.count.news hidden title="Changes by other users since your last visit" {} }
             }
         }
     };
-    let is_technical = visit.is_administrator() || head.pages.is_empty();
-    let is_temporary = visit.console.options().is_temporary;
+    let is_technical = request.is_administrator() || head.pages.is_empty();
+    let is_temporary = request.console.options().is_temporary;
     let technical_pages =
         || TECHNICAL_PAGES.into_iter().filter(|(path, _)| !is_temporary || *path != "/cluster");
     html! {
-        header.head.in-scenario[visit.scenario.is_some()] {
-            a.brand href=(visit.link("/")) { "Rotabase" }
+        header.head.in-scenario[request.scenario.is_some()] {
+            a.brand href=(request.link("/")) { "Rotabase" }
             nav aria-label="Pages" {
                 @for page in &head.pages {
                     @if page.0 == "/changes" {
-                        a #unassigned href=(visit.link("/unassigned")) hidden[head.unassigned == 0] title="Show the next unassigned leg on the board" {
+                        a #unassigned href=(request.link("/unassigned")) hidden[head.unassigned == 0] title="Show the next unassigned leg on the board" {
                             "Unassigned " b.count { (grouped(head.unassigned)) }
                         }
                     }
                     (entry(*page))
                 }
-                @if visit.is_administrator() && !is_temporary { (entry(("/users", "Users"))) }
+                @if request.is_administrator() && !is_temporary { (entry(("/users", "Users"))) }
                 @if is_technical { @for page in technical_pages() { (entry(page)) } }
             }
-            (head.scenarios.menu(visit, path))
+            (head.scenarios.menu(request, path))
             span #health role="status" { (head.alarm) }
             @if head.is_replica { span.state title="This node is a read replica." { "read-only" } }
             @if is_temporary {
-                a.state href=(visit.link("/data")) title="Your files stay unchanged, and all edits are lost when rotabase check stops." {
+                a.state href=(request.link("/data")) title="Your files stay unchanged, and all edits are lost when rotabase check stops." {
                     "Edits are temporary: export to keep them"
                 }
             }
             details #account {
-                summary.role title="User menu" { (visit.login.role) }
+                summary.role title="User menu" { (request.login.role) }
                 div {
                     ul {
                         @if !head.is_replica && !is_temporary { li { (entry(("/password", "Change password"))) } }
@@ -237,7 +238,7 @@ fn header(visit: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
                     form method="post" action=(Address::in_plan("/logout")) { button type="submit" { "Log out" } }
                 }
             }
-            a.help href=(visit.link("/keys")) data-dialog title="Keyboard shortcuts" aria-label="Keyboard shortcuts" { "?" }
+            a.help href=(request.link("/keys")) data-dialog title="Keyboard shortcuts" aria-label="Keyboard shortcuts" { "?" }
         }
     }
 }
@@ -289,25 +290,25 @@ pub(crate) fn rejected_by_guard(refusal: &HttpError) -> Response {
 }
 
 /// Renders an error as a standalone page, with links to the board and the login.
-fn failed(visit: &AuthenticatedRequest, refusal: &HttpError) -> Response {
+fn failed(request: &AuthenticatedRequest, refusal: &HttpError) -> Response {
     let body = html! {
         main.page {
             (error(refusal))
-            p.actions { a.button href=(visit.link("/")) { "Go to the board" } " " a.button href=(Address::in_plan("/login")) { "Log in" } }
+            p.actions { a.button href=(request.link("/")) { "Go to the board" } " " a.button href=(Address::in_plan("/login")) { "Log in" } }
         }
     };
     (refusal.status, bare("Rotabase", body)).into_response()
 }
 
 /// Renders the message for an empty schedule to a role that may add legs.
-fn no_legs(visit: &AuthenticatedRequest) -> Markup {
-    html! { "No legs yet. " a href=(visit.link("/data")) { "Import a schedule" } " or " a href=(visit.link("/flights/new")) { "create a flight" } "." }
+fn no_legs(request: &AuthenticatedRequest) -> Markup {
+    html! { "No legs yet. " a href=(request.link("/data")) { "Import a schedule" } " or " a href=(request.link("/flights/new")) { "create a flight" } "." }
 }
 
 /// Renders the message that pages show for an empty schedule, with the commands that the role may use.
-pub(crate) async fn empty_schedule(visit: &AuthenticatedRequest) -> Markup {
-    if visit.rights("legs").await.is_ok_and(|it| it.insert) {
-        no_legs(visit)
+pub(crate) async fn empty_schedule(request: &AuthenticatedRequest) -> Markup {
+    if request.rights("legs").await.is_ok_and(|it| it.insert) {
+        no_legs(request)
     } else {
         html! { "No legs yet." }
     }
@@ -334,6 +335,6 @@ pub(crate) fn named(name: &str) -> &str {
 }
 
 /// Renders the element that loads a page's script.
-pub(crate) fn script(visit: &AuthenticatedRequest, path: &str) -> Markup {
-    html! { script type="module" src=(visit.console.files.address(path)) {} }
+pub(crate) fn script(request: &AuthenticatedRequest, path: &str) -> Markup {
+    html! { script type="module" src=(request.console.files.address(path)) {} }
 }

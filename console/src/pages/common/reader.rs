@@ -20,8 +20,8 @@ impl FromRequestParts<Arc<ConsoleState>> for Reader {
         parts: &mut Parts,
         console: &Arc<ConsoleState>,
     ) -> Result<Self, Response> {
-        let visit = AuthenticatedRequest::from_request_parts(parts, console).await;
-        visit.map(Self).map_err(|refusal| {
+        let request = AuthenticatedRequest::from_request_parts(parts, console).await;
+        request.map(Self).map_err(|refusal| {
             if is_fragment_request(&parts.headers) {
                 return refusal.into_response();
             }

@@ -7,27 +7,28 @@ use crate::format::Address;
 use crate::sessions::AuthenticatedRequest;
 
 /// Renders the success message for the change `id`, which the user has just saved. Renders nothing for an unknown id.
-pub(crate) async fn message(visit: &AuthenticatedRequest, id: &str) -> Markup {
-    if visit.scenario.is_some() {
-        return saved_step(visit, id);
+pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Markup {
+    if request.scenario.is_some() {
+        return saved_step(request, id);
     }
-    let change = ChangeRow::find(visit, id).await.ok().filter(|change| change.undone_by.is_empty());
+    let change =
+        ChangeRow::find(request, id).await.ok().filter(|change| change.undone_by.is_empty());
     html! {
         @if let Some(change) = change {
             p.success role="status" {
-                b { "Saved: " } (change.description(visit).await) ". " a href=(Address::of_change(&change.id, "/undo")) { "Undo…" }
+                b { "Saved: " } (change.description(request).await) ". " a href=(Address::of_change(&change.id, "/undo")) { "Undo…" }
             }
         }
     }
 }
 
 /// Renders the success message for the step `id`, which the user has just saved. Renders nothing for an unknown id.
-fn saved_step(visit: &AuthenticatedRequest, id: &str) -> Markup {
-    let Some(step) = visit.step(id) else { return html! {} };
+fn saved_step(request: &AuthenticatedRequest, id: &str) -> Markup {
+    let Some(step) = request.step(id) else { return html! {} };
     let rows: Vec<Difference> = step.rows.iter().map(Difference::of_entry).collect();
     let phrases = Some(phrases(&rows, true).join("; ")).filter(|it| !it.is_empty());
     html! {
-        form.success role="status" method="post" action=(visit.link("/scenario/decide")) {
+        form.success role="status" method="post" action=(request.link("/scenario/decide")) {
             b { "Saved in the scenario: " } (phrases.as_deref().unwrap_or("the imported schedule")) ". "
             button type="submit" name="undo" value=(id) { "Undo" }
         }

@@ -19,11 +19,11 @@ pub(super) struct Selector {
 
 impl Selector {
     /// Reads the scenarios. Errors are ignored, because the page's body reports its own.
-    pub(super) async fn read(visit: &AuthenticatedRequest) -> Self {
+    pub(super) async fn read(request: &AuthenticatedRequest) -> Self {
         const ALL: &str = "SELECT name, comment FROM scenarios ORDER BY changed_at DESC";
         const MAY_CREATE: &str =
             "SELECT 1 WHERE has_table_privilege('scenarios', 'INSERT') AND NOT pg_is_in_recovery()";
-        let plan = visit.within(None);
+        let plan = request.within(None);
         let Ok([all, may_create]) = plan.read([(ALL, Vec::new()), (MAY_CREATE, Vec::new())]).await
         else {
             return Self::default();
@@ -35,19 +35,19 @@ impl Selector {
     }
 
     /// Renders the menu of the page at `path`.
-    pub(super) fn menu(&self, visit: &AuthenticatedRequest, path: &str) -> Markup {
+    pub(super) fn menu(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
         html! {
             @if let Some(all) = &self.all {
                 details #scenarios {
-                    summary title="Start or open a scenario" { @if visit.scenario.is_some() { "Switch scenario" } @else { "Scenarios" } }
+                    summary title="Start or open a scenario" { @if request.scenario.is_some() { "Switch scenario" } @else { "Scenarios" } }
                     div {
-                        (self.form(visit, path))
+                        (self.form(request, path))
                         ul {
-                            @if visit.scenario.is_some() { li { a href=(in_plan(path)) { b { "The plan" } } } }
+                            @if request.scenario.is_some() { li { a href=(in_plan(path)) { b { "The plan" } } } }
                             @for [name, _] in all.iter().take(LISTED_MAX) {
-                                li { a href=(Address::new(Some(name), path)) aria-current=[(visit.scenario.as_ref() == Some(name)).then_some("true")] { (name) } }
+                                li { a href=(Address::new(Some(name), path)) aria-current=[(request.scenario.as_ref() == Some(name)).then_some("true")] { (name) } }
                             }
-                            @if !all.is_empty() { li { a href=(visit.link("/scenarios")) { "All scenarios…" } } }
+                            @if !all.is_empty() { li { a href=(request.link("/scenarios")) { "All scenarios…" } } }
                             @else { li.quiet { "A scenario tries changes without affecting the plan." } }
                         }
                     }
@@ -57,10 +57,10 @@ impl Selector {
     }
 
     /// Renders the form that starts a scenario and opens `path` in it.
-    fn form(&self, visit: &AuthenticatedRequest, path: &str) -> Markup {
+    fn form(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
         html! {
             @if let Some(name) = &self.proposed {
-                form method="post" action=(visit.link("/scenarios")) {
+                form method="post" action=(request.link("/scenarios")) {
                     input type="hidden" name="next" value=(path);
                     input name="name" value=(name) required maxlength="63" aria-label="Name of the new scenario" autocomplete="off";
                     input name="comment" maxlength="200" placeholder="Purpose (optional)" aria-label="Purpose" autocomplete="off";
@@ -71,8 +71,8 @@ impl Selector {
     }
 
     /// Renders the banner of the page at `path`, unless it shows the plan.
-    pub(super) fn banner(&self, visit: &AuthenticatedRequest, path: &str) -> Markup {
-        let Some(name) = &visit.scenario else { return html! {} };
+    pub(super) fn banner(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
+        let Some(name) = &request.scenario else { return html! {} };
         let found = self.all.as_ref().map(|all| all.iter().find(|[other, _]| other == name));
         html! {
             div #scenario role="region" aria-label="Scenario" {
@@ -84,7 +84,7 @@ impl Selector {
                         _ => "Changes here do not affect the plan.",
                     }
                 }
-                @if matches!(found, Some(Some(_))) && path != "/changes" { a.button href=(visit.link("/changes")) { "Review and merge" } }
+                @if matches!(found, Some(Some(_))) && path != "/changes" { a.button href=(request.link("/changes")) { "Review and merge" } }
                 a.button href=(in_plan(path)) { "Back to the plan" }
             }
         }

@@ -8,8 +8,8 @@ use rotabase_queries::error::SqlState;
 use super::wording;
 use crate::sessions::AuthenticatedRequest;
 
-pub(super) fn render(visit: &AuthenticatedRequest) -> Markup {
-    let saves = visit.login.failed_saves.lock().clone();
+pub(super) fn render(request: &AuthenticatedRequest) -> Markup {
+    let saves = request.login.failed_saves.lock().clone();
     html! {
         @for save in saves {
             @let error = wording::for_planners(&save.error);
@@ -24,11 +24,11 @@ pub(super) fn render(visit: &AuthenticatedRequest) -> Markup {
 }
 
 /// Returns the messages to a page that was loaded before a save failed.
-pub(crate) async fn list(visit: AuthenticatedRequest) -> Markup {
-    html! { section data-part { (render(&visit)) } }
+pub(crate) async fn list(request: AuthenticatedRequest) -> Markup {
+    html! { section data-part { (render(&request)) } }
 }
 
-pub(crate) async fn dismiss(visit: AuthenticatedRequest, Path(id): Path<String>) -> StatusCode {
-    visit.login.failed_saves.lock().retain(|it| it.id != id);
+pub(crate) async fn dismiss(request: AuthenticatedRequest, Path(id): Path<String>) -> StatusCode {
+    request.login.failed_saves.lock().retain(|it| it.id != id);
     StatusCode::NO_CONTENT
 }

@@ -25,12 +25,12 @@ pub(super) struct PageParams {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Query(asked): Query<PageParams>,
     Submitted(confirmation): Submitted,
 ) -> Response {
-    let response = respond(&visit, &asked, confirmation).await;
-    layout::or_error(&visit, "/data", "Assign to aircraft", response).await
+    let response = respond(&request, &asked, confirmation).await;
+    layout::or_error(&request, "/data", "Assign to aircraft", response).await
 }
 
 /// Returns the action that makes the selected airplane the rotation's only one. `is_assigned` is whether the rotation
@@ -52,7 +52,7 @@ fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
 }
 
 async fn respond(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     asked: &PageParams,
     confirmation: Option<Confirmation>,
 ) -> Result<Response> {
@@ -66,15 +66,17 @@ async fn respond(
         FROM airplanes ORDER BY fits DESC, is_free DESC, registration";
     let table = Table::find("rotations").ok_or_else(|| no_table("rotations"))?;
     let [_, _, name, current, legs, first, last] =
-        values(find_row(visit, table, &asked.key).await?);
+        values(find_row(request, table, &asked.key).await?);
     let mut outcome = html! {};
     if !asked.registration.is_empty() {
-        outcome = match assignment(asked, !current.is_empty()).run(visit, confirmation).await? {
-            Outcome::Saved(change) => return Ok(visit.link(LIST).with("saved", change).redirect()),
-            Outcome::Previewed(preview) => render(visit, &preview, &asked.registration),
+        outcome = match assignment(asked, !current.is_empty()).run(request, confirmation).await? {
+            Outcome::Saved(change) => {
+                return Ok(request.link(LIST).with("saved", change).redirect());
+            }
+            Outcome::Previewed(preview) => render(request, &preview, &asked.registration),
         };
     }
-    let fleet = visit.rows(FLEET, &[&asked.key]).await?;
+    let fleet = request.rows(FLEET, &[&asked.key]).await?;
     let title = format!("Assign rotation {}", named(&name));
     let mut facts = vec![counted(legs.parse().unwrap_or(0_u64), "leg")];
     facts
@@ -84,15 +86,15 @@ async fn respond(
     } else {
         format!("assigned to {current}")
     });
-    let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(visit, asked, fleet)) (outcome) } };
-    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+    let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(request, asked, fleet)) (outcome) } };
+    Ok(layout::page(request, "/data", &title, html! {}, body).await)
 }
 
 /// Renders the list of airplanes.
-fn choice(visit: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow>) -> Markup {
+fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow>) -> Markup {
     html! {
         @if fleet.is_empty() {
-            p.empty.box { "The fleet is empty. " a href=(visit.link("/data/airplanes")) { "Add an aircraft" } " first." }
+            p.empty.box { "The fleet is empty. " a href=(request.link("/data/airplanes")) { "Add an aircraft" } " first." }
         } @else {
             form.box.fields method="get" {
                 input type="hidden" name="key" value=(asked.key);
@@ -110,13 +112,13 @@ fn choice(visit: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow>)
                     }
                 }
                 button.main[asked.registration.is_empty()] type="submit" { "Preview" }
-                @if asked.registration.is_empty() { a.button href=(visit.link(LIST)) { "Back" } }
+                @if asked.registration.is_empty() { a.button href=(request.link(LIST)) { "Back" } }
             }
         }
     }
 }
 
-fn render(visit: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Markup {
+fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Markup {
     let ([_, legs], [_, mismatches]) = (preview.counts(0), preview.counts(1));
     let released = preview.probes.get(2).into_iter().flat_map(|[before, _]| before);
     let released: Vec<&str> = released.flatten().flatten().map(String::as_str).collect();
@@ -130,7 +132,7 @@ fn render(visit: &AuthenticatedRequest, preview: &Preview, registration: &str) -
                 @if !released.is_empty() { " instead of " (released.join(", ")) } "."
             }
             (type_mismatches(mismatches))
-            (preview.controls(&format!("Assign to {registration}"), false, "", &visit.link(LIST)))
+            (preview.controls(&format!("Assign to {registration}"), false, "", &request.link(LIST)))
         }
     })
 }

@@ -74,23 +74,23 @@ pub(super) struct PageParams {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(table): Path<String>,
     Query(asked): Query<PageParams>,
     Submitted(confirmation): Submitted,
 ) -> Response {
-    let response = respond(&visit, &table, &asked.key, confirmation).await;
-    layout::or_error(&visit, "/data", "Delete", response).await
+    let response = respond(&request, &table, &asked.key, confirmation).await;
+    layout::or_error(&request, "/data", "Delete", response).await
 }
 
 /// Returns the consequences whose tables the role may read.
 async fn readable(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     all: &'static [Consequence],
     key: &str,
 ) -> Result<Vec<Consequence>> {
     let parameters = [Some(key.to_owned())];
-    let found = visit.work(settings(), move |session| {
+    let found = request.work(settings(), move |session| {
         Box::pin(async move {
             let mut found = Vec::new();
             for consequence in all {
@@ -104,7 +104,7 @@ async fn readable(
 }
 
 async fn respond(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     name: &str,
     key: &str,
     confirmation: Option<Confirmation>,
@@ -112,12 +112,12 @@ async fn respond(
     let found = Table::find(name).zip(Target::of_table(name));
     let (table, target) = found.ok_or_else(|| no_table(name))?;
     let consequences = consequences(target).ok_or_else(|| no_table(name))?;
-    let [key, revision, label] = values(find_row(visit, table, key).await?);
-    let consequences = readable(visit, consequences, &key).await?;
+    let [key, revision, label] = values(find_row(request, table, key).await?);
+    let consequences = readable(request, consequences, &key).await?;
     let probes = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
     let action = Action { probes, ..Action::of(table.delete, bound(&[&key, &revision])) };
-    let list = visit.link(&format!("/data/{}", table.name));
-    let preview = match action.run(visit, confirmation).await? {
+    let list = request.link(&format!("/data/{}", table.name));
+    let preview = match action.run(request, confirmation).await? {
         Outcome::Saved(change) => return Ok(list.with("saved", change).redirect()),
         Outcome::Previewed(preview) if preview.rows == 0 => return Err(stale_row().into()),
         Outcome::Previewed(preview) => preview,
@@ -139,5 +139,5 @@ async fn respond(
             }))
         }
     };
-    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+    Ok(layout::page(request, "/data", &title, html! {}, body).await)
 }

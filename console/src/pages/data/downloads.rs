@@ -29,7 +29,7 @@ pub(super) struct FormParams {
 
 /// Downloads a file such as `legs.csv` or `schedule.xlsx`. An error is shown as a page.
 pub(super) async fn answer(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(file): Path<String>,
     Query(mut options): Query<ExportOptions>,
     Query(form): Query<FormParams>,
@@ -39,14 +39,14 @@ pub(super) async fn answer(
     let (name, format) = file.rsplit_once('.').unwrap_or((&file, ""));
     options.format = format.to_owned();
     options.table = (name != "schedule").then(|| name.to_owned());
-    let marks = Marks::read(&visit, &headers);
-    let response = respond(&visit, options, &form, marks, &query.unwrap_or_default()).await;
-    layout::or_error(&visit, "/data", TITLE, response).await
+    let marks = Marks::read(&request, &headers);
+    let response = respond(&request, options, &form, marks, &query.unwrap_or_default()).await;
+    layout::or_error(&request, "/data", TITLE, response).await
 }
 
 /// Completes the times of messages from the marks and the clock, and writes them so that they sort as text.
 async fn complete_times(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     options: &mut ExportOptions,
     partner: &str,
     marks: &Marks,
@@ -56,7 +56,7 @@ async fn complete_times(
     let next = Mark::new(partner, options);
     let since = Some(options.since.trim()).filter(|it| !it.is_empty()).or(marks.sent_until(&next));
     let times: [String; 2] =
-        visit.row(TIMES, &[since.unwrap_or_default(), &options.until, FORMAT]).await?;
+        request.row(TIMES, &[since.unwrap_or_default(), &options.until, FORMAT]).await?;
     // An infinite time has no such form, and stays as it is.
     for (option, time) in [&mut options.since, &mut options.until].into_iter().zip(times) {
         if !time.is_empty() {
@@ -67,7 +67,7 @@ async fn complete_times(
 }
 
 async fn respond(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     mut options: ExportOptions,
     form: &FormParams,
     marks: Marks,
@@ -75,13 +75,13 @@ async fn respond(
 ) -> Result<Response> {
     let is_messages = options.format == "ssm";
     if is_messages {
-        complete_times(visit, &mut options, &form.partner, &marks).await?;
+        complete_times(request, &mut options, &form.partner, &marks).await?;
     }
     let mark = Mark::new(&form.partner, &options);
     if form.check && (is_messages || options.format == "ssim") {
         // A receiver ignores SSMs for a day that has had an ASM.
         options.asm_until = marks.asm_until(&mark).max(&options.asm_until).to_owned();
-        let tried = try_schedule(visit, &options).await?;
+        let tried = try_schedule(request, &options).await?;
         if is_messages || !tried.notices.is_empty() {
             let skipped =
                 marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
@@ -89,33 +89,33 @@ async fn respond(
                 @if let Some(time) = skipped {
                     p.notice { "The changes between " (shown(time)) " and " (shown(&options.since)) " UTC have not been downloaded for these flights." }
                 }
-                @if is_messages { (mark_warnings(visit, &marks, &mark)) }
+                @if is_messages { (mark_warnings(request, &marks, &mark)) }
                 @for it in &tried.notices { (layout::notice(it)) }
             };
-            let body = confirmation(visit, (&options, &mark), tried.value, &warnings, query);
-            return Ok(layout::page(visit, "/data", TITLE, html! {}, body).await);
+            let body = confirmation(request, (&options, &mark), tried.value, &warnings, query);
+            return Ok(layout::page(request, "/data", TITLE, html! {}, body).await);
         }
     }
-    let mut response = download(visit, &options).await?;
+    let mut response = download(request, &options).await?;
     if is_messages {
         response
             .headers_mut()
-            .extend(marks.cookie_with(visit, mark).map(|it| (header::SET_COOKIE, it)));
+            .extend(marks.cookie_with(request, mark).map(|it| (header::SET_COOKIE, it)));
     }
     Ok(response)
 }
 
 /// Warns of earlier downloads after which the partner can have values that these messages do not correct.
-fn mark_warnings(visit: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
+fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
     let overlapping: Vec<&Mark> = marks.overlapping(next).collect();
     html! {
-        @if marks.is_from_other_database(next, &visit.console.database.stamp_source()) {
+        @if marks.is_from_other_database(next, &request.console.database.stamp_source()) {
             p.notice { "The database has been restored or replaced since the previous download, so the partner may have changes that it has lost. Send a full SSIM file." }
         }
         @if !overlapping.is_empty() {
             div.notice {
                 p { "The partner has received other selections in this time. If one of their changes was reverted afterwards, these messages lack the correction. Continue those downloads first:" }
-                ul { @for it in overlapping { li { (export_form::continuation(visit, it)) } } }
+                ul { @for it in overlapping { li { (export_form::continuation(request, it)) } } }
             }
         }
     }
@@ -142,7 +142,7 @@ fn checked_address(options: &ExportOptions, query: &str) -> String {
 }
 
 fn confirmation(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     (options, mark): (&ExportOptions, &Mark),
     legs: u64,
     warnings: &Markup,
@@ -163,7 +163,7 @@ fn confirmation(
                     p { "The file has " b { (counted(legs, "leg")) } ", and is incomplete." }
                 }
                 (warnings)
-                p.actions { a.button.main href=(checked_address(options, query)) { "Download" } " " a.button href=(visit.link("/data")) { "Back" } }
+                p.actions { a.button.main href=(checked_address(options, query)) { "Download" } " " a.button href=(request.link("/data")) { "Back" } }
             }
         }
     }

@@ -11,10 +11,10 @@ use crate::sessions::AuthenticatedRequest;
 
 const MESSAGES: &str = "/data/export/schedule.ssm";
 
-pub(super) fn render(visit: &AuthenticatedRequest, marks: &Marks) -> Markup {
+pub(super) fn render(request: &AuthenticatedRequest, marks: &Marks) -> Markup {
     let button = |title: &str, name: &str, (format, label): (&str, &str)| {
         html! {
-            button.main[name == "schedule" && format == "xlsx"] type="submit" formaction=(visit.link(&format!("/data/export/{name}.{format}")))
+            button.main[name == "schedule" && format == "xlsx"] type="submit" formaction=(request.link(&format!("/data/export/{name}.{format}")))
                 aria-label={ (title) " as " (label) } { (label) }
         }
     };
@@ -22,7 +22,7 @@ pub(super) fn render(visit: &AuthenticatedRequest, marks: &Marks) -> Markup {
         html! { li { span { (title) } (button(title, name, ("xlsx", "Excel"))) (button(title, name, other)) } }
     };
     html! {
-        form #export action=(visit.link("/data/export/schedule.xlsx")) {
+        form #export action=(request.link("/data/export/schedule.xlsx")) {
             input type="hidden" name="check" value="true";
             input type="hidden" name="stamps" value="true";
             div.export-filters.fields {
@@ -40,13 +40,13 @@ pub(super) fn render(visit: &AuthenticatedRequest, marks: &Marks) -> Markup {
                 ul.downloads { @for table in exported_tables() { (row(table.title, table.name, ("csv", "CSV"))) } }
             }
             h3 { "Changes as SSM and ASM messages" }
-            @if visit.scenario.is_some() { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
-            @else { (messages(visit, marks)) }
+            @if request.scenario.is_some() { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
+            @else { (messages(request, marks)) }
         }
     }
 }
 
-fn messages(visit: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
+fn messages(request: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
     let partners: BTreeSet<&str> = marks.iter().map(|it| it.partner.as_str()).collect();
     let since =
         if marks.is_empty() { "2026-10-01 12:00" } else { "The partner's previous download" };
@@ -55,19 +55,19 @@ fn messages(visit: &AuthenticatedRequest, Marks(marks): &Marks) -> Markup {
             label { span { "Partner" } input name="partner" list="partners" maxlength="40" placeholder="optional" autocomplete="off"; }
             label { span { "ASMs for days up to" } input type="date" name="asm_until" autocomplete="off"; }
             label.wide { span { "Changes since (UTC)" } input name="since" placeholder=(since) autocomplete="off"; }
-            button type="submit" formaction=(visit.link(MESSAGES)) { "Messages…" }
+            button type="submit" formaction=(request.link(MESSAGES)) { "Messages…" }
         }
         datalist #partners { @for it in partners { option value=(it) {} } }
         @if !marks.is_empty() {
             p.quiet { "Continue a download of this browser:" }
-            ul { @for mark in marks { li { (continuation(visit, mark)) } } }
+            ul { @for mark in marks { li { (continuation(request, mark)) } } }
         }
     }
 }
 
-pub(super) fn continuation(visit: &AuthenticatedRequest, mark: &Mark) -> Markup {
+pub(super) fn continuation(request: &AuthenticatedRequest, mark: &Mark) -> Markup {
     let Mark { partner, selection: [carrier, from, to, filter], time_mode, until, .. } = mark;
-    let address = visit.link(MESSAGES).and([
+    let address = request.link(MESSAGES).and([
         ("check", "true"),
         ("partner", partner),
         ("carrier", carrier),

@@ -14,36 +14,36 @@ use crate::sessions::{AuthenticatedRequest, may_write};
 
 const TITLE: &str = "Import and export";
 
-pub(super) async fn page(Reader(visit): Reader, headers: HeaderMap) -> Response {
+pub(super) async fn page(Reader(request): Reader, headers: HeaderMap) -> Response {
     let more = html! {
-        @for module in visit.console.files.import_modules() { link rel="modulepreload" href=(module); }
-        (layout::script(&visit, "pages/load.js"))
+        @for module in request.console.files.import_modules() { link rel="modulepreload" href=(module); }
+        (layout::script(&request, "pages/load.js"))
     };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    let body = body(&visit, host, &Marks::read(&visit, &headers)).await;
-    layout::answer(&visit, "/data", TITLE, more, body).await
+    let body = body(&request, host, &Marks::read(&request, &headers)).await;
+    layout::answer(&request, "/data", TITLE, more, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result<Markup> {
     const STATE: &str =
         concat!("SELECT ", may_write!("'legs'", "INSERT"), " AND ", may_write!("'legs'", "UPDATE"), ",
         pg_is_in_recovery(), current_setting('port', true), has_table_privilege('scenarios', 'INSERT')");
-    let [may_load, is_replica, port, may_start] = visit.row(STATE, &[]).await?;
-    let is_empty = visit.has_no_legs().await?;
-    let connection = format!("host={host} port={port} user={} dbname=rotabase", visit.login.role);
+    let [may_load, is_replica, port, may_start] = request.row(STATE, &[]).await?;
+    let is_empty = request.has_no_legs().await?;
+    let connection = format!("host={host} port={port} user={} dbname=rotabase", request.login.role);
     Ok(html! {
         main.page.files {
             div.title { h1 { (TITLE) } }
-            div.bar { (tabs(visit, "")) }
+            div.bar { (tabs(request, "")) }
             div.halves {
                 @if may_load == "t" || may_start == "t" { section.box {
                     h2 { @if is_empty { "No legs yet: import a schedule" } @else { "Import" } }
                     @if is_replica == "t" {
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
                     } @else if may_load == "t" {
-                        (import_form(visit, !is_empty, may_start == "t" && visit.scenario.is_none()))
-                        details hidden[visit.scenario.is_some() || !visit.is_administrator()] {
+                        (import_form(request, !is_empty, may_start == "t" && request.scenario.is_none()))
+                        details hidden[request.scenario.is_some() || !request.is_administrator()] {
                             summary { "For very large files use psql" }
                             pre.plan { "psql \"" (connection) "\" -c \"\\copy schedule FROM 'schedule.ssim'\"" }
                         }
@@ -51,15 +51,15 @@ async fn body(visit: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result
                         p.quiet { "To try a file, start a scenario in the header and import it there." }
                     }
                 } }
-                section.box { h2 { "Export" } (export_form::render(visit, marks)) }
+                section.box { h2 { "Export" } (export_form::render(request, marks)) }
             }
         }
     })
 }
 
-fn import_form(visit: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Markup {
+fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: bool) -> Markup {
     html! {
-        form #load action=(visit.link("/data/load")) {
+        form #load action=(request.link("/data/load")) {
             label.drop hidden {
                 input type="file" name="file";
                 b { "Drop a file here, or choose one" }
@@ -113,7 +113,7 @@ fn import_form(visit: &AuthenticatedRequest, has_legs: bool, offers_scenario: bo
             }
             div #registered aria-live="polite" {}
             div #outcome aria-live="polite" {
-                @if has_legs { a.quiet href=(visit.link("/data/airports/missing")) data-part="view" { "Unregistered airports" } }
+                @if has_legs { a.quiet href=(request.link("/data/airports/missing")) data-part="view" { "Unregistered airports" } }
             }
             p.actions #decision hidden {
                 button.main #accept type="submit" { "Import" } " "

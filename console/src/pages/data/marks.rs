@@ -68,13 +68,13 @@ impl Mark {
 /// The marks of a browser, with the latest first.
 pub(super) struct Marks(pub(super) Vec<Mark>);
 
-fn cookie_name(visit: &AuthenticatedRequest) -> String {
-    format!("{}_sent", visit.console.cookie)
+fn cookie_name(request: &AuthenticatedRequest) -> String {
+    format!("{}_sent", request.console.cookie)
 }
 
 impl Marks {
-    pub(super) fn read(visit: &AuthenticatedRequest, headers: &HeaderMap) -> Self {
-        let text = cookie(headers, &cookie_name(visit)).unwrap_or_default();
+    pub(super) fn read(request: &AuthenticatedRequest, headers: &HeaderMap) -> Self {
+        let text = cookie(headers, &cookie_name(request)).unwrap_or_default();
         Self(text.split_terminator('&').map(Mark::parse).collect())
     }
 
@@ -109,10 +109,10 @@ impl Marks {
     /// Returns the cookie that also records a download.
     pub(super) fn cookie_with(
         mut self,
-        visit: &AuthenticatedRequest,
+        request: &AuthenticatedRequest,
         mut sent: Mark,
     ) -> Option<HeaderValue> {
-        sent.source = visit.console.database.stamp_source();
+        sent.source = request.console.database.stamp_source();
         let is_own = |it: &Mark| it.has_partner_of(&sent) && it.selection == sent.selection;
         if let Some(at) = self.0.iter().position(is_own) {
             sent.since = sent.since.min(self.0.remove(at).since);
@@ -125,6 +125,6 @@ impl Marks {
         }
         let attributes =
             format!("Path=/data; Max-Age={REMEMBERED_SECONDS}; HttpOnly; SameSite=Lax");
-        format!("{}={value}; {attributes}", cookie_name(visit)).parse().ok()
+        format!("{}={value}; {attributes}", cookie_name(request)).parse().ok()
     }
 }

@@ -88,10 +88,10 @@ pub(super) async fn known_zones(
 }
 
 /// Renders the form for the stored schedule.
-pub(super) async fn part(Reader(visit): Reader, headers: HeaderMap) -> Response {
-    let airports = visit.work(settings(), |session| Box::pin(read(session, Offer::All))).await;
+pub(super) async fn part(Reader(request): Reader, headers: HeaderMap) -> Response {
+    let airports = request.work(settings(), |session| Box::pin(read(session, Offer::All))).await;
     let body = airports.map(|airports| html! { section data-part { (form(&airports.value)) } });
-    layout::part(&visit, &headers, "/data", "Unregistered airports", body).await
+    layout::part(&request, &headers, "/data", "Unregistered airports", body).await
 }
 
 /// Renders the form that registers `airports`, unless there are none.

@@ -46,9 +46,9 @@ pub(super) struct PageParams {
 }
 
 impl PageParams {
-    pub(super) fn address(&self, visit: &AuthenticatedRequest, table: &Table) -> Address {
+    pub(super) fn address(&self, request: &AuthenticatedRequest, table: &Table) -> Address {
         let page = if self.page > 0 { self.page.to_string() } else { String::new() };
-        visit.link(&format!("/data/{}", table.name)).and([
+        request.link(&format!("/data/{}", table.name)).and([
             ("find", &self.find),
             ("sort", &self.sort),
             ("page", &page),
@@ -58,7 +58,7 @@ impl PageParams {
 
 /// The state that rendering a row needs.
 struct View<'v> {
-    visit: &'v AuthenticatedRequest,
+    request: &'v AuthenticatedRequest,
     table: &'static Table,
     asked: &'v PageParams,
     rights: Rights,
@@ -71,15 +71,15 @@ struct View<'v> {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(name): Path<String>,
     Query(asked): Query<PageParams>,
 ) -> Response {
     let Some(table) = Table::find(&name) else {
-        return layout::answer(&visit, "/data", "Data", html! {}, Err(no_table(&name))).await;
+        return layout::answer(&request, "/data", "Data", html! {}, Err(no_table(&name))).await;
     };
-    let body = body(&visit, table, &asked, None).await;
-    layout::answer(&visit, "/data", table.title, html! {}, body).await
+    let body = body(&request, table, &asked, None).await;
+    layout::answer(&request, "/data", table.title, html! {}, body).await
 }
 
 pub(super) fn no_table(name: &str) -> HttpError {
@@ -89,12 +89,12 @@ pub(super) fn no_table(name: &str) -> HttpError {
 
 /// Reads the row with `key` as [`Table::select`] returns it.
 pub(super) async fn find_row(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &Table,
     key: &str,
 ) -> Result<TextRow> {
     let rows =
-        if key.is_empty() { Vec::new() } else { visit.rows(table.select, &["", key]).await? };
+        if key.is_empty() { Vec::new() } else { request.rows(table.select, &["", key]).await? };
     rows.into_iter().next().ok_or_else(|| {
         let message = format!("row \"{key}\" does not exist in {}", table.title);
         HttpError::not_found(message).with_hint("Another user may have deleted it.")
@@ -102,19 +102,19 @@ pub(super) async fn find_row(
 }
 
 /// Renders the tabs of the Data page.
-pub(super) fn tabs(visit: &AuthenticatedRequest, current: &str) -> Markup {
+pub(super) fn tabs(request: &AuthenticatedRequest, current: &str) -> Markup {
     html! {
         nav.tabs aria-label="Tables" {
-            a href=(visit.link("/data")) aria-current=[current.is_empty().then_some("true")] { "Files" }
+            a href=(request.link("/data")) aria-current=[current.is_empty().then_some("true")] { "Files" }
             @for table in &TABLES {
-                a href=(visit.link(&format!("/data/{}", table.name))) aria-current=[(current == table.name).then_some("true")] { (table.title) }
+                a href=(request.link(&format!("/data/{}", table.name))) aria-current=[(current == table.name).then_some("true")] { (table.title) }
             }
         }
     }
 }
 
 async fn body(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &'static Table,
     asked: &PageParams,
     refused: Option<(&HttpError, &Fields)>,
@@ -123,17 +123,18 @@ async fn body(
         table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
     let order = listing::order(&columns, &asked.sort, table.order);
     let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
-    let rows = visit.rows(&sql, &[asked.find.trim(), ""]).await?;
-    let mut rights = visit.rights(table.name).await?;
+    let rows = request.rows(&sql, &[asked.find.trim(), ""]).await?;
+    let mut rights = request.rights(table.name).await?;
     rights.update &= !table.update.is_empty();
-    let may_assign = table.name == "rotations" && visit.rights("airplane_rotations").await?.insert;
+    let may_assign =
+        table.name == "rotations" && request.rights("airplane_rotations").await?.insert;
     let is_fleet = table.name == "airplanes" && rights.insert;
     let new_type = match asked.aircraft_type.as_str() {
-        "" if is_fleet => missing_type(visit).await,
+        "" if is_fleet => missing_type(request).await,
         given => given.to_owned(),
     };
     let view = View {
-        visit,
+        request,
         table,
         asked,
         rights,
@@ -141,7 +142,7 @@ async fn body(
         new_type,
         rejected: refused.map(|(_, fields)| fields),
     };
-    let address = asked.address(visit, table);
+    let address = asked.address(request, table);
     let content = html! {
         table.rows.data {
             thead {
@@ -162,14 +163,14 @@ async fn body(
         main.page {
             (layout::title(table.title, "", &html! {}))
             div.bar {
-                (tabs(visit, table.name))
+                (tabs(request, table.name))
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
             }
-            @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(visit, &asked.saved).await) }
-            @if table.name == "airports" && view.rights.insert { (unregistered(visit, &address).await) }
-            @if table.name.starts_with("airplane") && view.rights.insert { (next_step(visit).await) }
+            @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(request, &asked.saved).await) }
+            @if table.name == "airports" && view.rights.insert { (unregistered(request, &address).await) }
+            @if table.name.starts_with("airplane") && view.rights.insert { (next_step(request).await) }
             (listing::frame(table.title, &content))
-            @if view.rights.insert || view.rights.update { (suggestions(visit, table).await) }
+            @if view.rights.insert || view.rights.update { (suggestions(request, table).await) }
             @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
             (listing::pages(&address, asked.page, rows.len()))
         }
@@ -177,10 +178,10 @@ async fn body(
 }
 
 /// Renders the airports that legs use but that are not registered, with a form that registers all of them.
-async fn unregistered(visit: &AuthenticatedRequest, address: &Address) -> Markup {
+async fn unregistered(request: &AuthenticatedRequest, address: &Address) -> Markup {
     const CODES: &str = "SELECT code FROM unregistered_airports ORDER BY legs DESC, code";
     // A role that cannot read legs gets no list.
-    let rows = visit.rows(CODES, &[]).await.unwrap_or_default();
+    let rows = request.rows(CODES, &[]).await.unwrap_or_default();
     let count = rows.len();
     html! {
         @if count > 0 {
@@ -200,32 +201,32 @@ async fn unregistered(visit: &AuthenticatedRequest, address: &Address) -> Markup
 }
 
 /// Returns the most common type of legs that the fleet lacks, or an empty string.
-async fn missing_type(visit: &AuthenticatedRequest) -> String {
+async fn missing_type(request: &AuthenticatedRequest) -> String {
     const TYPE: &str = "SELECT aircraft_type FROM (SELECT aircraft_type, count(*) AS legs FROM legs GROUP BY 1) planned
         WHERE aircraft_type IS NOT NULL
             AND NOT EXISTS (SELECT 1 FROM airplanes a WHERE a.aircraft_type = planned.aircraft_type)
         ORDER BY legs DESC, 1 LIMIT 1";
     // A role that cannot read legs gets no type.
-    let [missing]: [String; 1] = visit.row(TYPE, &[]).await.unwrap_or_default();
+    let [missing]: [String; 1] = request.row(TYPE, &[]).await.unwrap_or_default();
     missing
 }
 
 /// Renders the next step that gets aircraft onto the board, if one is left.
-async fn next_step(visit: &AuthenticatedRequest) -> Markup {
+async fn next_step(request: &AuthenticatedRequest) -> Markup {
     const STATE: &str = "SELECT (SELECT count(*) FROM rotations r WHERE legs > 0
             AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)),
         EXISTS (SELECT 1 FROM airplanes), NOT EXISTS (SELECT 1 FROM rotations) AND EXISTS (SELECT 1 FROM open_legs)";
     // A role that cannot read these tables gets no step.
     let [open, has_fleet, is_unbuilt]: [String; 3] =
-        visit.row(STATE, &[]).await.unwrap_or_default();
+        request.row(STATE, &[]).await.unwrap_or_default();
     let open: u64 = open.parse().unwrap_or_default();
     html! {
         @if open > 0 || is_unbuilt == "t" {
             p.notice {
                 @if open > 0 { "No aircraft is assigned to " (counted(open, "rotation")) ". " } @else { "No leg has a rotation yet. " }
-                @if has_fleet != "t" { "First add aircraft to the " a href=(visit.link("/data/airplanes")) { "Fleet" } ", several at once with commas between their registrations." }
-                @else if open > 0 { a.button.main href=(visit.link("/?do=allocate")) { "Assign aircraft" } }
-                @else { a.button.main href=(visit.link("/?do=build")) { "Build rotations" } }
+                @if has_fleet != "t" { "First add aircraft to the " a href=(request.link("/data/airplanes")) { "Fleet" } ", several at once with commas between their registrations." }
+                @else if open > 0 { a.button.main href=(request.link("/?do=allocate")) { "Assign aircraft" } }
+                @else { a.button.main href=(request.link("/?do=build")) { "Build rotations" } }
             }
         }
     }
@@ -247,12 +248,12 @@ fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
 }
 
 /// Renders the lists of suggestions for the table's fields. A list that the role cannot read is empty.
-async fn suggestions(visit: &AuthenticatedRequest, table: &Table) -> Markup {
+async fn suggestions(request: &AuthenticatedRequest, table: &Table) -> Markup {
     html! {
         @for column in table.columns {
             @if let Some(sql) = suggestion_query(table, column) {
                 @let sql = format!("{sql} ORDER BY 1 LIMIT {SUGGESTIONS_MAX}");
-                @let rows = visit.query(sql, Vec::new()).await.unwrap_or_default();
+                @let rows = request.query(sql, Vec::new()).await.unwrap_or_default();
                 datalist id={ "suggest-" (column.name) } { @for [value] in rows.into_iter().map(values) { option value=(value) {} } }
             }
         }
@@ -277,7 +278,7 @@ impl View<'_> {
                 }
                 td.links {
                     @if self.table.name == "airplane_rotations" {
-                        form #new action=(self.visit.link(ASSIGNMENT_PREVIEW)) { button.main type="submit" name="do" value="insert" { "Add…" } }
+                        form #new action=(self.request.link(ASSIGNMENT_PREVIEW)) { button.main type="submit" name="do" value="insert" { "Add…" } }
                     } @else {
                         form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } }
                     }
@@ -297,11 +298,11 @@ impl View<'_> {
     }
 
     fn row(&self, row: &TextRow) -> Markup {
-        let Self { visit, table, asked, rights, .. } = self;
+        let Self { request, table, asked, rights, .. } = self;
         let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
         let (key, revision) = (value(0), value(1));
         let is_edited = asked.edit == key && rights.update;
-        let edit = asked.address(visit, table).with("edit", &key);
+        let edit = asked.address(request, table).with("edit", &key);
         let hidden = html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); };
         html! {
             tr.editing[is_edited] {
@@ -321,19 +322,19 @@ impl View<'_> {
                         form #edit method="post" {
                             (hidden)
                             button.main type="submit" name="do" value="update" { "Save" } " "
-                            a.button href=(asked.address(visit, table)) { "Close" }
+                            a.button href=(asked.address(request, table)) { "Close" }
                         }
                     } @else {
-                        @if let Some((path, name)) = table.link { a href=(visit.link(&format!("{path}{}", encoded(&key)))) { (name) } }
+                        @if let Some((path, name)) = table.link { a href=(request.link(&format!("{path}{}", encoded(&key)))) { (name) } }
                         @if table.name == "airports" {
-                            a href=(visit.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", &key)])) { "Rules by type" }
+                            a href=(request.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", &key)])) { "Rules by type" }
                         }
-                        @if self.may_assign { a href=(visit.link("/data/rotations/assign").with("key", &key)) { "Assign…" } }
+                        @if self.may_assign { a href=(request.link("/data/rotations/assign").with("key", &key)) { "Assign…" } }
                         @if rights.update { a href=(edit) { "Edit" } }
                         @if rights.delete && table.update.is_empty() {
-                            a.bad href=(visit.link(ASSIGNMENT_PREVIEW).and([("do", "delete"), ("key", key.as_str())])) { "Unassign…" }
+                            a.bad href=(request.link(ASSIGNMENT_PREVIEW).and([("do", "delete"), ("key", key.as_str())])) { "Unassign…" }
                         } @else if rights.delete {
-                            a.bad href=(visit.link(&format!("/data/{}/delete", table.name)).with("key", &key)) { "Delete…" }
+                            a.bad href=(request.link(&format!("/data/{}/delete", table.name)).with("key", &key)) { "Delete…" }
                         }
                     }
                 }
@@ -354,7 +355,7 @@ fn shown(column: &Column, value: &str) -> String {
 
 /// Shows the table with the error of a rejected form.
 pub(super) async fn rejected(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &'static Table,
     asked: &PageParams,
     fields: &Fields,
@@ -363,6 +364,6 @@ pub(super) async fn rejected(
     // After a conflict, the form shows the other user's values instead of the rejected ones.
     let none = Fields::new();
     let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
-    let body = body(visit, table, asked, Some((refusal, fields))).await;
-    layout::rejection(visit, "/data", table.title, refusal, body).await
+    let body = body(request, table, asked, Some((refusal, fields))).await;
+    layout::rejection(request, "/data", table.title, refusal, body).await
 }

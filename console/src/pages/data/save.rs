@@ -21,24 +21,24 @@ const MAY_PREVIEW: &str = "SELECT 1 WHERE has_table_privilege('legs', 'SELECT')"
 
 /// Inserts, updates or deletes a row, and then shows the table again.
 pub(super) async fn answer(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(name): Path<String>,
     Query(asked): Query<PageParams>,
     Form(fields): Form<Fields>,
 ) -> Response {
     let Some(table) = Table::find(&name) else {
-        return layout::or_error(&visit, "/data", "Data", Err(no_table(&name))).await;
+        return layout::or_error(&request, "/data", "Data", Err(no_table(&name))).await;
     };
-    let list = asked.address(&visit, table);
-    match save(&visit, table, &fields, &list).await {
+    let list = asked.address(&request, table);
+    match save(&request, table, &fields, &list).await {
         Ok(response) => response,
-        Err(refusal) => rejected(&visit, table, &asked, &fields, &refusal).await,
+        Err(refusal) => rejected(&request, table, &asked, &fields, &refusal).await,
     }
 }
 
 /// Returns the statement of a submitted form.
 async fn statement(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &'static Table,
     fields: &Fields,
 ) -> Result<(&'static str, Vec<Option<String>>)> {
@@ -51,7 +51,7 @@ async fn statement(
         "delete" => (table.delete, seen.into()),
         "register" if table.name == "airports" => {
             let zones =
-                visit.work(settings(), |it| Box::pin(missing_airports::known_zones(it, None)));
+                request.work(settings(), |it| Box::pin(missing_airports::known_zones(it, None)));
             let sql = if zones.await?.value.is_some() { REGISTER_WITH_ZONES } else { REGISTER };
             (sql, vec![given(Kind::Minutes, text("minimum_for_all"))])
         }
@@ -61,7 +61,7 @@ async fn statement(
 
 /// Saves the form and redirects to `list`, or shows its preview.
 async fn save(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &'static Table,
     entered: &Fields,
     list: &Address,
@@ -69,9 +69,9 @@ async fn save(
     let mut fields = entered.clone();
     if let Some(zone) = fields.get_mut("time_zone").filter(|it| !it.trim().is_empty()) {
         let airport = entered.get("code").or_else(|| entered.get("key")).map_or("", String::as_str);
-        *zone = time_zones::find(visit, &airport.to_uppercase(), zone).await?;
+        *zone = time_zones::find(request, &airport.to_uppercase(), zone).await?;
     }
-    let (sql, parameters) = statement(visit, table, &fields).await?;
+    let (sql, parameters) = statement(request, table, &fields).await?;
     // The next aircraft probably has the same type.
     let is_added = table.name == "airplanes" && sql == table.insert;
     let kept = fields.get("aircraft_type").filter(|_| is_added).cloned().unwrap_or_default();
@@ -79,18 +79,18 @@ async fn save(
     let action = Action::of(sql, parameters);
     let sets_minimum =
         ["minimum_ground_time", "minimum_for_all"].iter().any(|it| fields.contains_key(*it));
-    if !sets_minimum || visit.rows(MAY_PREVIEW, &[]).await?.is_empty() {
-        let (rows, change) = action.save(visit, "").await?;
+    if !sets_minimum || request.rows(MAY_PREVIEW, &[]).await?.is_empty() {
+        let (rows, change) = action.save(request, "").await?;
         return if rows == 0 { Err(stale_row().into()) } else { Ok(saved(change)) };
     }
     let (seen, note) = (fields.remove("seen"), fields.remove("note").unwrap_or_default());
     let confirmed = |seen| Confirmation { seen, note: note.clone() };
-    let mut outcome = action.clone().run(visit, seen.map(confirmed)).await?;
+    let mut outcome = action.clone().run(request, seen.map(confirmed)).await?;
     if let Outcome::Previewed(preview) = &outcome
         && preview.rows > 0
         && preview.violations.is_empty()
     {
-        outcome = action.run(visit, Some(confirmed(preview.checksum.clone()))).await?;
+        outcome = action.run(request, Some(confirmed(preview.checksum.clone()))).await?;
     }
     let preview = match outcome {
         Outcome::Saved(change) => return Ok(saved(change)),
@@ -105,5 +105,5 @@ async fn save(
     let title =
         layout::title("Change the minimum ground time?", "Nothing has been saved yet", &html! {});
     let body = html! { main.page { (title) (preview.form(&content)) } };
-    Ok(layout::page(visit, "/data", table.title, html! {}, body).await)
+    Ok(layout::page(request, "/data", table.title, html! {}, body).await)
 }

@@ -16,17 +16,17 @@ const TABLE: &str = "airplane_rotations";
 const LIST: &str = "/data/airplane_rotations";
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Query(fields): Query<Fields>,
     Submitted(confirmation): Submitted,
 ) -> Response {
-    let (visit, fields) = (&visit, &fields);
+    let (request, fields) = (&request, &fields);
     let Some(table) = Table::find(TABLE) else {
-        return layout::answer(visit, "/data", "Data", html! {}, Err(no_table(TABLE))).await;
+        return layout::answer(request, "/data", "Data", html! {}, Err(no_table(TABLE))).await;
     };
-    match run(visit, table, fields, confirmation).await {
+    match run(request, table, fields, confirmation).await {
         Ok(response) => response,
-        Err(refusal) => rejected(visit, table, &PageParams::default(), fields, &refusal).await,
+        Err(refusal) => rejected(request, table, &PageParams::default(), fields, &refusal).await,
     }
 }
 
@@ -60,27 +60,27 @@ fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
 }
 
 async fn run(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     table: &Table,
     fields: &Fields,
     confirmation: Option<Confirmation>,
 ) -> Result<Response> {
-    let preview = match assignment(table, fields)?.run(visit, confirmation).await? {
-        Outcome::Saved(change) => return Ok(visit.link(LIST).with("saved", change).redirect()),
+    let preview = match assignment(table, fields)?.run(request, confirmation).await? {
+        Outcome::Saved(change) => return Ok(request.link(LIST).with("saved", change).redirect()),
         Outcome::Previewed(preview) => preview,
     };
-    let (title, content) = render(visit, &preview)?;
+    let (title, content) = render(request, &preview)?;
     let body = html! {
         main.page {
             (layout::title(&title, "Nothing is saved until you confirm the preview", &html! {}))
             (preview.form(&content))
         }
     };
-    Ok(layout::page(visit, "/data", &title, html! {}, body).await)
+    Ok(layout::page(request, "/data", &title, html! {}, body).await)
 }
 
 /// Returns the title and the content of the preview.
-fn render(visit: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Markup)> {
+fn render(request: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Markup)> {
     let [before, after] = preview.probes.first().cloned().unwrap_or_default();
     let row = before.first().or(after.first()).ok_or_else(stale_row)?;
     let [registration, rotation] = values(row.clone());
@@ -94,7 +94,7 @@ fn render(visit: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Ma
             b { (registration) } "."
         }
         (type_mismatches(preview.counts(2)[1]))
-        (preview.controls(verb, is_removal, "", &visit.link(LIST)))
+        (preview.controls(verb, is_removal, "", &request.link(LIST)))
     };
     Ok((format!("{verb} rotation {} {preposition} {registration}?", named(&rotation)), content))
 }

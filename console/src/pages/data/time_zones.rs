@@ -13,23 +13,23 @@ use crate::sessions::AuthenticatedRequest;
 
 /// Takes the entered text by airport code. Responds with one field per airport that holds its time zone, or with an error.
 pub(super) async fn resolve(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Form(entered): Form<BTreeMap<String, String>>,
 ) -> Response {
     let part = |state: &str, content: Markup| {
         layout::bare("Time zones", html! { section data-part data-state=(state) { (content) } })
     };
-    match fields(&visit, &entered).await {
+    match fields(&request, &entered).await {
         Ok(fields) => part("resolved", fields).into_response(),
         Err(refusal) => (refusal.status, part("refused", layout::error(&refusal))).into_response(),
     }
 }
 
 async fn fields(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     entered: &BTreeMap<String, String>,
 ) -> Result<Markup> {
-    let zones = names(visit).await?;
+    let zones = names(request).await?;
     Ok(html! {
         @for (airport, text) in entered {
             input type="hidden" name=(airport) value=(find_zone(&zones, airport, text.trim())?);
@@ -37,18 +37,18 @@ async fn fields(
     })
 }
 
-async fn names(visit: &AuthenticatedRequest) -> Result<Vec<String>> {
-    let rows = visit.rows("SELECT name FROM pg_timezone_names ORDER BY 1", &[]).await?;
+async fn names(request: &AuthenticatedRequest) -> Result<Vec<String>> {
+    let rows = request.rows("SELECT name FROM pg_timezone_names ORDER BY 1", &[]).await?;
     Ok(rows.into_iter().flatten().flatten().collect())
 }
 
 /// Returns the name of the time zone that a user has entered for an airport.
 pub(super) async fn find(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     airport: &str,
     text: &str,
 ) -> Result<String> {
-    find_zone(&names(visit).await?, airport, text.trim()).map(str::to_owned)
+    find_zone(&names(request).await?, airport, text.trim()).map(str::to_owned)
 }
 
 /// Returns the zone whose name or city is `text`. A part of a city does not match, because Kos is not Kosrae.

@@ -20,17 +20,17 @@ pub(super) struct PageParams {
 
 /// Redirects to the form for an operation, with the period and the days of the series.
 pub(super) async fn open(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Path(operation): Path<String>,
     Query(asked): Query<PageParams>,
 ) -> Response {
-    let address = address(&visit, &operation, &asked).await;
+    let address = address(&request, &operation, &asked).await;
     let response = address.map(|it| it.redirect());
-    layout::or_error(&visit, "/flights", "Flights", response).await
+    layout::or_error(&request, "/flights", "Flights", response).await
 }
 
 async fn address(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     operation: &str,
     asked: &PageParams,
 ) -> Result<Address> {
@@ -40,7 +40,7 @@ async fn address(
 
     let PageParams { leg, back } = asked;
     let back = if back.is_empty() { "/flights" } else { back };
-    let board = visit.link("/").and([("do", operation), ("back", back)]);
+    let board = request.link("/").and([("do", operation), ("back", back)]);
     match operation {
         "new" => return Ok(board.with("series", "yes")),
         "edit" | "copy" | "cancel" => {}
@@ -51,8 +51,9 @@ async fn address(
             .with_hint("The series may have been cancelled.")
     };
     let id = leg.parse::<uuid::Uuid>().map_err(|_| missing())?;
-    let flights = visit.rows(FLIGHT, &[&id.to_string()]).await?;
-    let [series] = visit.read([(SERIES, flights.into_iter().next().ok_or_else(missing)?)]).await?;
+    let flights = request.rows(FLIGHT, &[&id.to_string()]).await?;
+    let [series] =
+        request.read([(SERIES, flights.into_iter().next().ok_or_else(missing)?)]).await?;
     let [first, period, days, rate] = values(series.into_iter().next().ok_or_else(missing)?);
     Ok(board.with("leg", first).with("period", period).with("days", days).with("rate", rate))
 }

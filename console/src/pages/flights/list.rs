@@ -50,8 +50,8 @@ impl Filter {
         self.criteria().iter().any(|(_, value)| !value.is_empty())
     }
 
-    fn address(&self, visit: &AuthenticatedRequest) -> Address {
-        visit.link("/flights").and(self.criteria()).with("sort", &self.sort)
+    fn address(&self, request: &AuthenticatedRequest) -> Address {
+        request.link("/flights").and(self.criteria()).with("sort", &self.sort)
     }
 
     /// Returns the filter as an SQL condition with its parameters.
@@ -112,15 +112,15 @@ fn parse_flight(text: &str) -> Option<[String; 3]> {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(filter): Query<Filter>,
 ) -> Response {
-    let body = body(&visit, &filter, times).await;
-    layout::answer(&visit, "/flights", "Flights", html! {}, body).await
+    let body = body(&request, &filter, times).await;
+    layout::answer(&request, "/flights", "Flights", html! {}, body).await
 }
 
-async fn body(visit: &AuthenticatedRequest, filter: &Filter, times: Times) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> Result<Markup> {
     let (condition, parameters) = filter.condition(times)?;
     let sql = format!(
         "SELECT {} FROM flight_series WHERE {condition} ORDER BY {} {}",
@@ -128,13 +128,13 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter, times: Times) -> Re
         listing::order(&COLUMNS, &filter.sort, ORDER),
         listing::limit(filter.page),
     );
-    let rows = visit.query(sql, parameters).await?;
-    let rights = visit.rights("legs").await?;
-    let here = filter.address(visit);
+    let rows = request.query(sql, parameters).await?;
+    let rights = request.rights("legs").await?;
+    let here = filter.address(request);
     let here = if filter.page > 0 { here.with("page", filter.page) } else { here };
     let buttons = html! {
         (times.switch(&here))
-        @if rights.insert { a.button.main href=(visit.link("/flights/new").with("back", &here)) { "New flight" } }
+        @if rights.insert { a.button.main href=(request.link("/flights/new").with("back", &here)) { "New flight" } }
     };
     let subtitle = match times {
         Times::Utc => "One row per series. Periods, days and times are in UTC.",
@@ -143,35 +143,35 @@ async fn body(visit: &AuthenticatedRequest, filter: &Filter, times: Times) -> Re
     let saved = if filter.saved.is_empty() {
         html! {}
     } else {
-        saved::message(visit, &filter.saved).await
+        saved::message(request, &filter.saved).await
     };
     let table = html! {
         table.rows.series {
             thead {
                 tr {
-                    @for column in COLUMNS { (listing::heading(&filter.address(visit), &filter.sort, column, column.0 == "legs")) }
+                    @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "legs")) }
                     (listing::unseen_heading("Actions"))
                 }
             }
-            tbody { @for series in rows.iter().take(listing::ROWS) { (row(visit, series, rights, times, &here)) } }
+            tbody { @for series in rows.iter().take(listing::ROWS) { (row(request, series, rights, times, &here)) } }
         }
     };
     Ok(html! {
         main.page {
             (layout::title("Flights", subtitle, &buttons))
             (saved)
-            (filters(visit, filter))
+            (filters(request, filter))
             @if !rows.is_empty() { (listing::frame("Flight series", &table)) }
             @else if filter.is_set() || filter.page > 0 { p.empty.box { "No flights match the filter." } }
-            @else { p.empty.box { (layout::empty_schedule(visit).await) } }
-            (listing::pages(&filter.address(visit), filter.page, rows.len()))
+            @else { p.empty.box { (layout::empty_schedule(request).await) } }
+            (listing::pages(&filter.address(request), filter.page, rows.len()))
         }
     })
 }
 
-fn filters(visit: &AuthenticatedRequest, filter: &Filter) -> Markup {
+fn filters(request: &AuthenticatedRequest, filter: &Filter) -> Markup {
     html! {
-        form.box.fields method="get" action=(visit.link("/flights")) aria-label="Filter" {
+        form.box.fields method="get" action=(request.link("/flights")) aria-label="Filter" {
             label { span { "Flight or carrier" } input type="search" name="flight" value=(filter.flight) size="12"; }
             label { span { "Airport" } input name="airport" value=(filter.airport) size="5"; }
             label { span { "Type" } input name="type" value=(filter.aircraft_type) size="5"; }
@@ -179,14 +179,14 @@ fn filters(visit: &AuthenticatedRequest, filter: &Filter) -> Markup {
             label { span { "Period to" } input type="date" name="to" value=(filter.to); }
             @if !filter.sort.is_empty() { input type="hidden" name="sort" value=(filter.sort); }
             button type="submit" { "Filter" }
-            @if filter.is_set() { a.button href=(visit.link("/flights")) { "Clear" } }
+            @if filter.is_set() { a.button href=(request.link("/flights")) { "Clear" } }
         }
     }
 }
 
 /// Renders a series. Its links identify it by its first leg, and their forms return to `back`.
 fn row(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     row: &TextRow,
     rights: Rights,
     times: Times,
@@ -194,9 +194,9 @@ fn row(
 ) -> Markup {
     let leg = row.get(SELECTED).cloned().flatten().unwrap_or_default();
     let form = |operation: &str| {
-        visit.link(&format!("/flights/{operation}")).with("leg", &leg).with("back", back)
+        request.link(&format!("/flights/{operation}")).with("leg", &leg).with("back", back)
     };
-    let (board, edit) = (visit.link_to_leg(&leg), form("edit"));
+    let (board, edit) = (request.link_to_leg(&leg), form("edit"));
     html! {
         tr {
             (Series::new(row.clone()).cells(if rights.update { &edit } else { &board }, times))

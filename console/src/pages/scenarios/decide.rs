@@ -28,14 +28,14 @@ pub(super) struct Choice {
 
 /// Asks whether to drop a group of entries.
 pub(super) async fn ask(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(view): Query<View>,
     Query(choice): Query<Choice>,
 ) -> Response {
-    let (heading, group) = match chosen(&visit, times, &choice).await {
+    let (heading, group) = match chosen(&request, times, &choice).await {
         Ok(chosen) => chosen,
-        Err(refusal) => return review::page(&visit, times, &view, Some(&refusal)).await,
+        Err(refusal) => return review::page(&request, times, &view, Some(&refusal)).await,
     };
     let rows = counted(group.keys.len(), if heading.is_leg { "leg" } else { "row" });
     let title = format!("Drop the scenario's changes to {rows}?");
@@ -44,25 +44,25 @@ pub(super) async fn ask(
             (layout::title(&title, "", &html! {}))
             form.box method="post" {
                 p.notice { b { "This cannot be undone." } " The scenario will have the plan's values. The plan does not change." }
-                (entries::tables(&visit, &[(&heading, &group)], times, false))
+                (entries::tables(&request, &[(&heading, &group)], times, false))
                 div.fields {
                     button.main.danger type="submit" name="drop" value=(choice.drop) { (entries::drop_label(&heading)) }
-                    a.button href=(visit.link("/changes").with("page", view.page)) { "Back" }
+                    a.button href=(request.link("/changes").with("page", view.page)) { "Back" }
                 }
             }
         }
     };
-    layout::page(&visit, "/changes", &title, html! {}, body).await
+    layout::page(&request, "/changes", &title, html! {}, body).await
 }
 
 /// Returns the chosen group. Fails if it is no longer as the page showed it.
 async fn chosen(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     choice: &Choice,
 ) -> Result<(Heading, Group)> {
     let is_chosen = |id: String| id == choice.drop || id == choice.keep;
-    let mut groups = groups::read(visit, times).await?.groups.into_iter();
+    let mut groups = groups::read(request, times).await?.groups.into_iter();
     groups.find(|(heading, group)| is_chosen(group.id(heading))).ok_or_else(|| {
         error!(SERIALIZATION_FAILURE, "these rows have changed since the list was shown")
             .with_hint("Check the current list and try again.")
@@ -71,40 +71,40 @@ async fn chosen(
 }
 
 pub(super) async fn decide(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(view): Query<View>,
     Form(choice): Form<Choice>,
 ) -> Response {
-    match store(&visit, times, choice).await {
+    match store(&request, times, choice).await {
         Ok(step) => {
-            let page = visit.link("/changes").with("saved", step);
+            let page = request.link("/changes").with("saved", step);
             if view.page > 0 { page.with("page", view.page) } else { page }.redirect()
         }
-        Err(refusal) => review::page(&visit, times, &view, Some(&refusal)).await,
+        Err(refusal) => review::page(&request, times, &view, Some(&refusal)).await,
     }
 }
 
 /// Carries out the choice. Returns the id of its step, or an empty string.
-async fn store(visit: &AuthenticatedRequest, times: Times, choice: Choice) -> Result<String> {
+async fn store(request: &AuthenticatedRequest, times: Times, choice: Choice) -> Result<String> {
     let replaying = |edit| Action { replay: Some(edit), ..Action::default() };
     if !choice.undo.is_empty() {
-        return Ok(replaying(visit.revert(&choice.undo)?).save(visit, "").await?.1);
+        return Ok(replaying(request.revert(&choice.undo)?).save(request, "").await?.1);
     }
-    let (_, group) = chosen(visit, times, &choice).await?;
+    let (_, group) = chosen(request, times, &choice).await?;
     let action = if choice.drop.is_empty() {
         replaying(Replay::Prevail(group.keys))
     } else if group.restoring.is_empty() {
         // Dropping entries is no step in the scenario.
-        let name = visit.scenario_name()?;
+        let name = request.scenario_name()?;
         let drop = |(relation, key): &(String, String)| {
             ("CALL drop_scenario_change($1, $2, $3)".to_owned(), bound(&[name, relation, key]))
         };
         let action =
             Action { statements: group.keys.iter().map(drop).collect(), ..Action::default() };
-        return action.save(&visit.within(None), "").await.map(|_| String::new());
+        return action.save(&request.within(None), "").await.map(|_| String::new());
     } else {
         Action { statements: group.restoring, ..Action::default() }
     };
-    Ok(action.save(visit, "").await?.1)
+    Ok(action.save(request, "").await?.1)
 }

@@ -9,7 +9,7 @@ use crate::sessions::AuthenticatedRequest;
 
 /// Renders the tables. With `has_buttons`, they must be inside the form that decides.
 pub(super) fn tables(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     groups: &[(&Heading, &Group)],
     times: Times,
     has_buttons: bool,
@@ -24,7 +24,7 @@ pub(super) fn tables(
                     @for title in ["Flight", "Route", titles[0], titles[1], "Period", "Days"] { th { (title) } }
                     th.number { "Rows" } (last)
                 } }
-                tbody { @for (heading, group) in groups { (row(visit, heading, group, has_buttons)) } }
+                tbody { @for (heading, group) in groups { (row(request, heading, group, has_buttons)) } }
             }
         };
         html! { @if !groups.is_empty() { div.actions { (listing::frame(name, &table)) } } }
@@ -41,7 +41,7 @@ pub(super) fn drop_label(heading: &Heading) -> &'static str {
 }
 
 fn row(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     heading: &Heading,
     group: &Group,
     has_buttons: bool,
@@ -55,7 +55,7 @@ fn row(
     };
     html! {
         tr {
-            td { @if let Some(leg) = &group.leg { a href=(visit.link_to_leg(leg)) title="Show on the board" { b { (subject) } } } @else { b { (subject) } } }
+            td { @if let Some(leg) = &group.leg { a href=(request.link_to_leg(leg)) title="Show on the board" { b { (subject) } } } @else { b { (subject) } } }
             td.tight { (route) }
             @if heading.is_applied {
                 td { (departure) }

@@ -69,14 +69,14 @@ fn label(row: TextRow) -> (String, String) {
 }
 
 /// Reads the changes of the request's scenario.
-pub(super) async fn read(visit: &AuthenticatedRequest, times: Times) -> Result<Changes> {
+pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result<Changes> {
     const VERSION: &str = "SELECT version FROM scenarios WHERE name = $1";
     const ENTRIES: &str = "SELECT relation, key, before, after, conflict FROM scenario_changes($1)";
     const OWNERS: &str = "SELECT r.id, registration, name
         FROM rotations r LEFT JOIN airplane_rotations a ON a.rotation_id = r.id";
-    let name = [Some(visit.scenario_name()?.to_owned())];
-    let owners = visit.rows(OWNERS, &[]).await?;
-    let plan = visit.within(None);
+    let name = [Some(request.scenario_name()?.to_owned())];
+    let owners = request.rows(OWNERS, &[]).await?;
+    let plan = request.within(None);
     let read = plan.work(settings(), move |session| {
         Box::pin(async move {
             session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", &[], 0).await?;

@@ -11,13 +11,13 @@ use crate::format::{Address, counted, grouped, time};
 use crate::pages::common::{Reader, layout, listing};
 use crate::sessions::{AuthenticatedRequest, local_redirect, values};
 
-pub(super) async fn page(Reader(visit): Reader) -> Response {
-    layout::answer(&visit, "/scenarios", "Scenarios", html! {}, body(&visit).await).await
+pub(super) async fn page(Reader(request): Reader) -> Response {
+    layout::answer(&request, "/scenarios", "Scenarios", html! {}, body(&request).await).await
 }
 
-async fn body(visit: &AuthenticatedRequest) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest) -> Result<Markup> {
     const ALL: &str = "SELECT name, comment, created_by, changed_at, changes FROM scenarios ORDER BY changed_at DESC";
-    let plan = visit.within(None);
+    let plan = request.within(None);
     let (rows, rights) = (plan.rows(ALL, &[]).await?, plan.rights("scenarios").await?);
     let table = html! {
         table.rows.sortable {
@@ -57,36 +57,36 @@ pub(super) struct NewForm {
     next: String,
 }
 
-pub(super) async fn create(Reader(visit): Reader, Form(form): Form<NewForm>) -> Response {
+pub(super) async fn create(Reader(request): Reader, Form(form): Form<NewForm>) -> Response {
     let name = form.name.trim();
     let next = if form.next == "/scenarios" { "/" } else { local_redirect(&form.next) };
-    let opened = scenarios::start(&visit, name, form.comment.trim()).await;
+    let opened = scenarios::start(&request, name, form.comment.trim()).await;
     let opened = opened.map(|()| Address::new(Some(name), next).redirect());
-    layout::or_error(&visit, "/scenarios", "New scenario", opened).await
+    layout::or_error(&request, "/scenarios", "New scenario", opened).await
 }
 
-pub(super) async fn ask_delete(Reader(visit): Reader) -> Response {
+pub(super) async fn ask_delete(Reader(request): Reader) -> Response {
     const CHANGES: &str = "SELECT changes, created_by FROM scenarios WHERE name = $1";
     let body = async {
-        let name = visit.scenario_name()?;
-        let [changes, by] = visit.row(CHANGES, &[name]).await?;
+        let name = request.scenario_name()?;
+        let [changes, by] = request.row(CHANGES, &[name]).await?;
         Ok(html! {
             main.page {
                 (layout::title(&format!("Delete scenario {name}"), "", &html! {}))
                 form.box.preview method="post" {
                     p { (by) " started this scenario. It has " b { (counted(changes.parse().unwrap_or(0_u64), "changed row")) } ". Deleting it cannot be undone, and does not affect the plan." }
-                    div.fields { button.main.danger type="submit" { "Delete scenario" } a.button href=(visit.link("/changes")) { "Back" } }
+                    div.fields { button.main.danger type="submit" { "Delete scenario" } a.button href=(request.link("/changes")) { "Back" } }
                 }
             }
         })
     };
-    layout::answer(&visit, "/scenarios", "Delete scenario", html! {}, body.await).await
+    layout::answer(&request, "/scenarios", "Delete scenario", html! {}, body.await).await
 }
 
-pub(super) async fn delete(Reader(visit): Reader) -> Response {
+pub(super) async fn delete(Reader(request): Reader) -> Response {
     let deleted = async {
-        scenarios::discard(&visit, visit.scenario_name()?).await?;
+        scenarios::discard(&request, request.scenario_name()?).await?;
         Ok(Address::in_plan("/scenarios").redirect())
     };
-    layout::or_error(&visit, "/scenarios", "Delete scenario", deleted.await).await
+    layout::or_error(&request, "/scenarios", "Delete scenario", deleted.await).await
 }

@@ -22,48 +22,48 @@ pub(super) struct Reviewed {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(reviewed): Query<Reviewed>,
     Submitted(confirmation): Submitted,
 ) -> Response {
-    match merge(&visit, &reviewed, confirmation).await {
+    match merge(&request, &reviewed, confirmation).await {
         Ok(response) => response,
         Err(mut refusal) => {
             if refusal.error.state == SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE
-                && is_outdated(&visit, &reviewed).await.unwrap_or(false)
+                && is_outdated(&request, &reviewed).await.unwrap_or(false)
             {
                 refusal.error =
                     refusal.error.with_detail("The scenario has changed since you reviewed it.");
             }
-            review::page(&visit, times, &review::View::default(), Some(&refusal)).await
+            review::page(&request, times, &review::View::default(), Some(&refusal)).await
         }
     }
 }
 
 /// Returns whether the scenario has changed since the review.
-async fn is_outdated(visit: &AuthenticatedRequest, reviewed: &Reviewed) -> Result<bool> {
+async fn is_outdated(request: &AuthenticatedRequest, reviewed: &Reviewed) -> Result<bool> {
     const VERSION: &str = "SELECT version FROM scenarios WHERE name = $1";
-    let [version] = visit.within(None).row(VERSION, &[visit.scenario_name()?]).await?;
+    let [version] = request.within(None).row(VERSION, &[request.scenario_name()?]).await?;
     Ok(version != reviewed.version.to_string())
 }
 
 async fn merge(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     reviewed: &Reviewed,
     confirmation: Option<Confirmation>,
 ) -> Result<Response> {
-    let name = visit.scenario_name()?;
+    let name = request.scenario_name()?;
     let arguments = bound(&[name, &reviewed.version.to_string()]);
     let action = Action {
         probes: vec![("SELECT changes FROM scenarios WHERE name = $1".to_owned(), bound(&[name]))],
         is_summarised: true,
         ..Action::of("CALL merge_scenario($1, $2::int8)", arguments)
     };
-    let preview = match action.run(&visit.within(None), confirmation).await? {
+    let preview = match action.run(&request.within(None), confirmation).await? {
         Outcome::Previewed(preview) => preview,
         Outcome::Saved(change) => {
-            visit.console.steps.forget(name);
+            request.console.steps.forget(name);
             let page = if change.is_empty() {
                 Address::in_plan("/changes")
             } else {
@@ -76,13 +76,13 @@ async fn merge(
     let body = html! {
         main.page {
             (layout::title(TITLE, &counted(rows, "changed row"), &html! {}))
-            (review::comparison(visit).await?)
+            (review::comparison(request).await?)
             (preview.form(&html! {
                 h2 { "Preview" }
                 p { "The merge is one change to the plan, which you can undo. It empties the scenario." }
-                (preview.controls("Merge", false, &format!("Scenario {name}"), &visit.link("/changes")))
+                (preview.controls("Merge", false, &format!("Scenario {name}"), &request.link("/changes")))
             }))
         }
     };
-    Ok(layout::page(visit, "/changes", TITLE, html! {}, body).await)
+    Ok(layout::page(request, "/changes", TITLE, html! {}, body).await)
 }

@@ -25,26 +25,26 @@ pub(crate) struct View {
 
 /// Renders the page, with the error of a rejected form.
 pub(crate) async fn page(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     view: &View,
     refusal: Option<&HttpError>,
 ) -> Response {
-    let body = body(visit, times, view, refusal).await;
+    let body = body(request, times, view, refusal).await;
     match refusal {
-        Some(refusal) => layout::rejection(visit, "/changes", "Changes", refusal, body).await,
-        None => layout::answer(visit, "/changes", "Changes", html! {}, body).await,
+        Some(refusal) => layout::rejection(request, "/changes", "Changes", refusal, body).await,
+        None => layout::answer(request, "/changes", "Changes", html! {}, body).await,
     }
 }
 
 async fn body(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     view: &View,
     refusal: Option<&HttpError>,
 ) -> Result<Markup> {
     const WRITABLE: &str = "SELECT 1 FROM unnest($1::text[]) name WHERE has_table_privilege(name, 'INSERT, UPDATE, DELETE')";
-    let (changes, plan) = (groups::read(visit, times).await?, visit.within(None));
+    let (changes, plan) = (groups::read(request, times).await?, request.within(None));
     let rights = plan.rights("scenarios").await?;
     let [writable] = plan.read([(WRITABLE, vec![array(Target::ALL.map(Target::table))])]).await?;
     let count = |is_wanted: fn(&Heading) -> bool| -> usize {
@@ -57,11 +57,11 @@ async fn body(
         count(|it| it.is_applied && !it.overrules_nothing),
     );
     let buttons = html! {
-        (times.switch(&visit.link("/changes")))
-        @if rights.delete { a.button.danger href=(visit.link("/scenario/delete")) { "Delete scenario…" } }
+        (times.switch(&request.link("/changes")))
+        @if rights.delete { a.button.danger href=(request.link("/scenario/delete")) { "Delete scenario…" } }
         @if rights.update && all > 0 && conflicts == 0 {
             @if writable.is_empty() { span.quiet { "A planner can merge this scenario." } }
-            @else { a.button.main href=(visit.link("/scenario/merge").with("version", &changes.version)) { "Merge into the plan…" } }
+            @else { a.button.main href=(request.link("/scenario/merge").with("version", &changes.version)) { "Merge into the plan…" } }
         }
     };
     let shown: Vec<_> = changes
@@ -73,30 +73,30 @@ async fn body(
     Ok(html! {
         main.page {
             (layout::title("Changes in this scenario", &counted(all, "changed row"), &buttons))
-            @match refusal { Some(refusal) => (layout::error(refusal)), None => (saved::message(visit, &view.saved).await) }
+            @match refusal { Some(refusal) => (layout::error(refusal)), None => (saved::message(request, &view.saved).await) }
             @if conflicts > 0 {
                 p.notice { b { (counted(conflicts, "conflict")) " with the plan." } " The scenario shows the plan's values for these rows. It cannot be merged until each is decided." }
             }
             @if overruled > 0 { p.notice { "The scenario overrules planners' edits of " b { (counted(overruled, "leg")) } "." } }
-            (comparison(visit).await?)
-            @if all == 0 { p.empty.box { "The scenario equals the plan." @if rights.update { " Edit it on the " a href=(visit.link("/")) { "board" } " or on any other page." } } }
-            form method="post" action=(visit.link("/scenario/decide").with("page", view.page)) {
+            (comparison(request).await?)
+            @if all == 0 { p.empty.box { "The scenario equals the plan." @if rights.update { " Edit it on the " a href=(request.link("/")) { "board" } " or on any other page." } } }
+            form method="post" action=(request.link("/scenario/decide").with("page", view.page)) {
                 input type="hidden" name="page" value=(view.page);
-                (entries::tables(visit, &shown[..shown.len().min(listing::ROWS)], times, rights.update))
+                (entries::tables(request, &shown[..shown.len().min(listing::ROWS)], times, rights.update))
             }
-            (listing::pages(&visit.link("/changes"), view.page, shown.len()))
+            (listing::pages(&request.link("/changes"), view.page, shown.len()))
         }
     })
 }
 
 /// Returns the totals of the request's schedule by name. Block time is in minutes.
-async fn totals(visit: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
+async fn totals(request: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
     const TOTALS: &str = "SELECT 'legs', count(*) FROM legs
         UNION ALL SELECT 'minutes', coalesce(extract(epoch FROM sum(arrival_time - departure_time))::int8 / 60, 0) FROM legs
         UNION ALL SELECT 'aircraft', count(DISTINCT registration) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE legs > 0
         UNION ALL SELECT 'open', count(*) FROM open_legs
         UNION ALL SELECT kind, count(*) FROM schedule_violations GROUP BY kind";
-    let rows = visit.rows(TOTALS, &[]).await?;
+    let rows = request.rows(TOTALS, &[]).await?;
     Ok(rows
         .into_iter()
         .map(values)
@@ -105,9 +105,9 @@ async fn totals(visit: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>> {
 }
 
 /// Renders the totals of the plan and of the request's scenario.
-pub(crate) async fn comparison(visit: &AuthenticatedRequest) -> Result<Markup> {
-    let plan = visit.within(None);
-    let (plan, scenario) = tokio::try_join!(totals(&plan), totals(visit))?;
+pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Markup> {
+    let plan = request.within(None);
+    let (plan, scenario) = tokio::try_join!(totals(&plan), totals(request))?;
     let counts = [
         ("legs", "Legs"),
         ("minutes", "Block hours"),

@@ -74,8 +74,8 @@ pub(super) struct Filter {
 
 impl Filter {
     /// Returns the URL of the first page with this filter.
-    pub(super) fn address(&self, visit: &AuthenticatedRequest) -> Address {
-        self.on(visit.link("/violations"))
+    pub(super) fn address(&self, request: &AuthenticatedRequest) -> Address {
+        self.on(request.link("/violations"))
     }
 
     /// Adds the filter to the address of a page.
@@ -150,7 +150,7 @@ pub(super) struct Tally {
 }
 
 /// Counts the violations that match the filter's search text and series.
-pub(super) async fn tallies(visit: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
+pub(super) async fn tallies(request: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
     let (source, parameters) = filter.source();
     let sql = format!(
         "SELECT kind, airport, registration, rotation_id, rotation_name,
@@ -162,7 +162,7 @@ pub(super) async fn tallies(visit: &AuthenticatedRequest, filter: &Filter) -> Re
         let (days, count) = (days.parse().unwrap_or(0), count.parse().unwrap_or(0));
         Tally { kind, airport, registration, rotation, rotation_name, days, count }
     };
-    Ok(visit.query(sql, parameters).await?.into_iter().map(tally).collect())
+    Ok(request.query(sql, parameters).await?.into_iter().map(tally).collect())
 }
 
 /// A facet: the number of violations for each value of one criterion, with the other criteria applied.
@@ -256,7 +256,7 @@ fn date_and_arrival(times: Times) -> [&'static str; 2] {
 /// Reads one page of series, or of single violations if `lists_each`. By default upcoming ones come first, then past ones,
 /// each sorted by distance from now.
 pub(super) async fn series(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     filter: &Filter,
     times: Times,
     lists_each: bool,
@@ -277,7 +277,7 @@ pub(super) async fn series(
         listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),
         listing::limit(filter.page),
     );
-    Ok(visit.query(sql, parameters).await?.into_iter().map(Series::new).collect())
+    Ok(request.query(sql, parameters).await?.into_iter().map(Series::new).collect())
 }
 
 /// A leg that has a violation of a series.
@@ -289,14 +289,14 @@ pub(super) struct Occurrence {
 
 /// Reads the legs of the matching violations, in order of departure.
 pub(super) async fn occurrences(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     filter: &Filter,
     times: Times,
 ) -> Result<Vec<Occurrence>> {
     let ((source, parameters), [date, _]) = (filter.matching(), date_and_arrival(times));
     let sql =
         format!("SELECT DISTINCT leg_id, {date}, days >= 0, departure_time {source} ORDER BY 4, 1");
-    let rows = visit.query(sql, parameters).await?.into_iter().map(values);
+    let rows = request.query(sql, parameters).await?.into_iter().map(values);
     Ok(rows
         .map(|[leg, date, upcoming]| Occurrence { leg, date, is_upcoming: upcoming == "t" })
         .collect())

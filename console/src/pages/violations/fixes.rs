@@ -31,23 +31,23 @@ pub(super) struct Chosen {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     headers: HeaderMap,
     Query(asked): Query<PageParams>,
 ) -> Response {
-    let body = list(&visit, &asked).await.map(|list| html! { main.page { (list) } });
-    layout::part(&visit, &headers, "/violations", "Fixes", body).await
+    let body = list(&request, &asked).await.map(|list| html! { main.page { (list) } });
+    layout::part(&request, &headers, "/violations", "Fixes", body).await
 }
 
-async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
-    let rows = visit.rows(&format!("{FIXES} ORDER BY rank"), &[&asked.kind, &asked.leg]).await?;
-    let may_apply = visit.rights("legs").await?.update;
+async fn list(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+    let rows = request.rows(&format!("{FIXES} ORDER BY rank"), &[&asked.kind, &asked.leg]).await?;
+    let may_apply = request.rights("legs").await?.update;
     Ok(html! {
         div.fixes data-part {
             @if rows.is_empty() { p.quiet { "No single swap, delay or unassignment ends this violation." } }
-            @else { a href=(visit.link_to_leg(&asked.leg)) { "Compare on the board" } }
+            @else { a href=(request.link_to_leg(&asked.leg)) { "Compare on the board" } }
             @for [description, fix] in rows.into_iter().map(values) {
-                form method="post" action=(visit.link("/violations/fixes")) {
+                form method="post" action=(request.link("/violations/fixes")) {
                     @if may_apply { button type="submit" name="fix" value=(fix) { "Apply" } " " }
                     (description)
                 }
@@ -57,10 +57,10 @@ async fn list(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup
 }
 
 /// Applies a fix and returns to the Violations page.
-pub(super) async fn apply(Reader(visit): Reader, Form(chosen): Form<Chosen>) -> Response {
+pub(super) async fn apply(Reader(request): Reader, Form(chosen): Form<Chosen>) -> Response {
     let applied =
-        Action::of("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]).save(&visit, "").await;
+        Action::of("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]).save(&request, "").await;
     let response =
-        applied.map(|(_, change)| visit.link("/violations").with("saved", change).redirect());
-    layout::or_error(&visit, "/violations", "Apply fix", response).await
+        applied.map(|(_, change)| request.link("/violations").with("saved", change).redirect());
+    layout::or_error(&request, "/violations", "Apply fix", response).await
 }

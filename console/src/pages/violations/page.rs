@@ -28,40 +28,40 @@ pub(super) struct Saved {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(filter): Query<Filter>,
     Query(Saved { saved }): Query<Saved>,
 ) -> Response {
-    let saved = saved::message(&visit, &saved).await;
-    let body = body(&visit, times, &filter, &saved).await;
-    layout::answer(&visit, "/violations", "Violations", html! {}, body).await
+    let saved = saved::message(&request, &saved).await;
+    let body = body(&request, times, &filter, &saved).await;
+    layout::answer(&request, "/violations", "Violations", html! {}, body).await
 }
 
 async fn body(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     filter: &Filter,
     saved: &Markup,
 ) -> Result<Markup> {
-    let [total] = visit.row("SELECT count(*) FROM schedule_violations", &[]).await?;
+    let [total] = request.row("SELECT count(*) FROM schedule_violations", &[]).await?;
     if total == "0" {
         return Ok(html! {
             main.page {
                 (layout::title("Violations", "", &html! {}))
                 (saved)
-                @if visit.has_no_legs().await? { p.empty.box { (layout::empty_schedule(visit).await) } }
-                @else { (unchecked::status(visit, false).await) }
+                @if request.has_no_legs().await? { p.empty.box { (layout::empty_schedule(request).await) } }
+                @else { (unchecked::status(request, false).await) }
             }
         });
     }
     let (tallies, series, status) = tokio::join!(
-        findings::tallies(visit, filter),
-        findings::series(visit, filter, times, !filter.series.is_empty()),
-        unchecked::status(visit, true),
+        findings::tallies(request, filter),
+        findings::series(request, filter, times, !filter.series.is_empty()),
+        unchecked::status(request, true),
     );
     let (tallies, series) = (tallies?, series?);
-    let (total, rights) = (total.parse().unwrap_or(0), visit.rights("legs").await?);
+    let (total, rights) = (total.parse().unwrap_or(0), request.rights("legs").await?);
     let subtitle = match count(&tallies, filter, "kind", &filter.kind) {
         matching if matching < total => {
             format!("{} of {}", grouped(matching), counted(total, "violation"))
@@ -70,25 +70,25 @@ async fn body(
     };
     Ok(html! {
         main.page.split {
-            (layout::title("Violations", &subtitle, &times.switch(&filter.address(visit))))
+            (layout::title("Violations", &subtitle, &times.switch(&filter.address(request))))
             (saved)
             (status)
-            (kinds(visit, &tallies, filter))
+            (kinds(request, &tallies, filter))
             aside aria-label="Filters" {
-                (periods(visit, &tallies, filter))
-                @for group in &findings::groups(&tallies, filter) { (self::group(visit, group, filter)) }
+                (periods(request, &tallies, filter))
+                @for group in &findings::groups(&tallies, filter) { (self::group(request, group, filter)) }
             }
             section.main {
                 @if series.is_empty() { p.empty.box { "No violations match the filter." } }
-                @else { (listing::frame("Violations by series", &rows(visit, &series, filter, rights))) }
-                (listing::pages(&filter.address(visit), filter.page, series.len()))
+                @else { (listing::frame("Violations by series", &rows(request, &series, filter, rights))) }
+                (listing::pages(&filter.address(request), filter.page, series.len()))
             }
         }
     })
 }
 
 /// Renders the filter bar: a tab per kind, the active filters and the search field.
-fn kinds(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
     let rotation = all.iter().find(|it| it.rotation == filter.rotation);
     let rotation = rotation.map_or(filter.rotation.as_str(), |it| named(&it.rotation_name));
     let active = [
@@ -101,21 +101,21 @@ fn kinds(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup
     html! {
         div.bar {
             nav.tabs aria-label="Kinds" {
-                a href=(filter.address(visit).with("kind", "")) aria-current=[filter.kind.is_empty().then_some("true")] {
+                a href=(filter.address(request).with("kind", "")) aria-current=[filter.kind.is_empty().then_some("true")] {
                     "All " b { (grouped(count(all, filter, "kind", ""))) }
                 }
                 // Many schedules have no maintenance periods.
                 @let has_tab = |kind: &str| kind != "maintenance" || filter.kind == kind || count(all, filter, "kind", kind) > 0;
                 @for (kind, _, name) in KINDS.into_iter().filter(|it| has_tab(it.0)) {
-                    a href=(filter.address(visit).with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
+                    a href=(filter.address(request).with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
                         (sign(kind)) " " (name) " " b { (grouped(count(all, filter, "kind", kind))) }
                     }
                 }
             }
             @for (name, _, title, shown) in active.iter().filter(|it| !it.1.is_empty()) {
-                a.chip href=(filter.address(visit).with(name, "")) title="Remove this filter" { (title) " " b { (shown) } " ×" }
+                a.chip href=(filter.address(request).with(name, "")) title="Remove this filter" { (title) " " b { (shown) } " ×" }
             }
-            form.find method="get" action=(visit.link("/violations")) {
+            form.find method="get" action=(request.link("/violations")) {
                 @if !filter.kind.is_empty() { input type="hidden" name="kind" value=(filter.kind); }
                 @if !filter.time.is_empty() { input type="hidden" name="time" value=(filter.time); }
                 input type="search" name="find" value=(filter.find) placeholder="Flight, airport, aircraft, rotation" aria-label="Find";
@@ -124,7 +124,7 @@ fn kinds(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup
     }
 }
 
-fn periods(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
+fn periods(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
     html! {
         section.group {
             h2 { "Period" }
@@ -132,7 +132,7 @@ fn periods(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Mark
                 @for (name, title, _) in TIMES {
                     @let is_selected = filter.time == name;
                     li {
-                        a href=(filter.address(visit).with("time", if is_selected { "" } else { name })) aria-current=[is_selected.then_some("true")] {
+                        a href=(filter.address(request).with("time", if is_selected { "" } else { name })) aria-current=[is_selected.then_some("true")] {
                             (title) " " b { (grouped(count(all, filter, "time", name))) }
                         }
                     }
@@ -142,7 +142,7 @@ fn periods(visit: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Mark
     }
 }
 
-fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup {
+fn group(request: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup {
     let selected = match group.name {
         "airport" => &filter.airport,
         "airplane" => &filter.airplane,
@@ -152,7 +152,7 @@ fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup
         let is_selected = value == selected;
         html! {
             li {
-                a href=(filter.address(visit).with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
+                a href=(filter.address(request).with(group.name, if is_selected { "" } else { value })) aria-current=[is_selected.then_some("true")] {
                     span { (shown) } " " b { (grouped(*count)) }
                 }
             }
@@ -177,7 +177,7 @@ fn group(visit: &AuthenticatedRequest, group: &Group, filter: &Filter) -> Markup
 }
 
 fn rows(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     series: &[Series],
     filter: &Filter,
     rights: Rights,
@@ -186,18 +186,18 @@ fn rows(
         table.rows.violations {
             thead {
                 tr {
-                    @for column in COLUMNS { (listing::heading(&filter.address(visit), &filter.sort, column, column.0 == "count")) }
+                    @for column in COLUMNS { (listing::heading(&filter.address(request), &filter.sort, column, column.0 == "count")) }
                     th { "Cause" }
                 }
             }
-            tbody { @for series in series.iter().take(listing::ROWS) { (row(visit, series, filter, rights)) } }
+            tbody { @for series in series.iter().take(listing::ROWS) { (row(request, series, filter, rights)) } }
         }
     }
 }
 
-fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: Rights) -> Markup {
+fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: Rights) -> Markup {
     let Series { pattern, nearest, period: [first, last], .. } = series;
-    let cause = visit.link("/violations/cause").and([
+    let cause = request.link("/violations/cause").and([
         ("kind", pattern.kind.as_str()),
         ("rotation", &nearest.rotation),
         ("leg", &nearest.leg),
@@ -209,16 +209,16 @@ fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: R
     html! {
         tr {
             td {
-                (sign(&pattern.kind)) " " a.whole href=(visit.link_to_leg(&nearest.leg)) { (series.description()) }
+                (sign(&pattern.kind)) " " a.whole href=(request.link_to_leg(&nearest.leg)) { (series.description()) }
                 @if pattern.kind == "continuity" && rights.insert {
-                    div { a href=(visit.link_to_leg(&nearest.leg).with("do", "ferry")) { "Insert ferry flight" } }
+                    div { a href=(request.link_to_leg(&nearest.leg).with("do", "ferry")) { "Insert ferry flight" } }
                 }
                 @if rights.update && FIXABLE.contains(&pattern.kind.as_str()) {
                     @if series.count > 1 {
                         @let by = if pattern.kind == "ground_time" { "delay" } else { "aircraft" };
-                        div { a href=(filter.on(visit.link(series_fix::PATH)).with("series", &series.key).with("by", by)) { b { "Fix the series…" } } }
+                        div { a href=(filter.on(request.link(series_fix::PATH)).with("series", &series.key).with("by", by)) { b { "Fix the series…" } } }
                     }
-                    @let fixes = visit.link("/violations/fixes").and([("kind", pattern.kind.as_str()), ("leg", &nearest.leg)]);
+                    @let fixes = request.link("/violations/fixes").and([("kind", pattern.kind.as_str()), ("leg", &nearest.leg)]);
                     div { a href=(fixes) data-part="click" { "Show fixes" @if series.count > 1 { " for " (time::airline_day(&nearest.day)) } } }
                 }
             }
@@ -228,7 +228,7 @@ fn row(visit: &AuthenticatedRequest, series: &Series, filter: &Filter, rights: R
                 @if first != last { div.mono.quiet title="Days of operation" { (time::days_of_operation(series.weekdays)) } }
             }
             td.number {
-                @if series.count > 1 { a href=(filter.address(visit).with("series", &series.key)) title="List each day" { (grouped(series.count)) } }
+                @if series.count > 1 { a href=(filter.address(request).with("series", &series.key)) title="List each day" { (grouped(series.count)) } }
                 @else { "1" }
             }
             td {
@@ -253,16 +253,16 @@ pub(super) struct PageParams {
 /// Shows the change that caused a violation: its time, role and note. Each row fetches this separately, because
 /// scanning the history of all the rotation's legs is too slow for the initial page load.
 pub(super) async fn cause(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     headers: HeaderMap,
     Query(asked): Query<PageParams>,
 ) -> Response {
-    let body = cause_of(&visit, &asked).await;
-    let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href=(visit.link_to_leg(&asked.leg)) { "Show on the board" } } } });
-    layout::part(&visit, &headers, "/violations", "Show cause", body).await
+    let body = cause_of(&request, &asked).await;
+    let body = body.map(|cause| html! { main.page { p { span data-part { (cause) } } p { a href=(request.link_to_leg(&asked.leg)) { "Show on the board" } } } });
+    layout::part(&request, &headers, "/violations", "Show cause", body).await
 }
 
-async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
+async fn cause_of(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
     const OF_ROTATION: &str =
         "SELECT change_id, changed_at, changed_by, note FROM violation_causes($1::uuid)
         WHERE kind = $2 AND (leg_id = $3 AND other_leg_id IS NOT DISTINCT FROM $4::uuid
@@ -281,10 +281,10 @@ async fn cause_of(visit: &AuthenticatedRequest, asked: &PageParams) -> Result<Ma
             vec![some(&asked.rotation), some(&asked.kind), some(&asked.leg), some(&asked.other)],
         )
     };
-    let [rows] = visit.read([statement]).await?;
+    let [rows] = request.read([statement]).await?;
     let [change, at, by, note] = values(rows.into_iter().next().unwrap_or_default());
     Ok(html! {
-        @if change.is_empty() { @if visit.scenario.is_some() { "this scenario" } @else { "unknown" } } @else {
+        @if change.is_empty() { @if request.scenario.is_some() { "this scenario" } @else { "unknown" } } @else {
             a href=(Address::of_change(&change, "")) { (time::done(&at)) } " " (by)
             @if !note.is_empty() { ", " q title=(note) { (note) } }
         }

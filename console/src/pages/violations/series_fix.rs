@@ -34,18 +34,18 @@ pub(super) struct Method {
 }
 
 pub(super) async fn page(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     times: Times,
     Query(filter): Query<Filter>,
     Query(Method { by }): Query<Method>,
     Submitted(confirmation): Submitted,
 ) -> Response {
-    let response = respond(&visit, times, &filter, &by, confirmation).await;
-    layout::or_error(&visit, "/violations", TITLE, response).await
+    let response = respond(&request, times, &filter, &by, confirmation).await;
+    layout::or_error(&request, "/violations", TITLE, response).await
 }
 
 async fn respond(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     times: Times,
     filter: &Filter,
     by: &str,
@@ -54,7 +54,7 @@ async fn respond(
     let method = METHODS.into_iter().find(|it| it.0 == by && !filter.series.is_empty());
     let (_, _, actions) = method
         .ok_or_else(|| HttpError::malformed("the address names no series or no kind of fix"))?;
-    let series = findings::series(visit, filter, times, false).await?.pop();
+    let series = findings::series(request, filter, times, false).await?.pop();
     let series = series.ok_or_else(|| HttpError::not_found("the series has no violations"))?;
     if series.count > VIOLATIONS_MAX {
         let error = error!(
@@ -65,17 +65,17 @@ async fn respond(
             .with_hint("Select a period or an aircraft on the Violations page first.")
             .into());
     }
-    let mut days = findings::occurrences(visit, filter, times).await?;
+    let mut days = findings::occurrences(request, filter, times).await?;
     // A series that lies wholly in the past is being studied, so all of it can change.
     let departed = days.iter().position(|it| it.is_upcoming).unwrap_or(0);
     days.drain(..departed);
-    let (kind, back) = (&series.pattern.kind, filter.address(visit).with("series", ""));
+    let (kind, back) = (&series.pattern.kind, filter.address(request).with("series", ""));
     let fix = SeriesFix {
         kind: kind.clone(),
         legs: days.iter().map(|it| it.leg.clone()).collect(),
         actions,
     };
-    let (preview, fixes) = match fix.run(visit, confirmation).await? {
+    let (preview, fixes) = match fix.run(request, confirmation).await? {
         (Outcome::Saved(change), _) => return Ok(back.with("saved", change).redirect()),
         (Outcome::Previewed(preview), fixes) => (preview, fixes),
     };
@@ -86,7 +86,7 @@ async fn respond(
             p.facts { (series.description()) " · " (series.pattern.legs(&series.nearest.day, &series.nearest.other_day)) }
             div.bar { nav.tabs aria-label="Kinds of fixes" {
                 @for (name, title, _) in METHODS.into_iter().filter(|it| it.0 != "delay" || kind != "continuity") {
-                    a href=(filter.on(visit.link(PATH)).with("by", name)) aria-current=[(name == by).then_some("true")] { (title) }
+                    a href=(filter.on(request.link(PATH)).with("by", name)) aria-current=[(name == by).then_some("true")] { (title) }
                 }
             } }
             (preview.form(&html! {
@@ -103,18 +103,18 @@ async fn respond(
                     (preview.controls("Save", false, "", &back))
                 }
             }))
-            @if left < days.len() { (by_day(visit, &days, &fixes)) }
+            @if left < days.len() { (by_day(request, &days, &fixes)) }
         }
     };
-    Ok(layout::page(visit, "/violations", TITLE, html! {}, body).await)
+    Ok(layout::page(request, "/violations", TITLE, html! {}, body).await)
 }
 
-fn by_day(visit: &AuthenticatedRequest, days: &[Occurrence], fixes: &[DayFix]) -> Markup {
+fn by_day(request: &AuthenticatedRequest, days: &[Occurrence], fixes: &[DayFix]) -> Markup {
     let table = html! {
         table.rows {
             thead { tr { th { "Day" } th { "Fix" } } }
             tbody { @for (day, fix) in days.iter().zip(fixes) { tr {
-                td.tight { a href=(visit.link_to_leg(&day.leg)) { (time::day(&day.date)) } }
+                td.tight { a href=(request.link_to_leg(&day.leg)) { (time::day(&day.date)) } }
                 td { @match fix {
                     DayFix::Applied(description) => (description),
                     DayFix::Resolved => "Resolved by the fix of an earlier day",

@@ -89,24 +89,24 @@ const MISMATCH_LIST: &str = "SELECT registration, airplane_type, aircraft_type, 
     FROM type_mismatches\nGROUP BY 1, 2, 3, 4, 5\nORDER BY 1, 6";
 
 /// Runs a query that counts rows. Returns the error's message if it fails, for example for lack of a privilege.
-async fn count(visit: &AuthenticatedRequest, sql: &'static str) -> Result<u64, String> {
-    let [count] = visit.row(sql, &[]).await.map_err(|it| it.error.message)?;
+async fn count(request: &AuthenticatedRequest, sql: &'static str) -> Result<u64, String> {
+    let [count] = request.row(sql, &[]).await.map_err(|it| it.error.message)?;
     Ok(count.parse().unwrap_or(0))
 }
 
 /// Renders the status of a schedule that has legs. Only a fully checked schedule without violations is a success.
-pub(super) async fn status(visit: &AuthenticatedRequest, has_violations: bool) -> Markup {
+pub(super) async fn status(request: &AuthenticatedRequest, has_violations: bool) -> Markup {
     let mut items = Vec::new();
-    let lacks_fleet = count(visit, "SELECT count(*) FROM airplanes").await == Ok(0);
+    let lacks_fleet = count(request, "SELECT count(*) FROM airplanes").await == Ok(0);
     for Gap { sql, subject: (noun, rest), consequence, remedy } in GAPS {
         let (url, label, table) =
             if lacks_fleet && remedy == ASSIGN_AIRCRAFT { ADD_AIRCRAFT } else { remedy };
-        match count(visit, sql).await {
+        match count(request, sql).await {
             Ok(0) => {}
             Ok(number) => {
-                let may_close = visit.rights(table).await.is_ok_and(|it| it.insert || it.update);
+                let may_close = request.rights(table).await.is_ok_and(|it| it.insert || it.update);
                 items.push(html! {
-                    b { (counted(number, noun)) (rest) } ": " (consequence) ". " @if may_close { a href=(visit.link(url)) { (label) } }
+                    b { (counted(number, noun)) (rest) } ": " (consequence) ". " @if may_close { a href=(request.link(url)) { (label) } }
                 });
             }
             Err(message) => {
@@ -115,8 +115,8 @@ pub(super) async fn status(visit: &AuthenticatedRequest, has_violations: bool) -
         }
     }
     items.dedup_by(|one, other| one.0 == other.0);
-    let mismatches = count(visit, MISMATCHES).await.unwrap_or(0);
-    let options = visit.console.options();
+    let mismatches = count(request, MISMATCHES).await.unwrap_or(0);
+    let options = request.console.options();
     let reported = &options.reported_violations;
     html! {
         @if !reported.is_empty() {
@@ -137,7 +137,7 @@ pub(super) async fn status(visit: &AuthenticatedRequest, has_violations: bool) -
         @if mismatches > 0 {
             p.notice {
                 b { "Type mismatch on " (counted(mismatches, "leg")) } ": the assigned aircraft is not of the planned type. "
-                a href=(visit.link("/sql").and([("sql", MISMATCH_LIST)])) { "List the flights" }
+                a href=(request.link("/sql").and([("sql", MISMATCH_LIST)])) { "List the flights" }
             }
         }
     }

@@ -76,7 +76,7 @@ struct Imported {
 
 /// Imports a file or previews the import. A script calls this and shows the response in the upload form.
 pub(super) async fn answer(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     Query(mut options): Query<ImportOptions>,
     Query(form): Query<FormParams>,
     body: Body,
@@ -87,7 +87,7 @@ pub(super) async fn answer(
     }
     describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")), None);
     let fail = |refusal: &HttpError, report: Option<&Report>| {
-        record_failure(&visit, (!options.preview).then_some(refusal));
+        record_failure(&request, (!options.preview).then_some(refusal));
         refused(refusal, report)
     };
     let (upload, _request) = match Upload::open(&options, body).await {
@@ -96,8 +96,8 @@ pub(super) async fn answer(
     };
     let report = Arc::clone(&upload.report);
     let loaded = match form.new_scenario.clone() {
-        Some(name) => load_into_new(&visit, &name, &options, upload, form).await,
-        None => load(&visit, &options, upload, form).await,
+        Some(name) => load_into_new(&request, &name, &options, upload, form).await,
+        None => load(&request, &options, upload, form).await,
     };
     match loaded {
         Ok(result) => layout::bare("Import", result).into_response(),
@@ -173,25 +173,25 @@ fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
 
 /// Imports the file into a new scenario, and drops that again if the import fails.
 async fn load_into_new(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     name: &str,
     options: &ImportOptions,
     upload: Upload,
     form: FormParams,
 ) -> Result<Markup> {
-    scenarios::start(visit, name, options.note.as_deref().unwrap_or_default()).await?;
+    scenarios::start(request, name, options.note.as_deref().unwrap_or_default()).await?;
     // The review of the scenario takes the place of a confirmed preview.
     let loaded =
-        load(&visit.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
+        load(&request.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
     if loaded.is_err() {
         // The error of the import matters more than that of a role which cannot drop scenarios.
-        let _ = scenarios::discard(visit, name).await;
+        let _ = scenarios::discard(request, name).await;
     }
     loaded.map(|_| html! { section data-part data-state="loaded" data-board=(Address::new(Some(name), "/changes")) {} })
 }
 
 async fn load(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     options: &ImportOptions,
     upload: Upload,
     form: FormParams,
@@ -200,12 +200,12 @@ async fn load(
     let (report, is_preview) = (Arc::clone(&upload.report), options.preview);
     let settings: Settings = settings().into_iter().chain(options.settings()).collect();
     // A role that imports only other tables may be unable to read legs.
-    let is_first = !is_preview && visit.has_no_legs().await.unwrap_or(false);
+    let is_first = !is_preview && request.has_no_legs().await.unwrap_or(false);
     let seen = form.seen.filter(|_| !is_preview);
     let carriers = (is_preview || seen.is_some()).then_some(form.carriers);
     let transaction = Transaction { begin: None, settings, is_preview, seen };
     let result =
-        preview_or_save(visit, transaction, |session| Box::pin(apply(session, upload, carriers)))
+        preview_or_save(request, transaction, |session| Box::pin(apply(session, upload, carriers)))
             .await?;
     let (mut imported, ending) = result.value;
     imported.notices.extend(result.notices);
@@ -213,13 +213,13 @@ async fn load(
     if is_first && matches!(ending, Ending::Saved(_)) {
         // The import has committed, so a failure of this lookup must not be reported as a failure of the import.
         let position = Some(result.position).filter(|it| !it.is_empty());
-        let [day] = AuthenticatedRequest { position, ..visit.clone() }
+        let [day] = AuthenticatedRequest { position, ..request.clone() }
             .row(FIRST_DAY, &[])
             .await
             .unwrap_or_default();
-        board = (!day.is_empty()).then(|| visit.link(&format!("/?from={day}T00:00")));
+        board = (!day.is_empty()).then(|| request.link(&format!("/?from={day}T00:00")));
     }
-    Ok(render(visit, &report.lock(), &imported, &ending, board))
+    Ok(render(request, &report.lock(), &imported, &ending, board))
 }
 
 /// Stores the file. Measures the outcome if `carriers` is given, which lists those whose series are compared.
@@ -266,7 +266,7 @@ async fn apply(
 
 /// Renders the result. `board` is the page that the script opens next.
 fn render(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     report: &Report,
     Imported { rows, notices, preview }: &Imported,
     ending: &Ending,
@@ -274,7 +274,7 @@ fn render(
 ) -> Markup {
     let summary = notices.iter().find_map(|it| it.outcome.as_deref());
     let losses = losses(summary, report, preview.as_ref());
-    let advice = preview.as_ref().map(|it| it.unassigned.advice(visit)).unwrap_or_default();
+    let advice = preview.as_ref().map(|it| it.unassigned.advice(request)).unwrap_or_default();
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
     let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     html! {
@@ -289,7 +289,7 @@ fn render(
                 Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
                 Ending::Saved(Some(id)) => p.success {
                     "The file was imported. "
-                    @if id.is_empty() || visit.scenario.is_some() { a href=(visit.link("/changes")) { "View the changes" } }
+                    @if id.is_empty() || request.scenario.is_some() { a href=(request.link("/changes")) { "View the changes" } }
                     @else { a href=(Address::of_change(id, "")) { "View or undo the change" } }
                 },
             }

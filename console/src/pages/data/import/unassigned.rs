@@ -47,12 +47,12 @@ impl Unassigned {
     }
 
     /// Renders the next step after the import.
-    pub(super) fn advice(&self, visit: &AuthenticatedRequest) -> Markup {
+    pub(super) fn advice(&self, request: &AuthenticatedRequest) -> Markup {
         html! {
             @if let Some((first, last)) = &self.period {
                 p.notice {
                     "The import left " b { (counted(self.legs, "leg")) } " unassigned. "
-                    a.button.main href=(visit.link(&format!("/?from={first}T00:00&do=fit&period={first}/{last}"))) { "Fit unassigned legs" }
+                    a.button.main href=(request.link(&format!("/?from={first}T00:00&do=fit&period={first}/{last}"))) { "Fit unassigned legs" }
                 }
             }
         }
