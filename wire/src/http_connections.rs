@@ -90,11 +90,11 @@ impl LimitedListener {
             self.open.remove(oldest);
         }
         let client = Client { address, stays: Arc::default(), is_encrypted: Arc::default() };
-        let (connection, given_up) = oneshot::channel();
+        let (connection, eviction) = oneshot::channel();
         self.open.push_back((client.clone(), connection));
         let late = Box::pin(tokio::time::sleep(self.timeout));
         let transport = Transport::New(stream, self.tls.read().clone());
-        LimitedStream { transport, client, late, given_up, has_ended: false }
+        LimitedStream { transport, client, late, eviction, has_ended: false }
     }
 }
 
@@ -175,7 +175,7 @@ pub(crate) struct LimitedStream {
     transport: Transport,
     client: Client,
     late: Pin<Box<Sleep>>,
-    given_up: oneshot::Receiver<()>,
+    eviction: oneshot::Receiver<()>,
     /// Whether a read has reached the end of the stream or failed.
     has_ended: bool,
 }
@@ -189,9 +189,9 @@ impl LimitedStream {
     /// Fails if the connection has timed out or been evicted. Otherwise registers the task to be woken when either
     /// happens.
     fn check(&mut self, context: &mut Context<'_>) -> io::Result<()> {
-        let given_up = Pin::new(&mut self.given_up).poll(context).is_ready();
+        let is_evicted = Pin::new(&mut self.eviction).poll(context).is_ready();
         let is_late = !self.client.stays() && self.late.as_mut().poll(context).is_ready();
-        if given_up || is_late {
+        if is_evicted || is_late {
             return Err(io::ErrorKind::TimedOut.into());
         }
         Ok(())

@@ -49,7 +49,7 @@ impl Disk for FileSystem {
 /// Returns whether two paths are on the same file system.
 pub(crate) fn are_on_one_disk(one: &Path, other: &Path) -> bool {
     let device = |path| std::fs::metadata(path).map(|it: std::fs::Metadata| it.dev()).ok();
-    device(one).is_some_and(|of_one| Some(of_one) == device(other))
+    device(one).is_some_and(|first| Some(first) == device(other))
 }
 
 /// The number of random words fetched per system call.

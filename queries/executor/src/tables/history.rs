@@ -21,7 +21,7 @@ use rotabase_values::PgType::{Int8, Jsonb as JsonbType, Text, TimestampTz, Uuid}
 use rotabase_values::error::Result;
 use rotabase_values::{Datum, Jsonb, json};
 
-use super::history_walk::Walk;
+use super::history_walk::HistoryWalk;
 use super::stored::no_column;
 use super::stored::range::{KeyPart, range};
 use crate::exec::ExecContext;
@@ -219,7 +219,7 @@ struct HistoryScan {
     // The number of events to load in the next read.
     rows_max: usize,
     events: std::vec::IntoIter<(Subject, Record)>,
-    walk: Option<Walk>,
+    walk: Option<HistoryWalk>,
     facts: VecDeque<Fact>,
 }
 
@@ -251,14 +251,14 @@ impl HistoryScan {
         }
         let Some((subject, record)) = self.events.next() else {
             let last = self.walk.take();
-            return Ok(last.map(|mut last| last.end(&mut self.facts)).is_some());
+            return Ok(last.map(|mut last| last.finish(&mut self.facts)).is_some());
         };
-        let walk = self.walk.get_or_insert_with(|| Walk::of(subject));
+        let walk = self.walk.get_or_insert_with(|| HistoryWalk::new(subject));
         if walk.subject != subject {
-            walk.end(&mut self.facts);
-            *walk = Walk::of(subject);
+            walk.finish(&mut self.facts);
+            *walk = HistoryWalk::new(subject);
         }
-        walk.follow(record, &mut self.facts);
+        walk.push(record, &mut self.facts);
         Ok(true)
     }
 

@@ -15,97 +15,99 @@ use super::history::{Fact, shown};
 
 /// The maximum number of a rotation's rows that are buffered until their transaction ends. Beyond it, a leg's removal
 /// is not merged with a later addition.
-const HELD_MAX: usize = 1 << 16;
+const BUFFERED_ROWS_MAX: usize = 1 << 16;
 
 /// Replays the events of one subject in order and emits its history rows.
-pub(super) struct Walk {
+pub(super) struct HistoryWalk {
     pub(super) subject: Subject,
-    now: HistoricalState,
+    state: HistoricalState,
     /// For a leg, a removal event that may turn out to be the first half of a move.
-    given_up: Option<Record>,
+    pending_removal: Option<Record>,
     /// For a rotation, its current legs.
     legs: BTreeMap<LegId, Box<Leg>>,
     /// For a rotation, the rows buffered since the first removal of a leg in the current transaction.
-    held: VecDeque<Option<Fact>>,
-    /// The legs removed in that transaction, with the positions of their rows in `held`.
-    left: BTreeMap<LegId, usize>,
+    buffered: VecDeque<Option<Fact>>,
+    /// The legs removed in that transaction, with the positions of their rows in `buffered`.
+    removed_legs: BTreeMap<LegId, usize>,
 }
 
-impl Walk {
-    pub(super) fn of(subject: Subject) -> Self {
+impl HistoryWalk {
+    pub(super) fn new(subject: Subject) -> Self {
         Self {
             subject,
-            now: HistoricalState::unknown(subject),
-            given_up: None,
+            state: HistoricalState::unknown(subject),
+            pending_removal: None,
             legs: BTreeMap::new(),
-            held: VecDeque::new(),
-            left: BTreeMap::new(),
+            buffered: VecDeque::new(),
+            removed_legs: BTreeMap::new(),
         }
     }
 
     /// Processes the next event, appending any completed rows to `facts`.
-    pub(super) fn follow(&mut self, record: Record, facts: &mut VecDeque<Fact>) {
+    pub(super) fn push(&mut self, record: Record, facts: &mut VecDeque<Fact>) {
         if let (Subject::Rotation(_), Some(leg)) = (self.subject, record.event.leg_id()) {
-            return self.follow_leg(leg, record, facts);
+            return self.push_leg_event(leg, record, facts);
         }
-        self.release(Some(&record), facts);
-        match self.given_up.take() {
-            Some(given_up) if moves(&given_up, &record) => {
-                let before = shown(&self.now);
-                self.now.apply(&given_up);
+        self.flush(Some(&record), facts);
+        match self.pending_removal.take() {
+            Some(removal) if is_move(&removal, &record) => {
+                let before = shown(&self.state);
+                self.state.apply(&removal);
                 self.apply(record, before, facts);
             }
-            Some(given_up) => {
-                let before = shown(&self.now);
-                self.apply(given_up, before, facts);
-                self.follow(record, facts);
+            Some(removal) => {
+                let before = shown(&self.state);
+                self.apply(removal, before, facts);
+                self.push(record, facts);
             }
-            None if gives_up(&record.event) => self.given_up = Some(record),
+            None if removes_leg(&record.event) => self.pending_removal = Some(record),
             None => {
-                let before = shown(&self.now);
+                let before = shown(&self.state);
                 self.apply(record, before, facts);
             }
         }
     }
 
     /// Emits the rows that are still buffered after the last event.
-    pub(super) fn end(&mut self, facts: &mut VecDeque<Fact>) {
-        if let Some(given_up) = self.given_up.take() {
-            let before = shown(&self.now);
-            self.apply(given_up, before, facts);
+    pub(super) fn finish(&mut self, facts: &mut VecDeque<Fact>) {
+        if let Some(removal) = self.pending_removal.take() {
+            let before = shown(&self.state);
+            self.apply(removal, before, facts);
         }
-        self.release(None, facts);
+        self.flush(None, facts);
     }
 
     fn apply(&mut self, record: Record, before: Option<RowState>, facts: &mut VecDeque<Fact>) {
-        let child = record.event.child_key().map(|key| self.now.children()?.get(key).cloned());
-        self.now.apply(&record);
+        let child = record.event.child_key().map(|key| self.state.children()?.get(key).cloned());
+        self.state.apply(&record);
         let (before, after) = match child {
-            Some(was) => (was.map(RowState::Child), record.event.child().map(RowState::Child)),
-            None => (before, shown(&self.now)),
+            Some(previous) => {
+                (previous.map(RowState::Child), record.event.child().map(RowState::Child))
+            }
+            None => (before, shown(&self.state)),
         };
         // Hide the removal of a leg that another aggregate has already taken over, and events that only set the
         // revision.
-        let is_silent = gives_up(&record.event) && before == after
+        let is_hidden = removes_leg(&record.event) && before == after
             || matches!(record.event, Event::Revised { .. });
-        if !is_silent {
-            self.give(Fact { subject: self.subject, record, leg: None, before, after }, facts);
+        if !is_hidden {
+            self.emit(Fact { subject: self.subject, record, leg: None, before, after }, facts);
         }
     }
 
-    /// Emits a row, or buffers it in `held` if a leg's removal is waiting to be merged or earlier rows are still
+    /// Emits a row, or buffers it in `buffered` if a leg's removal is waiting to be merged or earlier rows are still
     /// buffered.
-    fn give(&mut self, fact: Fact, facts: &mut VecDeque<Fact>) {
-        if self.left.is_empty() && self.held.is_empty() {
+    fn emit(&mut self, fact: Fact, facts: &mut VecDeque<Fact>) {
+        if self.removed_legs.is_empty() && self.buffered.is_empty() {
             facts.push_back(fact);
         } else {
-            self.held.push_back(Some(fact));
+            self.buffered.push_back(Some(fact));
         }
     }
 
     /// Processes a leg event in the history of a rotation.
-    fn follow_leg(&mut self, id: LegId, record: Record, facts: &mut VecDeque<Fact>) {
-        self.release(Some(&record), facts);
+    fn push_leg_event(&mut self, id: LegId, record: Record, facts: &mut VecDeque<Fact>) {
+        self.flush(Some(&record), facts);
         let (mut before, after) = match &record.event {
             Event::LegAdded(leg) | Event::LegRescheduled(leg) | Event::LegRedesignated(leg) => {
                 (self.legs.insert(id, leg.clone()), Some(leg.clone()))
@@ -113,39 +115,40 @@ impl Walk {
             _ => (self.legs.remove(&id), None),
         };
         if after.is_none() {
-            self.left.insert(id, self.held.len());
-        } else if let Some(place) = self.left.remove(&id)
-            && let Some(Fact { before: Some(RowState::Leg(_, was)), .. }) =
-                self.held.get_mut(place).and_then(Option::take)
+            self.removed_legs.insert(id, self.buffered.len());
+        } else if let Some(position) = self.removed_legs.remove(&id)
+            && let Some(Fact { before: Some(RowState::Leg(_, previous)), .. }) =
+                self.buffered.get_mut(position).and_then(Option::take)
         {
-            before = Some(was);
+            before = Some(previous);
         }
         let rotation = if let Subject::Rotation(id) = self.subject { Some(id) } else { None };
-        let here = |leg: Option<Box<Leg>>| leg.map(|leg| RowState::Leg(rotation, leg));
-        let (before, after) = (here(before), here(after));
-        self.give(Fact { subject: self.subject, record, leg: Some(id), before, after }, facts);
+        let row_of = |leg: Option<Box<Leg>>| leg.map(|leg| RowState::Leg(rotation, leg));
+        let (before, after) = (row_of(before), row_of(after));
+        self.emit(Fact { subject: self.subject, record, leg: Some(id), before, after }, facts);
     }
 
     /// Emits the buffered rows, unless the event `next` belongs to the same transaction as they do and fewer than
-    /// [`HELD_MAX`] rows are buffered.
-    fn release(&mut self, next: Option<&Record>, facts: &mut VecDeque<Fact>) {
-        let last = self.held.iter().rev().flatten().next();
-        let together = last.zip(next).is_some_and(|(last, next)| of_one(&last.record, next));
-        if together && self.held.len() < HELD_MAX {
+    /// [`BUFFERED_ROWS_MAX`] rows are buffered.
+    fn flush(&mut self, next: Option<&Record>, facts: &mut VecDeque<Fact>) {
+        let last = self.buffered.iter().rev().flatten().next();
+        let continues_transaction =
+            last.zip(next).is_some_and(|(last, next)| in_same_transaction(&last.record, next));
+        if continues_transaction && self.buffered.len() < BUFFERED_ROWS_MAX {
             return;
         }
-        self.left.clear();
-        facts.extend(self.held.drain(..).flatten());
+        self.removed_legs.clear();
+        facts.extend(self.buffered.drain(..).flatten());
     }
 }
 
-fn gives_up(event: &Event) -> bool {
+fn removes_leg(event: &Event) -> bool {
     matches!(event, Event::LegRemoved { .. } | Event::OpenLegCancelled { .. })
 }
 
 /// Returns whether two events belong to the same transaction. Events without a transaction id are compared by
 /// timestamp.
-fn of_one(one: &Record, other: &Record) -> bool {
+fn in_same_transaction(one: &Record, other: &Record) -> bool {
     let id = |record: &Record| -> (Option<Uuid>, Option<Timestamp>) {
         let id = record.metadata.transaction;
         (id, id.is_none().then_some(record.timestamp))
@@ -153,8 +156,8 @@ fn of_one(one: &Record, other: &Record) -> bool {
     id(one) == id(other)
 }
 
-/// Returns whether the removal `given_up` and the next event `taken` form a move: an addition in the same transaction.
-fn moves(given_up: &Record, taken: &Record) -> bool {
-    let takes = matches!(taken.event, Event::LegAdded(_) | Event::OpenLegScheduled(_));
-    takes && of_one(given_up, taken)
+/// Returns whether the removal `removal` and the next event `next` form a move: an addition in the same transaction.
+fn is_move(removal: &Record, next: &Record) -> bool {
+    let adds_leg = matches!(next.event, Event::LegAdded(_) | Event::OpenLegScheduled(_));
+    adds_leg && in_same_transaction(removal, next)
 }

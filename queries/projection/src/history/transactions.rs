@@ -142,7 +142,7 @@ pub(super) fn count(committed: &CommittedEntry, countings: &mut TransactionTalli
         let mut left = of_aggregate;
         while let Some(number) = left.clone().next().map(metadata) {
             let end = left.clone().find(|at| metadata(*at) != number).unwrap_or(left.end);
-            let of_one = left.start..end;
+            let ordinals = left.start..end;
             left.start = end;
             let Some(metadata) = entry.metadata.get(usize::from(number)) else { continue };
             let Some(id) = metadata.transaction else { continue };
@@ -151,12 +151,12 @@ pub(super) fn count(committed: &CommittedEntry, countings: &mut TransactionTalli
                 metadata: metadata.clone(),
                 ..TransactionTally::default()
             });
-            counting.events += of_one.len();
+            counting.events += ordinals.len();
             counting.is_change |= !matches!(aggregate, AggregateId::Scenario(_));
             if !matches!(aggregate, AggregateId::Flight(_)) {
                 counting.aggregates.insert(aggregate);
             }
-            let events = of_one.map(|ordinal| entry.events.at(ordinal));
+            let events = ordinals.map(|ordinal| entry.events.at(ordinal));
             let legs = events.filter_map(|event| leg_of_event(event.kind, event.payload));
             counting.legs.extend(legs.map(|leg| mixed(leg.0)));
             counting.bound();
