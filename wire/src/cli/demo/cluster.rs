@@ -21,7 +21,7 @@ use crate::cli::start::database_config;
 use crate::cli::workload::script_argument;
 use crate::cli::{demo_schedule, directory, notify, print};
 use crate::config::Config;
-use crate::database::{DatabaseConfig, SHARDS_OF_CLUSTER};
+use crate::database::DatabaseConfig;
 use crate::env::SystemRandom;
 
 /// The address that selects a free port on loopback.
@@ -37,6 +37,12 @@ const STEP_TIMEOUT: Duration = Duration::from_mins(2);
 /// The number of voters with which a shard survives the loss of one.
 const FAILOVER_VOTERS: usize = 3;
 
+/// Every node leads some shards. More shards would only add heartbeats, since all nodes share one host.
+const SHARDS_PER_NODE: usize = 2;
+
+/// Doubles Raft's timeouts. With the defaults, unoptimised nodes on one busy host lose their leaders.
+const DEVELOPMENT_TIMING: &str = "--set=peer_round_trip_ms=60";
+
 /// Starts the cluster in the directory `root`, and runs it until a signal stops the demo.
 pub(super) async fn run(
     arguments: &DemoArguments,
@@ -51,7 +57,7 @@ pub(super) async fn run(
     let data = data_directory(root, &node_name(1));
     directory::prepare(&data, Some(config))?;
     let first = DatabaseConfig {
-        shards: Some(SHARDS_OF_CLUSTER),
+        shards: u16::try_from(SHARDS_PER_NODE * arguments.nodes).ok(),
         ..database_config(&data, config, random)
     };
     open_with_schedule(first, day).await?.close().await;
@@ -140,6 +146,11 @@ impl DemoCluster<'_> {
         let mut arguments: Vec<OsString> = flags.iter().map(OsString::from).collect();
         if let Some(file) = &self.arguments.server.config {
             arguments.extend(["--config".into(), file.into()]);
+        }
+        let has_default_timing =
+            self.config.peer_round_trip_ms == Config::default().peer_round_trip_ms;
+        if cfg!(debug_assertions) && has_default_timing {
+            arguments.push(DEVELOPMENT_TIMING.into());
         }
         // The server's own --listen and --http take precedence over these.
         for (setting, value) in self.arguments.server.settings() {
