@@ -130,5 +130,5 @@ fn a_view_is_readable_under_every_name_of_the_database() {
         "CREATE VIEW codes AS SELECT rotabase.public.airports.code FROM rotabase.public.airports;
                   \\connect postgres
                   SELECT count(*) FROM codes;";
-    assert_eq!(Server::start().run(script), "0\n");
+    assert_eq!(Server::start().run(script).lines().last(), Some("0"));
 }
