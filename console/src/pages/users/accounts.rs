@@ -45,7 +45,8 @@ impl User {
             "SELECT rolname,
                 (SELECT json_agg(pg_get_userbyid(roleid)) FROM pg_auth_members WHERE member = r.oid),
                 (SELECT string_agg(relname, ', ') FROM pg_class WHERE relowner = r.oid),
-                rolvaliduntil < now(), rolsuper, rolcreaterole OR rolreplication, {reads}, {writes_any}, {writes_all},
+                rolvaliduntil < now(), rolsuper, rolsuper OR rolcreaterole OR rolreplication,
+                {reads}, {writes_any}, {writes_all},
                 has_table_privilege(rolname, 'scenarios', 'INSERT, UPDATE, DELETE')
             FROM (SELECT * FROM pg_roles WHERE rolcanlogin {clauses}) r ORDER BY lower(rolname), rolname"
         )
