@@ -52,7 +52,7 @@ fn missing_options(
     let amount = if allowed.is_empty() { "no" } else { "not all" };
     let verb = if grant.grant { "were granted" } else { "could be revoked" };
     let message = format!("{amount} privileges {verb} for \"{}\"", object_name(target));
-    Some(SqlError::new(resolve::warning_state(grant), message))
+    Some(SqlError::new(SqlState::WARNING, message))
 }
 
 /// Returns at most one warning per grantee of a REVOKE, about a privilege that the role unexpectedly keeps.

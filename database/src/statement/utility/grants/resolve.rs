@@ -16,14 +16,6 @@ use crate::state::roles::{AclObject, PUBLIC_ROLE, Privilege};
 use crate::statement::utility::roles::role_name;
 use crate::transaction::Access;
 
-const PRIVILEGE_NOT_REVOKED: SqlState = SqlState("01006");
-const PRIVILEGE_NOT_GRANTED: SqlState = SqlState("01007");
-
-/// Returns the SQLSTATE of a warning about a part of `grant` that has no effect.
-pub(super) fn warning_state(grant: &Grant) -> SqlState {
-    if grant.grant { PRIVILEGE_NOT_GRANTED } else { PRIVILEGE_NOT_REVOKED }
-}
-
 /// Returns the change that a statement makes, and its warnings.
 pub(super) fn resolve(access: &Access, grant: &Grant) -> Result<(GrantChange, Vec<SqlError>)> {
     let mut resolver = Resolver { access, grant, warnings: Vec::new() };
@@ -58,7 +50,7 @@ impl Resolver<'_> {
     /// Warns that a valid `part` of the statement has no effect.
     fn warn(&mut self, part: &str, reason: &str) {
         let message = format!("{} {part} has no effect", self.verb());
-        self.warnings.push(SqlError::new(warning_state(self.grant), message).with_detail(reason));
+        self.warnings.push(SqlError::new(SqlState::WARNING, message).with_detail(reason));
     }
 
     /// Reports as a warning the `error` for which a part of the statement is skipped.
