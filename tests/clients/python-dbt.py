@@ -15,7 +15,7 @@ from dbt.cli.main import dbtRunner
 PORTS = [int(port) for port in os.environ["NODE_PORTS"].split()]
 CODES = ["FRA", "JFK", "LAX", "MUC"]
 SETUP = """
-    INSERT INTO airports (code) VALUES ('FRA'), ('JFK'), ('LAX'), ('MUC');
+    INSERT INTO airports (code) VALUES ('FRA'), ('JFK'), ('LAX'), ('MUC') ON CONFLICT DO NOTHING;
     CREATE ROLE modeller LOGIN;
     CREATE ROLE analyst LOGIN;
     CREATE ROLE auditor LOGIN;

@@ -18,9 +18,9 @@ use rotabase_tests::tool::{self, ProgramOutput};
 
 const USAGE: &str = "usage: clients [--install] [--record] [NAME...]";
 
-/// The time limit of a script. Scripts that must be compiled get `COMPILED_SECONDS_MAX`.
+/// The time limit of a script. Scripts that must be compiled or run on a cluster get `SLOW_SECONDS_MAX`.
 const SECONDS_MAX: u32 = 120;
-const COMPILED_SECONDS_MAX: u32 = 1200;
+const SLOW_SECONDS_MAX: u32 = 1200;
 
 /// The maximum number of lines to print from a diff or from a client's standard error.
 const SHOWN_LINES_MAX: usize = 40;
@@ -112,7 +112,8 @@ impl Client {
             "rs" => &["cargo", "run", "--quiet", "--manifest-path"],
             _ => panic!("{} has an unknown language", self.script.display()),
         };
-        let seconds = if self.source == Source::Cargo { COMPILED_SECONDS_MAX } else { SECONDS_MAX };
+        let is_slow = self.source == Source::Cargo || self.nodes.is_some();
+        let seconds = if is_slow { SLOW_SECONDS_MAX } else { SECONDS_MAX };
         let mut command = Command::new("timeout");
         command.arg(seconds.to_string()).arg(self.program(program[0])).args(&program[1..]);
         match self.source {
