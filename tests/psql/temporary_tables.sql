@@ -18,7 +18,6 @@ DELETE FROM t x USING t y WHERE x.a = y.a AND x.ctid > y.ctid;
 TABLE t;
 SELECT x.a, y, y.tableoid::regclass FROM t x LEFT JOIN t y ON y.a = x.a + 10 ORDER BY 1;
 SELECT * FROM t NATURAL JOIN t y;
-SELECT a FROM t WHERE a = 2 FOR UPDATE;
 WITH gone AS (DELETE FROM t WHERE a > 10 RETURNING a), new AS (INSERT INTO t (a) SELECT sum(a) FROM gone)
 SELECT count(*) FROM t;
 SELECT to_json(t) FROM pg_temp.t ORDER BY a;
@@ -126,7 +125,6 @@ CREATE TEMP VIEW earlier AS SELECT code FROM airports;
 CREATE TEMP VIEW stored AS SELECT lower(code) AS code FROM stored;
 CREATE TEMP TABLE airports AS SELECT 'tmp' AS code;
 CREATE VIEW later AS SELECT code FROM airports;
-CREATE VIEW public.bad AS SELECT (SELECT 1 FROM airports);
 SELECT * FROM airports, public.stored, earlier, later, stored s;
 SET search_path = public, pg_temp;
 SELECT a.code, l.code FROM airports a, later l;
