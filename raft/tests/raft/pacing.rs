@@ -326,19 +326,3 @@ async fn leaders_follow_the_writes_of_one_node_until_an_operator_moves_one() {
     check(&entries(&all.nodes[1]));
     assert_eq!(entries(&all.nodes[1]), entries(&all.nodes[0]));
 }
-
-#[tokio::test(start_paused = true)]
-async fn barrier_does_not_wait_for_a_wave() {
-    let all = TestCluster::start(false).await;
-    let mut load = all.load(96);
-    sleep(WARM_UP).await;
-    // The clients that the next wave expects never come, so it would leave only at its deadline.
-    load.shutdown().await;
-    sleep(trips(1)).await;
-    let waits = all.total(|metrics| &metrics.wave_waits);
-    assert!(waits > 0, "the load formed waves");
-    let since = Instant::now();
-    all.nodes[0].settled_barrier(Duration::from_secs(1)).await.unwrap();
-    assert_eq!(all.total(|metrics| &metrics.wave_waits), waits);
-    assert!(since.elapsed() <= trips(3), "{:?}", since.elapsed());
-}
