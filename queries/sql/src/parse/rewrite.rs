@@ -216,8 +216,17 @@ impl Rewriter<'_> {
         self.copy(1);
     }
 
+    /// Whether the output ends with the `INTO TEMP` of a SELECT, after which `TABLE` is optional.
+    fn follows_select_into(&self) -> bool {
+        let [.., before, into, temp] = self.out.as_slice() else { return false };
+        word_of(before) != Some("insert")
+            && word_of(into) == Some("into")
+            && matches!(word_of(temp), Some("temp" | "temporary"))
+    }
+
     fn keyword(&mut self, positions: &Positions) -> Result<()> {
         match self.word(0).unwrap_or_default() {
+            "table" if self.follows_select_into() => self.at += 1,
             "table" => {
                 for token in [keyword("select"), Token::Mul, keyword("from")] {
                     self.push(token);

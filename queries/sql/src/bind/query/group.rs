@@ -516,6 +516,9 @@ impl GroupRewrite<'_> {
     fn ungrouped(&self, column: usize, level: usize, uses: &[(usize, Option<usize>)]) -> SqlError {
         let is_it = |expr: &Expr| matches!(expr, Expr::Column(place, _) if *place == column);
         let found = self.names.relations.iter().find_map(|relation| {
+            if relation.is_temporary_table() && relation.presence.as_ref().is_some_and(is_it) {
+                return Some(format!("{}.ctid", relation.name));
+            }
             let column = relation.columns.iter().find(|column| is_it(&column.expr))?;
             Some(format!("{}.{}", relation.name, column.name))
         });
