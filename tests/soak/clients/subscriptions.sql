@@ -7,7 +7,7 @@ COPY (SUBSCRIBE TO events AFTER '{rotabase.barrier}') TO STDOUT;
 COPY (SUBSCRIBE TO leg_changes WITH SNAPSHOT) TO STDOUT (FORMAT csv);
 --: covers Followed::View
 COPY (SUBSCRIBE TO schedule_violations WITH SNAPSHOT) TO STDOUT (FORMAT binary);
-COPY (SUBSCRIBE TO changes WHERE changed_at > now() - interval '1 second') TO STDOUT (FORMAT csv);
+COPY (SUBSCRIBE TO rotabase.shards) TO STDOUT (FORMAT csv);
 --: covers Followed::Entries
 COPY (SUBSCRIBE TO rotabase.entries AFTER '{rotabase.barrier}') TO STDOUT (FORMAT binary);
 -- A subscription exists only inside COPY.
