@@ -46,6 +46,7 @@ fn table(name: &'static str, key: &[usize], columns: &'static str) -> Arc<dyn Re
         };
         let (name, ty) = column.trim().split_once(' ').unwrap();
         let ty = PgType::from_typname(ty.trim_end_matches('!')).unwrap();
+        let default = default.map(Into::into);
         Column { not_null: column.contains('!'), default, ..Column::required(name, ty) }
     });
     let primary = Index {

@@ -274,7 +274,7 @@ mod tests {
         }
     }
 
-    fn shape(line: &str, named: bool, options: CopyOptions) -> Result<InputShape> {
+    fn shape(line: &str, named: bool, options: CopyOptions) -> Result<InputShape<'static>> {
         let beginning = InputHead::of(line.as_bytes(), &options);
         let copy = CopyFrom { target: CopyTarget::Ssim, named, filter: None, options };
         InputShape::of(("airports", NAMES), vec![vec![0, 1], vec![0, 1, 2]], &copy, beginning)
