@@ -123,12 +123,3 @@ TABLE derived;
     );
     assert!(printed.contains("derived|ben\n"), "{printed}");
 }
-
-#[test]
-fn a_view_is_readable_under_every_name_of_the_database() {
-    let script =
-        "CREATE VIEW codes AS SELECT rotabase.public.airports.code FROM rotabase.public.airports;
-                  \\connect postgres
-                  SELECT count(*) FROM codes;";
-    assert_eq!(Server::start().run(script).lines().last(), Some("0"));
-}

@@ -76,15 +76,9 @@ impl Binder<'_> {
         }
     }
 
-    /// Whether `name` denotes the current database. The names in a view were checked for the session that created it,
-    /// which may have connected under another name.
-    pub(crate) fn is_current_database(&self, name: &str) -> bool {
-        self.view.depth > 0 || name == self.settings.database
-    }
-
     /// Rejects a name that is qualified with a database other than the current one.
     pub(crate) fn check_database(&self, database: &ast::Ident, name: &[ast::Ident]) -> Result<()> {
-        if self.is_current_database(&database.value) {
+        if database.value == self.settings.database {
             return Ok(());
         }
         let name: Vec<&str> = name.iter().map(|part| part.value.as_str()).collect();

@@ -316,7 +316,7 @@ impl Binder<'_> {
         let (schema, relation) = match parts.as_slice() {
             [relation] => (None, *relation),
             [schema, relation] => (Some(*schema), *relation),
-            [database, schema, relation] if self.is_current_database(database) => {
+            [database, schema, relation] if *database == self.settings.database => {
                 (Some(*schema), *relation)
             }
             _ => {
