@@ -14,13 +14,13 @@ impl Session {
     /// statement. Overlaps and wrong UTC offsets cause no warning, because [`Self::check_schedule`] reports them.
     #[doc(hidden)]
     pub fn trace_imports(&mut self) {
-        self.access.import_traces = Some(Vec::new());
+        self.context.import_traces = Some(Vec::new());
     }
 
     /// Removes and returns the traces of the last COPY, one for each sheet.
     #[doc(hidden)]
     pub fn take_import_traces(&mut self) -> Vec<ImportTrace> {
-        self.access.import_traces.as_mut().map(std::mem::take).unwrap_or_default()
+        self.context.import_traces.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
     /// Checks the whole schedule, and stores nothing. `files` has the name and the traces of each file, in the order of
@@ -31,8 +31,8 @@ impl Session {
         files: Vec<(String, Vec<ImportTrace>)>,
     ) -> BoxFuture<'_, Result<ScheduleReport>> {
         Box::pin(async move {
-            let statement = self.running.begin(self.access.settings.statement_timeout());
-            check_schedule(&mut self.access, files, &statement).await
+            let statement = self.running.begin(self.context.settings.statement_timeout());
+            check_schedule(&mut self.context, files, &statement).await
         })
     }
 }

@@ -3,7 +3,7 @@
 //! A statement is parsed and bound to a [`Bound`] once, and then executed by the module for its kind: [`crate::statement::read`]
 //! for queries, [`crate::statement::write`] for INSERT, UPDATE and DELETE, [`crate::statement::copy`] for COPY, [`crate::statement::procedures`] for
 //! CALL, [`crate::transaction`] for transaction control and [`crate::statement::utility`] for the rest. These modules work on the
-//! session's [`Access`]. Protocol messages are handled by the server.
+//! session's [`StatementContext`]. Protocol messages are handled by the server.
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
@@ -47,7 +47,7 @@ use crate::statement::write::{
     run_all_parts, truncate, update_or_delete,
 };
 use crate::statement::{scope, temporary};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
 
@@ -61,7 +61,7 @@ const COPY_ATTEMPTS_MAX: usize = 8;
 #[derive(Debug)]
 pub struct Session {
     /// The state that statements need in order to read and write.
-    pub(crate) access: Access,
+    pub(crate) context: StatementContext,
     pub(crate) statements: Statements<SessionStatement>,
     pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
@@ -86,18 +86,18 @@ impl Session {
         parameters: Vec<Datum>,
         options: ExecuteOptions,
     ) -> Result<Execution> {
-        let now = self.access.now();
-        let started = self.access.transaction.open().map(|txn| txn.started);
-        self.access.settings.begin(started.unwrap_or(now));
+        let now = self.context.now();
+        let started = self.context.transaction.open().map(|txn| txn.started);
+        self.context.settings.begin(started.unwrap_or(now));
         self.entry.begin(&prepared.statement.statement, now);
-        let was_open = self.access.in_transaction() || !self.access.transaction.is_idle();
+        let was_open = self.context.in_transaction() || !self.context.transaction.is_idle();
         if !was_open {
-            self.access.transaction.unlock_advisory();
+            self.context.transaction.unlock_advisory();
         }
         // An earlier statement may have called `set_config` while its rows were being streamed.
         self.apply_requested()?;
-        let earlier_notices = self.access.notices.count();
-        let mut result = if self.access.settings.scenario().is_some() && !was_open {
+        let earlier_notices = self.context.notices.count();
+        let mut result = if self.context.settings.scenario().is_some() && !was_open {
             Box::pin(self.run_in_scenario(prepared, parameters, options)).await
         } else {
             self.run_and_end(prepared, parameters, options).await
@@ -109,18 +109,18 @@ impl Session {
             }
         } else {
             // The error for a used idempotency key acknowledges the first attempt.
-            result = self.access.visibility.announce_time_zones().await.and(result);
+            result = self.context.visibility.announce_time_zones().await.and(result);
         }
         if let Err(error) = &mut result {
-            self.access.notices.discard_if_duplicate(earlier_notices, error);
+            self.context.notices.discard_if_duplicate(earlier_notices, error);
             self.statement_failed(error);
         }
-        idempotency::clear_if_spent(&mut self.access);
-        if !self.access.in_transaction() && self.access.transaction.is_idle() && !was_open {
+        idempotency::clear_if_spent(&mut self.context);
+        if !self.context.in_transaction() && self.context.transaction.is_idle() && !was_open {
             self.entry.end_transaction(result.is_ok());
         }
-        let transaction = self.access.transaction.open().map(|txn| txn.started);
-        self.entry.end(self.transaction_status(), transaction, self.access.now());
+        let transaction = self.context.transaction.open().map(|txn| txn.started);
+        self.entry.end(self.transaction_status(), transaction, self.context.now());
         result
     }
 
@@ -132,7 +132,7 @@ impl Session {
         options: ExecuteOptions,
     ) -> Result<Execution> {
         let mut result = self.run_prepared(prepared, parameters, !options.ends_transaction).await;
-        if idempotency::end_statement(&mut self.access, result.is_ok()) {
+        if idempotency::end_statement(&mut self.context, result.is_ok()) {
             result = Box::pin(self.finish_keyed(result)).await;
         }
         // A streamed result can still fail, and with it the whole transaction, so do not commit yet.
@@ -150,14 +150,14 @@ impl Session {
         parameters: Vec<Datum>,
         options: ExecuteOptions,
     ) -> Result<Execution> {
-        let earlier_notices = self.access.notices.count();
+        let earlier_notices = self.context.notices.count();
         for _ in 1..SCENARIO_ATTEMPTS_MAX {
             match self.run_and_end(prepared, parameters.clone(), options).await {
                 Err(error)
                     if error.state == SqlState::SERIALIZATION_FAILURE
-                        && !self.access.in_transaction() =>
+                        && !self.context.in_transaction() =>
                 {
-                    self.access.notices.discard_since(earlier_notices);
+                    self.context.notices.discard_since(earlier_notices);
                 }
                 result => return result,
             }
@@ -167,8 +167,8 @@ impl Session {
 
     /// Records the idempotency key of a write that stored nothing, or reports that it is used.
     async fn finish_keyed<T>(&mut self, result: Result<T>) -> Result<T> {
-        let statement = self.running.begin(self.access.settings.statement_timeout());
-        idempotency::finish(&mut self.access, result, &statement).await
+        let statement = self.running.begin(self.context.settings.statement_timeout());
+        idempotency::finish(&mut self.context, result, &statement).await
     }
 
     pub(crate) async fn run_prepared(
@@ -178,17 +178,17 @@ impl Session {
         in_sequence: bool,
     ) -> Result<Execution> {
         self.check_not_failed(&prepared.statement.statement)?;
-        let (access, running, statement) = (&self.access, &self.running, &prepared.statement);
-        if needs_current_catalog(access, &statement.statement) {
-            Box::pin(wait_for_catalog(access, running)).await?;
+        let (context, running, statement) = (&self.context, &self.running, &prepared.statement);
+        if needs_current_catalog(context, &statement.statement) {
+            Box::pin(wait_for_catalog(context, running)).await?;
         }
-        let (mut bound, mut values) = match instantiate(access, statement) {
+        let (mut bound, mut values) = match instantiate(context, statement) {
             Some((bound, values)) => (Ok(Cow::Owned(bound)), Some(values)),
-            None => (bound_form(access, running, statement, &parameters).await, None),
+            None => (bound_form(context, running, statement, &parameters).await, None),
         };
-        if must_confirm_write(access, &statement.statement, bound.as_deref()) {
-            Box::pin(wait_for_catalog(access, running)).await?;
-            (bound, values) = (bound_form(access, running, statement, &parameters).await, None);
+        if must_confirm_write(context, &statement.statement, bound.as_deref()) {
+            Box::pin(wait_for_catalog(context, running)).await?;
+            (bound, values) = (bound_form(context, running, statement, &parameters).await, None);
         }
         let bound = bound?;
         self.run(&bound, values.unwrap_or(parameters), in_sequence).await
@@ -204,76 +204,76 @@ impl Session {
         parameters: Vec<Datum>,
         in_sequence: bool,
     ) -> Result<Execution> {
-        self.access.database.check_data_directory()?;
-        self.access.temporary.begin_statement();
-        self.access.follow_role();
-        scope::check_supported(&self.access, bound)?;
-        check_may_write(&self.access, &bound.bound)?;
-        self.access.names.check_statement(&bound.privileges)?;
-        refusal::check_statement(&self.access.database, bound)?;
+        self.context.database.check_data_directory()?;
+        self.context.temporary.begin_statement();
+        self.context.follow_role();
+        scope::check_supported(&self.context, bound)?;
+        check_may_write(&self.context, &bound.bound)?;
+        self.context.names.check_statement(&bound.privileges)?;
+        refusal::check_statement(&self.context.database, bound)?;
         if let Some(remarks) = &bound.remarks {
-            report_remarks(&mut self.access, remarks, &bound.bound, &parameters)?;
+            report_remarks(&mut self.context, remarks, &bound.bound, &parameters)?;
         }
         // A statement that both locks and writes runs in an implicit transaction, which keeps the row locks until the
         // writes are stored and checks that no lock was lost.
         let locks_and_writes = bound.has_locking_queries && bound.bound.writes();
         self.begin_implicit(&bound.bound, in_sequence || locks_and_writes);
         self.begin_in_scenario(bound);
-        let access = &mut self.access;
-        if let Some(txn) = access.transaction.open_mut() {
+        let context = &mut self.context;
+        if let Some(txn) = context.transaction.open_mut() {
             txn.queried |= accesses_data(&bound.bound);
         }
-        idempotency::begin(access, &bound.bound)?;
-        let statement = self.running.begin(access.settings.statement_timeout());
-        if access.transaction.open().is_some() && scope::uses_tables(bound) {
-            scope::enter(access, bound, in_sequence, &statement).await?;
+        idempotency::begin(context, &bound.bound)?;
+        let statement = self.running.begin(context.settings.statement_timeout());
+        if context.transaction.open().is_some() && scope::uses_tables(bound) {
+            scope::enter(context, bound, in_sequence, &statement).await?;
         }
         // COPY FROM takes its snapshot after the input has arrived.
         if accesses_data(&bound.bound) && !matches!(bound.bound, Bound::CopyFrom(_)) {
-            begin_at_latest(access, in_sequence || locks_and_writes, &statement).await?;
+            begin_at_latest(context, in_sequence || locks_and_writes, &statement).await?;
         }
         let resolved;
         let bound = if bound.has_locking_queries {
             resolved =
-                Box::pin(run_locking_queries(access, bound, &statement, &parameters)).await?;
+                Box::pin(run_locking_queries(context, bound, &statement, &parameters)).await?;
             &resolved
         } else {
             bound
         };
-        if needs_open_write(&bound.bound) && access.transaction.open().is_none() {
-            return Box::pin(in_one_write(access, bound, parameters, &statement)).await;
+        if needs_open_write(&bound.bound) && context.transaction.open().is_none() {
+            return Box::pin(in_one_write(context, bound, parameters, &statement)).await;
         }
         match &bound.bound {
             Bound::Empty => Ok(Execution::Empty),
             Bound::Query(BoundQuery { locking: Some(locking), .. }) => {
-                Box::pin(query_locking(access, locking, bound, &statement, &parameters)).await
+                Box::pin(query_locking(context, locking, bound, &statement, &parameters)).await
             }
             Bound::Query(_) => {
                 self.list_open(bound);
-                query(&mut self.access, bound, statement, parameters).await
+                query(&mut self.context, bound, statement, parameters).await
             }
             Bound::Temporary(TemporaryStatement::Copy(copy)) => {
-let (input, format) = CopyIn::to_temporary(access, copy);
+let (input, format) = CopyIn::to_temporary(context, copy);
 self.copy = Some(input);
 Ok(Execution::CopyIn(format))
 }
-Bound::Temporary(_) => Box::pin(temporary::execute(access, bound, &statement, parameters)).await,
-write if write.temporary_target().is_some() => Box::pin(temporary::execute(access, bound, &statement, parameters)).await,
+Bound::Temporary(_) => Box::pin(temporary::execute(context, bound, &statement, parameters)).await,
+write if write.temporary_target().is_some() => Box::pin(temporary::execute(context, bound, &statement, parameters)).await,
 Bound::Insert(rows) => {
-                let written = insert(access, rows, bound, &statement, parameters).await;
-                recompute_if_stale(access, bound, &statement, written).await
+                let written = insert(context, rows, bound, &statement, parameters).await;
+                recompute_if_stale(context, bound, &statement, written).await
             }
             Bound::Update(_) | Bound::Delete(_) => {
-                let written = update_or_delete(access, bound, &statement, parameters).await;
-                recompute_if_stale(access, bound, &statement, written).await
+                let written = update_or_delete(context, bound, &statement, parameters).await;
+                recompute_if_stale(context, bound, &statement, written).await
             }
-            Bound::With(_) => Box::pin(run_all_parts(access, bound, &parameters, &statement)).await,
+            Bound::With(_) => Box::pin(run_all_parts(context, bound, &parameters, &statement)).await,
             Bound::CopyFrom(copy) => {
-                let (input, format) = copy_from(access, copy)?;
+                let (input, format) = copy_from(context, copy)?;
                 self.copy = Some(input);
                 Ok(Execution::CopyIn(format))
             }
-            Bound::CopyTo(copy) => Box::pin(copy_to(access, copy, bound, statement)).await,
+            Bound::CopyTo(copy) => Box::pin(copy_to(context, copy, bound, statement)).await,
             Bound::Subscribe(_) => Err(SqlError::unsupported("SUBSCRIBE can only be used in COPY")
                 .with_hint("Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.")),
             Bound::Explain(asked) => {
@@ -283,7 +283,7 @@ Bound::Insert(rows) => {
             Bound::DeclareCursor(declare) => {
                 let portals = &mut self.portals;
                 let declared =
-                    declare_cursor(access, portals, declare, bound, statement, parameters);
+                    declare_cursor(context, portals, declare, bound, statement, parameters);
                 let done = Box::pin(declared).await?;
                 self.note_cursor(declare);
                 Ok(done)
@@ -297,11 +297,11 @@ Bound::Insert(rows) => {
                 let (bound, values) = Box::pin(self.named(execute)).await?;
                 Box::pin(self.run(&bound, values, in_sequence)).await
             }
-            Bound::CreateView(create) => Box::pin(create_view(access, create, &statement)).await,
-            Bound::Truncate(tables) => Box::pin(truncate(access, tables, bound, &statement)).await,
-            Bound::Call(called) => Box::pin(call(access, called, &statement, parameters)).await,
+            Bound::CreateView(create) => Box::pin(create_view(context, create, &statement)).await,
+            Bound::Truncate(tables) => Box::pin(truncate(context, tables, bound, &statement)).await,
+            Bound::Call(called) => Box::pin(call(context, called, &statement, parameters)).await,
             Bound::Skipped(skipped) => {
-                access.notices.add_all(&skipped.notices);
+                context.notices.add_all(&skipped.notices);
                 match &skipped.rest {
                     Some(rest) => Box::pin(self.utility(rest, &statement)).await,
                     None => Ok(Execution::Done(skipped.tag.to_owned())),
@@ -313,14 +313,14 @@ Bound::Insert(rows) => {
 
     /// Applies pending `set_config` calls.
     pub(super) fn apply_requested(&mut self) -> Result<()> {
-        let requested = self.access.settings.shared().requested.take();
-        requested.into_iter().try_for_each(|it| set_config(&mut self.access, it))
+        let requested = self.context.settings.shared().requested.take();
+        requested.into_iter().try_for_each(|it| set_config(&mut self.context, it))
     }
 
     /// Sends the statement's notifications, or queues them until the open transaction commits.
     fn notify(&mut self) -> Result<()> {
         self.listening.take_requested()?;
-        if self.access.transaction.open().is_none() {
+        if self.context.transaction.open().is_none() {
             self.listening.commit();
         }
         Ok(())
@@ -330,7 +330,7 @@ Bound::Insert(rows) => {
     /// statement.
     async fn end_statement(&mut self, options: ExecuteOptions) -> Result<()> {
         self.apply_requested()?;
-        if options.ends_transaction && self.copy.is_none() && self.access.in_transaction() {
+        if options.ends_transaction && self.copy.is_none() && self.context.in_transaction() {
             return self.commit_implicit().await;
         }
         Ok(())
@@ -338,23 +338,23 @@ Bound::Insert(rows) => {
 
     /// Completes a write that the statement has stored, if any, before it is acknowledged.
     pub(super) async fn after_write(&mut self) -> Result<()> {
-        if self.access.transaction.open().is_none() {
-            self.access.visibility.end_write(true);
+        if self.context.transaction.open().is_none() {
+            self.context.visibility.end_write(true);
         }
-        let announced = self.access.visibility.announce_time_zones().await;
+        let announced = self.context.visibility.announce_time_zones().await;
         self.report_verdict().await;
         announced
     }
 
     fn statement_failed(&mut self, error: &mut SqlError) {
-        redact_violation(&self.access.names, error);
-        refusal::add_hint(&self.access.database, error);
+        redact_violation(&self.context.names, error);
+        refusal::add_hint(&self.context.database, error);
         if reveals_concurrent_write(error) {
-            self.access.visibility.note_concurrent_write();
+            self.context.visibility.note_concurrent_write();
         }
         self.fail_transaction();
-        if self.access.transaction.is_idle() {
-            self.access.visibility.end_write(false);
+        if self.context.transaction.is_idle() {
+            self.context.visibility.end_write(false);
         }
         self.listening.discard_requested();
     }
@@ -362,26 +362,26 @@ Bound::Insert(rows) => {
     /// Discards the state that a statement left behind when it panicked, and fails its transaction.
     #[cold]
     pub(super) fn recover_from_panic(&mut self, mut error: SqlError) -> SqlError {
-        self.access.parts = StatementParts::default();
-        self.access.measuring = None;
-        self.access.key.running = None;
+        self.context.parts = StatementParts::default();
+        self.context.measuring = None;
+        self.context.key.running = None;
         self.copy = None;
         self.statement_failed(&mut error);
-        if self.access.transaction.open().is_none() {
-            self.access.transaction.unlock_rows();
+        if self.context.transaction.open().is_none() {
+            self.context.transaction.unlock_rows();
         }
-        let transaction = self.access.transaction.open().map(|txn| txn.started);
-        self.entry.end(self.transaction_status(), transaction, self.access.now());
+        let transaction = self.context.transaction.open().map(|txn| txn.started);
+        self.entry.end(self.transaction_status(), transaction, self.context.now());
         error
     }
 
     pub(super) fn fail_transaction(&mut self) {
         // Discard the `set_config` calls of the failed statement.
-        self.access.settings.shared().requested.take();
-        if self.access.transaction.is_idle() {
+        self.context.settings.shared().requested.take();
+        if self.context.transaction.is_idle() {
             self.drop_implicit();
         } else {
-            self.access.transaction.fail();
+            self.context.transaction.fail();
         }
     }
 
@@ -390,22 +390,22 @@ Bound::Insert(rows) => {
         &self,
         prepared: &Prepared<SessionStatement>,
     ) -> Option<Arc<BoundStatement>> {
-        let access = &self.access;
-        let is_autocommit = access.transaction.is_idle() && access.transaction.open().is_none();
-        let has_timeout = access.settings.statement_timeout().is_some();
+        let context = &self.context;
+        let is_autocommit = context.transaction.is_idle() && context.transaction.open().is_none();
+        let has_timeout = context.settings.statement_timeout().is_some();
         if !is_autocommit
             || has_timeout
-            || access.settings.wants_verdict()
-            || access.settings.scenario().is_some()
-            || access.settings.idempotency_key().is_some()
+            || context.settings.wants_verdict()
+            || context.settings.scenario().is_some()
+            || context.settings.idempotency_key().is_some()
             || self.copy.is_some()
-            || !access.database.node().supports_pipelining()
+            || !context.database.node().supports_pipelining()
         {
             return None;
         }
-        let bound = current_form(access, &prepared.statement)?.into_owned();
-        let allowed = check_writable(access, bound.bound.tag()).is_ok()
-            && access.names.check_statement(&bound.privileges).is_ok();
+        let bound = current_form(context, &prepared.statement)?.into_owned();
+        let allowed = check_writable(context, bound.bound.tag()).is_ok()
+            && context.names.check_statement(&bound.privileges).is_ok();
         (allowed && bound.remarks.is_none() && can_pipeline(&bound)).then_some(bound)
     }
 
@@ -414,7 +414,7 @@ Bound::Insert(rows) => {
         prepared: &Prepared<SessionStatement>,
         runs: &mut VecDeque<Vec<Datum>>,
     ) -> Vec<Result<Execution>> {
-        self.access.follow_role();
+        self.context.follow_role();
         let Some(bound) = self.pipelined_form(prepared) else {
             let Some(parameters) = runs.pop_front() else { return Vec::new() };
             let options = ExecuteOptions { row_limit: usize::MAX, ends_transaction: true };
@@ -422,25 +422,25 @@ Bound::Insert(rows) => {
         };
         let (running, entry) = (self.running.begin(None), &self.entry);
         let begin = |now| entry.begin(&prepared.statement.statement, now);
-        let inserting = insert_pipelined(&mut self.access, &bound, runs, &running, begin);
+        let inserting = insert_pipelined(&mut self.context, &bound, runs, &running, begin);
         let mut results = Box::pin(inserting).await;
         for result in &mut results {
             if let Err(error) = result {
-                redact_violation(&self.access.names, error);
-                self.access.visibility.note_concurrent_write();
+                redact_violation(&self.context.names, error);
+                self.context.visibility.note_concurrent_write();
                 self.fail_transaction();
                 self.listening.discard_requested();
             }
             self.entry.end_transaction(result.is_ok());
-            self.entry.end(b'I', None, self.access.now());
+            self.entry.end(b'I', None, self.context.now());
         }
         results
     }
 
     pub(super) async fn end_copy(&mut self, options: ExecuteOptions) -> Result<String> {
-        let earlier_notices = self.access.notices.count();
+        let earlier_notices = self.context.notices.count();
         let mut result = self.carry_out_copy().await;
-        if idempotency::end_statement(&mut self.access, result.is_ok()) {
+        if idempotency::end_statement(&mut self.context, result.is_ok()) {
             result = Box::pin(self.finish_keyed(result)).await;
         }
         if result.is_ok()
@@ -454,10 +454,10 @@ Bound::Insert(rows) => {
             result = Err(error);
         }
         if let Err(error) = &mut result {
-            self.access.notices.discard_if_duplicate(earlier_notices, error);
+            self.context.notices.discard_if_duplicate(earlier_notices, error);
             self.statement_failed(error);
         }
-        idempotency::clear_if_spent(&mut self.access);
+        idempotency::clear_if_spent(&mut self.context);
         result
     }
 
@@ -465,35 +465,35 @@ Bound::Insert(rows) => {
         let none = || error!(PROTOCOL_VIOLATION, "no COPY is in progress");
         let mut copy = self.copy.take().ok_or_else(none)?;
         if let Some(input) = copy.take_temporary()? {
-            let statement = self.running.begin(self.access.settings.statement_timeout());
-            return input.store(&mut self.access, &statement).await;
+            let statement = self.running.begin(self.context.settings.statement_timeout());
+            return input.store(&mut self.context, &statement).await;
         }
-        idempotency::begin_write(&mut self.access)?;
-        let statement = self.running.begin(self.access.settings.statement_timeout());
-        scope::open_scenario(&mut self.access, true, &statement).await?;
-        let copy = complete_copy(&mut self.access, copy, &statement).await?;
-        if copy.has_several_parts() && self.access.transaction.open().is_none() {
+        idempotency::begin_write(&mut self.context)?;
+        let statement = self.running.begin(self.context.settings.statement_timeout());
+        scope::open_scenario(&mut self.context, true, &statement).await?;
+        let copy = complete_copy(&mut self.context, copy, &statement).await?;
+        if copy.has_several_parts() && self.context.transaction.open().is_none() {
             drop(statement);
             return Box::pin(self.copy_in_own_transaction(&copy)).await;
         }
-        finish_copy(&mut self.access, &copy, &statement).await
+        finish_copy(&mut self.context, &copy, &statement).await
     }
 
     /// Stores the sheets of a workbook as one change. It runs again after a conflict, as a COPY of one table does.
     async fn copy_in_own_transaction(&mut self, copy: &CompleteCopy) -> Result<String> {
-        let (earlier_notices, mut attempts) = (self.access.notices.count(), 1..COPY_ATTEMPTS_MAX);
+        let (earlier_notices, mut attempts) = (self.context.notices.count(), 1..COPY_ATTEMPTS_MAX);
         loop {
             self.begin_implicit_transaction();
-            idempotency::begin_write(&mut self.access)?;
-            let statement = self.running.begin(self.access.settings.statement_timeout());
-            let tag = finish_copy(&mut self.access, copy, &statement).await?;
+            idempotency::begin_write(&mut self.context)?;
+            let statement = self.running.begin(self.context.settings.statement_timeout());
+            let tag = finish_copy(&mut self.context, copy, &statement).await?;
             drop(statement);
             match self.commit_implicit().await {
                 Err(error)
                     if error.state == SqlState::SERIALIZATION_FAILURE
                         && attempts.next().is_some() =>
                 {
-                    self.access.notices.discard_since(earlier_notices);
+                    self.context.notices.discard_since(earlier_notices);
                 }
                 committed => return committed.map(|()| tag),
             }
@@ -502,15 +502,15 @@ Bound::Insert(rows) => {
 
     /// Closes portals, releases advisory locks and sends notifications after the implicit transaction has ended.
     pub(super) fn after_sync(&mut self, ended: Result<()>) -> Result<()> {
-        if self.access.transaction.is_idle() {
+        if self.context.transaction.is_idle() {
             self.portals.end_statement();
         }
         if let Err(mut error) = ended {
             self.statement_failed(&mut error);
             return Err(error);
         }
-        if self.access.transaction.open().is_none() && self.access.transaction.is_idle() {
-            self.access.transaction.unlock_advisory();
+        if self.context.transaction.open().is_none() && self.context.transaction.is_idle() {
+            self.context.transaction.unlock_advisory();
         }
         // A statement may have called `pg_notify` while its rows were being streamed.
         self.notify()
@@ -518,14 +518,14 @@ Bound::Insert(rows) => {
 }
 
 /// Fails with 25006 if the statement writes or locks rows in a read-only transaction.
-fn check_may_write(access: &Access, bound: &Bound) -> Result<()> {
+fn check_may_write(context: &StatementContext, bound: &Bound) -> Result<()> {
     if bound.writes() {
-        check_writable(access, bound.tag())?;
+        check_writable(context, bound.tag())?;
     }
     if let Bound::Query(query) | Bound::DeclareCursor(sql::DeclareCursor { query, .. }) = bound
         && let Some(lock) = query.locks
     {
-        check_writable(access, &format!("SELECT {lock}"))?;
+        check_writable(context, &format!("SELECT {lock}"))?;
     }
     Ok(())
 }

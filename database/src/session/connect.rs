@@ -24,7 +24,7 @@ use crate::state::session::running::CancelState;
 use crate::state::session::settings::support::initial_value_warning;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
 use crate::state::session::visibility::Visibility;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::current::Transaction;
 use crate::transaction::follow_defaults;
 use crate::transaction::open::ReportedConflicts;
@@ -98,8 +98,8 @@ impl Backend for Database {
         }
         let start = SessionStart { database: DATABASE_NAME.to_owned(), ..start };
         let mut session = Session::new(self.clone(), start)?;
-        if dump::is_dumping(&session.access.settings.shared()) {
-            warn_of_undumped_data(&mut session.access)?;
+        if dump::is_dumping(&session.context.settings.shared()) {
+            warn_of_undumped_data(&mut session.context)?;
         }
         session.log_connection();
         Ok(session)
@@ -146,7 +146,7 @@ impl Session {
         let wakeup = Arc::default();
         let notifications = Arc::clone(&settings.shared().notifications);
         let listening = SessionChannels::new(&shared.channels, start.pid, &wakeup, &notifications);
-        let mut access = Access {
+        let mut context = StatementContext {
             resources: Arc::new(shared.resources()),
             settings,
             notices,
@@ -158,17 +158,17 @@ impl Session {
             measuring: None,
             stored: None,
             reported_conflicts: ReportedConflicts::default(),
-            key: crate::transaction::access::KeyProgress::default(),
+            key: crate::transaction::context::KeyProgress::default(),
             has_written_seconds: false,
             import_report: None,
             import_traces: None,
             cause: LastCause::default(),
             database,
         };
-        apply_initial_settings(&mut access, &start.settings)?;
+        apply_initial_settings(&mut context, &start.settings)?;
         Ok(Self {
-            portals: Portals::new(Arc::clone(&access.resources.memory_pool)),
-            access,
+            portals: Portals::new(Arc::clone(&context.resources.memory_pool)),
+            context,
             statements: Statements::default(),
             listening,
             entry,
@@ -181,11 +181,11 @@ impl Session {
 }
 
 /// Warns `pg_dump` about current data that no writable table holds. Later in its session, it hides warnings.
-fn warn_of_undumped_data(access: &mut Access) -> Result<()> {
-    if !access.names.objects().allows(access.names.user(), Privilege::Select, "legs") {
+fn warn_of_undumped_data(context: &mut StatementContext) -> Result<()> {
+    if !context.names.objects().allows(context.names.user(), Privilege::Select, "legs") {
         return Ok(());
     }
-    let snapshot = access.database.projections().snapshot();
+    let snapshot = context.database.projections().snapshot();
     let filings =
         "They hold the seats, terminals and code shares, and the next import is merged with them.";
     for (exists, data, detail) in [
@@ -196,7 +196,7 @@ fn warn_of_undumped_data(access: &mut Access) -> Result<()> {
             let warning = error!(WARNING, "a dump does not preserve this database's {data}")
                 .with_detail(detail)
                 .with_hint("Use `rotabase backup` for a complete copy.");
-            access.notices.add(Severity::Warning, warning);
+            context.notices.add(Severity::Warning, warning);
         }
     }
     Ok(())
@@ -204,19 +204,22 @@ fn warn_of_undumped_data(access: &mut Access) -> Result<()> {
 
 /// Checks the identity that a new session's settings select, and puts the settings into effect. Warns about the client's
 /// `options` that have none.
-fn apply_initial_settings(access: &mut Access, options: &[(String, String)]) -> Result<()> {
+fn apply_initial_settings(
+    context: &mut StatementContext,
+    options: &[(String, String)],
+) -> Result<()> {
     for name in ["session_authorization", "role"] {
-        access.names.check_identity(name, access.settings.get(name)?)?;
+        context.names.check_identity(name, context.settings.get(name)?)?;
     }
-    access.show_role();
-    follow_defaults(access);
+    context.show_role();
+    follow_defaults(context);
     for (name, value) in options {
-        if let Some(warning) = initial_value_warning(name, value, &access.settings.shared()) {
-            access.notices.warn_once(warning);
+        if let Some(warning) = initial_value_warning(name, value, &context.settings.shared()) {
+            context.notices.warn_once(warning);
         }
     }
     // The client receives all reported settings at start-up, so these changes need no separate report.
-    access.settings.take_changes();
+    context.settings.take_changes();
     Ok(())
 }
 

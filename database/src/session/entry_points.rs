@@ -32,7 +32,7 @@ impl Session {
     #[inline(never)]
     fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<SessionStatement>>> {
         Box::pin(async move {
-            catch_async_panic(parse_query_string(&self.access, &self.running, text)).await?
+            catch_async_panic(parse_query_string(&self.context, &self.running, text)).await?
         })
     }
 
@@ -95,7 +95,7 @@ impl Session {
             let commit = async {
                 if let Err(error) = self.commit_implicit().await {
                     // The error for a used idempotency key acknowledges the first attempt.
-                    self.access.visibility.announce_time_zones().await?;
+                    self.context.visibility.announce_time_zones().await?;
                     return Err(error);
                 }
                 self.after_write().await
@@ -185,7 +185,7 @@ impl SessionApi for Session {
 
     async fn sync(&mut self) -> Result<()> {
         let mut ended = self.apply_requested();
-        if ended.is_ok() && self.access.in_transaction() {
+        if ended.is_ok() && self.context.in_transaction() {
             ended = self.committing_implicit().await;
         }
         self.after_sync(ended)
@@ -197,7 +197,7 @@ impl SessionApi for Session {
     }
 
     fn transaction_status(&self) -> u8 {
-        match self.access.transaction.status() {
+        match self.context.transaction.status() {
             Status::Idle => b'I',
             Status::Open => b'T',
             Status::Failed => b'E',
@@ -205,17 +205,17 @@ impl SessionApi for Session {
     }
 
     fn transaction_time(&self) -> i64 {
-        self.access.transaction_time()
+        self.context.transaction_time()
     }
 
     fn settings(&self) -> Arc<Settings> {
-        self.access.settings.shared()
+        self.context.settings.shared()
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
-        let mut notices = self.access.notices.take_admitted();
-        if let Some(error) = self.access.settings.take_reverted_scenario()
-            && self.access.settings.message_level().admits(Severity::Warning)
+        let mut notices = self.context.notices.take_admitted();
+        if let Some(error) = self.context.settings.take_reverted_scenario()
+            && self.context.settings.message_level().admits(Severity::Warning)
         {
             notices.push(Notice { severity: Severity::Warning, error });
         }
@@ -223,11 +223,11 @@ impl SessionApi for Session {
     }
 
     fn reported_parameters(&self) -> Vec<(String, String)> {
-        self.access.settings.reportable()
+        self.context.settings.reportable()
     }
 
     fn take_parameter_changes(&mut self) -> Vec<(String, String)> {
-        let changes = self.access.settings.take_changes();
+        let changes = self.context.settings.take_changes();
         if let Some((_, name)) = changes.iter().find(|(setting, _)| setting == "application_name") {
             self.entry.rename(name);
         }
@@ -239,7 +239,7 @@ impl SessionApi for Session {
         if lost > 0 {
             let message =
                 format!("{lost} notifications were dropped because this session's queue was full");
-            self.access.notices.warn(SqlState::WARNING, &message);
+            self.context.notices.warn(SqlState::WARNING, &message);
         }
         notifications
     }
@@ -258,7 +258,7 @@ impl SessionApi for Session {
     }
 
     fn statement_timeout(&self) -> Option<Duration> {
-        self.access.settings.statement_timeout()
+        self.context.settings.statement_timeout()
     }
 
     fn portals(&mut self) -> &mut Portals<SessionStatement> {
@@ -280,7 +280,7 @@ impl SessionApi for Session {
     }
 
     fn statement_log(&self) -> StatementLog {
-        self.access.settings.statement_log()
+        self.context.settings.statement_log()
     }
 
     fn logged_form(&self, prepared: &Prepared<SessionStatement>) -> (Effect, String) {

@@ -18,7 +18,7 @@ use crate::state::session::notices::Notices;
 use crate::statement::bind::plan_part;
 use crate::statement::read::reading;
 use crate::statement::scope;
-use crate::transaction::access::Measuring;
+use crate::transaction::context::Measuring;
 
 impl Session {
     /// Executes EXPLAIN. `bound` is the whole statement, including the EXPLAIN.
@@ -35,8 +35,8 @@ impl Session {
                 self.explain_bound(options, &bound, values, in_sequence).await
             }
             explained => {
-                let planning = self.running.begin(self.access.settings.statement_timeout());
-                let bound = plan_part(&self.access, bound, &planning, explained.clone()).await?;
+                let planning = self.running.begin(self.context.settings.statement_timeout());
+                let bound = plan_part(&self.context, bound, &planning, explained.clone()).await?;
                 planning.carry_time_over();
                 self.explain_bound(options, &bound, parameters, in_sequence).await
             }
@@ -52,50 +52,50 @@ impl Session {
     ) -> Result<Execution> {
         let mut shown = Arc::clone(bound);
         if bound.has_locking_queries {
-            let planning = self.running.begin(self.access.settings.statement_timeout());
+            let planning = self.running.begin(self.context.settings.statement_timeout());
             shown =
-                plan_part(&self.access, bound, &planning, bound.bound.clone().without_locking())
+                plan_part(&self.context, bound, &planning, bound.bound.clone().without_locking())
                     .await?;
             planning.carry_time_over();
         }
         let Some(rows) = &shown.rows else {
             return Err(SqlError::unsupported("this statement has no plan to explain"));
         };
-        scope::check_supported(&self.access, bound)?;
-        self.access.names.check_statement(&bound.privileges)?;
-        let mut options = explain_options(asked, &mut self.access.notices);
+        scope::check_supported(&self.context, bound)?;
+        self.context.names.check_statement(&bound.privileges)?;
+        let mut options = explain_options(asked, &mut self.context.notices);
         options.planning_microseconds = bound.planning_microseconds;
         options.command = command(&bound.bound);
         let locks = bound.has_locking_queries || bound.rows_to_lock.is_some();
         if locks && options.analyze && options.command.is_none() {
             let reason = "EXPLAIN ANALYZE of a query takes no row locks.";
-            self.access.notices.warn_once(no_effect("the locking clause", reason));
+            self.context.notices.warn_once(no_effect("the locking clause", reason));
         }
         let run = match &options.command {
             Some(_) if options.analyze => {
-                let (measuring, started) = (Measuring::default(), self.access.now());
-                self.access.measuring = Some(Arc::clone(&measuring));
+                let (measuring, started) = (Measuring::default(), self.context.now());
+                self.context.measuring = Some(Arc::clone(&measuring));
                 let done = Box::pin(self.run(bound, parameters.clone(), in_sequence)).await;
-                self.access.measuring = None;
+                self.context.measuring = None;
                 done?;
-                let microseconds = self.access.now().saturating_sub(started);
+                let microseconds = self.context.now().saturating_sub(started);
                 measuring.lock().take().map(|measured| (measured, microseconds))
             }
             _ => None,
         };
-        let text = if let Some(((run, mut context), microseconds)) = run {
+        let text = if let Some(((run, mut exec), microseconds)) = run {
             // The change is already made, so the report waits for nothing and ignores a late cancel request.
-            context.eval.cancel = Cancel::default();
-            blocking(move || Ok(run.explain(&context, &options, microseconds))).await?
+            exec.eval.cancel = Cancel::default();
+            blocking(move || Ok(run.explain(&exec, &options, microseconds))).await?
         } else {
-            let statement = self.running.begin(self.access.settings.statement_timeout());
+            let statement = self.running.begin(self.context.settings.statement_timeout());
             if scope::uses_tables(bound) {
                 self.begin_in_scenario(bound);
-                scope::enter(&mut self.access, bound, in_sequence, &statement).await?;
+                scope::enter(&mut self.context, bound, in_sequence, &statement).await?;
             }
-            let context = reading(&mut self.access, &rows.instants, &statement, parameters).await?;
+            let exec = reading(&mut self.context, &rows.instants, &statement, parameters).await?;
             let plan = Arc::clone(&rows.plan);
-            blocking_for(&statement, move || explain(&plan, &context, &options)).await?
+            blocking_for(&statement, move || explain(&plan, &exec, &options)).await?
         };
         let values: Vec<Datum> = text.into_iter().map(Datum::text).collect();
         let batch = Batch { width: 1, rows: values.len(), values };

@@ -16,14 +16,14 @@ use crate::state::session::portals::{Portal, PortalState, RowCursor, cannot_run}
 impl Session {
     /// Executes FETCH.
     pub(crate) async fn fetch_rows(&mut self, fetch: &Fetch) -> Result<Execution> {
-        let timeout = self.access.settings.statement_timeout();
+        let timeout = self.context.settings.statement_timeout();
         let cursor = self.cursor(&fetch.cursor).await?;
         cursor.fetch(&fetch.cursor, fetch.direction, timeout).await.map(Execution::Rows)
     }
 
     /// Executes MOVE.
     pub(crate) async fn skip_rows(&mut self, fetch: &Fetch) -> Result<Execution> {
-        let timeout = self.access.settings.statement_timeout();
+        let timeout = self.context.settings.statement_timeout();
         let cursor = self.cursor(&fetch.cursor).await?;
         let passed = cursor.skip(&fetch.cursor, fetch.direction, timeout).await?;
         Ok(Execution::Done(format!("MOVE {passed}")))
@@ -66,7 +66,7 @@ impl Session {
         Ok(Cursor::new(
             source,
             CursorKind { backward, hold, binary, formats, tag },
-            &self.access.resources.memory_pool,
+            &self.context.resources.memory_pool,
         ))
     }
 }

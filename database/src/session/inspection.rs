@@ -19,39 +19,39 @@ impl Session {
     /// Removes and returns the queued notices, each with the outcome that it reports. `client_min_messages` does not
     /// filter them.
     pub fn take_typed_notices(&mut self) -> Vec<TypedNotice> {
-        let mut notices = self.access.notices.take();
-        let reverted = self.access.settings.take_reverted_scenario();
+        let mut notices = self.context.notices.take();
+        let reverted = self.context.settings.take_reverted_scenario();
         notices.extend(reverted.map(|error| Notice { severity: Severity::Warning, error }.into()));
         notices
     }
 
     /// Takes the cause of an error that the session has just returned, if it has a typed one. A ROLLBACK keeps the cause.
     pub fn take_cause(&mut self, error: &SqlError) -> Option<Cause> {
-        self.access.cause.take(error)
+        self.context.cause.take(error)
     }
 
     /// Returns whether `rotabase.scenario` names a scenario.
     #[doc(hidden)]
     pub fn is_in_scenario(&self) -> bool {
-        self.access.settings.scenario().is_some()
+        self.context.settings.scenario().is_some()
     }
 
     /// Sets whether statements are kept from changing `rotabase.scenario`.
     #[doc(hidden)]
     pub fn pin_scenario(&mut self, is_pinned: bool) {
-        self.access.settings.pin_scenario(is_pinned);
+        self.context.settings.pin_scenario(is_pinned);
     }
 
     /// Omits the warning on entering a scenario with conflicts, for a client that shows them by itself.
     #[doc(hidden)]
     pub fn omit_conflict_warnings(&mut self) {
-        self.access.reported_conflicts.is_silent = true;
+        self.context.reported_conflicts.is_silent = true;
     }
 
     /// Returns the keys of the rows that the open transaction has written.
     #[doc(hidden)]
     pub fn written_rows(&self) -> WrittenRows {
-        match self.access.transaction.open() {
+        match self.context.transaction.open() {
             Some(open) => offload::run_if_large(open.size(), || open.written_rows()),
             None => WrittenRows::default(),
         }
@@ -60,14 +60,14 @@ impl Session {
     /// Returns the entries in conflict that the open transaction replaces in its scenario.
     #[doc(hidden)]
     pub fn replaced_entries(&self) -> Vec<ScenarioEntry> {
-        let transaction = self.access.transaction.open().into_iter();
+        let transaction = self.context.transaction.open().into_iter();
         transaction.flat_map(OpenTransaction::replaced_entries).cloned().collect()
     }
 
     /// Returns the deletions of imported rows that the open transaction replaces in its scenario, given its `changed` rows.
     #[doc(hidden)]
     pub fn replaced_deletions(&self, changed: &[ScenarioEntry]) -> Result<Vec<ScenarioEntry>> {
-        match self.access.transaction.open() {
+        match self.context.transaction.open() {
             Some(open) => offload::run_if_large(open.size(), || open.replaced_deletions(changed)),
             None => Ok(Vec::new()),
         }
@@ -77,9 +77,9 @@ impl Session {
     #[doc(hidden)]
     pub fn warn_as_commit_would(&mut self) {
         if let Some(warning) =
-            self.access.transaction.open().and_then(OpenTransaction::replaced_conflicts)
+            self.context.transaction.open().and_then(OpenTransaction::replaced_conflicts)
         {
-            self.access.notices.add(Severity::Warning, warning);
+            self.context.notices.add(Severity::Warning, warning);
         }
     }
 
@@ -91,15 +91,15 @@ impl Session {
         events_max: usize,
     ) -> BoxFuture<'_, Result<Option<Vec<ScenarioEntry>>>> {
         Box::pin(async move {
-            if self.access.transaction.open().is_some_and(|open| open.events() > events_max) {
+            if self.context.transaction.open().is_some_and(|open| open.events() > events_max) {
                 return Ok(None);
             }
-            let (now, Some(mut txn)) = (self.access.now(), self.access.transaction.lend_open())
+            let (now, Some(mut txn)) = (self.context.now(), self.context.transaction.lend_open())
             else {
                 return Ok(None);
             };
             let (rows, txn) = blocking(move || Ok((txn.changed_rows(now), txn))).await?;
-            self.access.transaction.put_back(txn);
+            self.context.transaction.put_back(txn);
             rows.map(Some)
         })
     }
@@ -110,8 +110,8 @@ impl Session {
         Box::pin(async move {
             // A write of no rows enters the scenario with all checks of a statement.
             self.run_text("DELETE FROM public.legs WHERE false", &[], 0).await?;
-            let statement = self.running.begin(self.access.settings.statement_timeout());
-            replay(&mut self.access, edit, &statement).await
+            let statement = self.running.begin(self.context.settings.statement_timeout());
+            replay(&mut self.context, edit, &statement).await
         })
     }
 
@@ -134,7 +134,7 @@ impl Session {
     }
 
     fn set_inspected(&mut self, side: Option<Side>) {
-        if let Some(open) = self.access.transaction.open_mut() {
+        if let Some(open) = self.context.transaction.open_mut() {
             open.inspected = side;
         }
     }

@@ -41,7 +41,7 @@ impl Session {
             hold: declare.hold,
             binary: declare.binary,
             scroll: declare.scroll == Some(true),
-            created_at: self.access.now(),
+            created_at: self.context.now(),
         };
         let mut open = self.entry.open();
         open.cursors.retain(|cursor| cursor.name != row.name);

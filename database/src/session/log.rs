@@ -60,14 +60,15 @@ impl Session {
             return;
         }
         let text = self.entry.statement();
-        let acting = self.access.names.user();
-        let when = if self.access.settings.in_transaction() { " with its transaction" } else { "" };
+        let acting = self.context.names.user();
+        let when =
+            if self.context.settings.in_transaction() { " with its transaction" } else { "" };
         self.write_log(&format!("role \"{acting}\" changes roles{when}: {text}"), None);
     }
 
     /// Logs the new session if `log_connections` is on.
     pub(crate) fn log_connection(&self) {
-        if !self.access.settings.is_on("log_connections") {
+        if !self.context.settings.is_on("log_connections") {
             return;
         }
         let SessionRow { user, database, application_name, tls, .. } = self.entry.row();
@@ -84,12 +85,12 @@ impl Session {
 
     /// Logs the end of the session if `log_disconnections` is on.
     pub(crate) fn log_disconnection(&self) {
-        if !self.access.settings.is_on("log_disconnections") {
+        if !self.context.settings.is_on("log_disconnections") {
             return;
         }
         let SessionRow { user, database, client_address, client_port, connected_at, .. } =
             self.entry.row();
-        let time = session_time(self.access.now().saturating_sub(connected_at));
+        let time = session_time(self.context.now().saturating_sub(connected_at));
         let host = client_address.unwrap_or_else(|| "[local]".to_owned());
         let port = client_port.map(|port| format!(" port={port}")).unwrap_or_default();
         self.write_log(

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::evaluate;
 use rotabase_queries::plan::{Expr, OutputColumn, is_quick_expression};
-use rotabase_queries::sql::{self, Bound, Execute, Prepare, Statement, Utility};
+use rotabase_queries::sql::{self, Bound, Execute, ParsedStatement, Prepare, Utility};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::client::Session;
@@ -43,11 +43,13 @@ impl Session {
     ) -> Result<Arc<Prepared<SessionStatement>>> {
         let declared: Result<Vec<PgType>> =
             parameter_oids.iter().map(|oid| declared_type(*oid)).collect();
-        let mut template =
-            declared.as_ref().ok().and_then(|declared| find_verbatim(&self.access, text, declared));
+        let mut template = declared
+            .as_ref()
+            .ok()
+            .and_then(|declared| find_verbatim(&self.context, text, declared));
         let mut statements = match &template {
             Some(planned) => vec![planned.template.statement(text)],
-            None => parse(&self.access, &self.running, text).await?,
+            None => parse(&self.context, &self.running, text).await?,
         };
         if statements.len() > 1 {
             bail!(SYNTAX_ERROR, "cannot insert multiple commands into a prepared statement");
@@ -57,27 +59,28 @@ impl Session {
         })?;
         self.check_not_failed(&statement)?;
         let declared = declared?;
-        if needs_current_catalog(&self.access, &statement) {
-            Box::pin(wait_for_catalog(&self.access, &self.running)).await?;
-            template = template.filter(|planned| is_current(&self.access, &planned.bound));
+        if needs_current_catalog(&self.context, &statement) {
+            Box::pin(wait_for_catalog(&self.context, &self.running)).await?;
+            template = template.filter(|planned| is_current(&self.context, &planned.bound));
         }
         if let Some(prepared) = self.prepared_before(text, &declared) {
             return Ok(prepared);
         }
         let statement = Arc::new(statement);
-        let (access, running) = (&self.access, &self.running);
+        let (context, running) = (&self.context, &self.running);
         let mut bound =
-            bind_prepared(access, running, (text, &statement), &declared, template).await;
-        if bound.is_err() && must_confirm_write(access, &statement, bound.as_ref()) {
-            Box::pin(wait_for_catalog(access, running)).await?;
-            bound = bind(access, running, &statement, &declared).await;
+            bind_prepared(context, running, (text, &statement), &declared, template).await;
+        if bound.is_err() && must_confirm_write(context, &statement, bound.as_ref()) {
+            Box::pin(wait_for_catalog(context, running)).await?;
+            bound = bind(context, running, &statement, &declared).await;
         }
         Ok(Arc::new(self.prepared(statement, declared, bound?)))
     }
 
     /// Fails with 25P02 if the transaction has failed, unless the statement ends it.
-    pub(crate) fn check_not_failed(&self, statement: &Statement) -> Result<()> {
-        if self.access.transaction.status() != Status::Failed || statement.ends_failed_transaction()
+    pub(crate) fn check_not_failed(&self, statement: &ParsedStatement) -> Result<()> {
+        if self.context.transaction.status() != Status::Failed
+            || statement.ends_failed_transaction()
         {
             return Ok(());
         }
@@ -99,7 +102,7 @@ impl Session {
             let SessionStatement { statement, bound, declared: before, .. } = &prepared.statement;
             statement.text() == text
                 && before == declared
-                && bound.as_ref().is_some_and(|bound| is_current(&self.access, bound))
+                && bound.as_ref().is_some_and(|bound| is_current(&self.context, bound))
         };
         let mut statements = self.statements.iter().map(|(_, prepared)| prepared);
         statements.find(|prepared| is_same(prepared)).map(Arc::clone)
@@ -107,7 +110,7 @@ impl Session {
 
     fn prepared(
         &self,
-        statement: Arc<Statement>,
+        statement: Arc<ParsedStatement>,
         declared: Vec<PgType>,
         bound: Arc<BoundStatement>,
     ) -> Prepared<SessionStatement> {
@@ -121,7 +124,7 @@ impl Session {
                 bound: Some(bound),
                 declared,
                 again: Mutex::default(),
-                prepared_at: self.access.now(),
+                prepared_at: self.context.now(),
                 from_sql: false,
                 template: None,
             },
@@ -145,7 +148,7 @@ impl Session {
     pub(crate) async fn prepare_named(&mut self, prepare: &Prepare) -> Result<Execution> {
         self.statements.check_free(&prepare.name)?;
         let (statement, declared) = (Arc::clone(&prepare.statement), prepare.types.clone());
-        let bound = bind(&self.access, &self.running, &statement, &declared).await?;
+        let bound = bind(&self.context, &self.running, &statement, &declared).await?;
         let mut prepared = self.prepared(statement, declared, bound);
         prepared.statement.from_sql = true;
         self.statements.insert(&prepare.name, Arc::new(prepared))?;
@@ -159,28 +162,29 @@ impl Session {
     ) -> Result<(Arc<BoundStatement>, Vec<Datum>)> {
         let prepared = Arc::clone(self.statements.get(&execute.name)?);
         let arguments = self.bind_arguments(execute, &prepared.parameters).await?;
-        let statement = self.running.begin(self.access.settings.statement_timeout());
+        let statement = self.running.begin(self.context.settings.statement_timeout());
         // Arguments read no table. The statement itself must take a transaction's first snapshot, after its waits.
-        let snapshot = self.access.database.projections().snapshot();
-        let context = exec_context_on(&self.access, snapshot, &statement, Vec::new());
+        let snapshot = self.context.database.projections().snapshot();
+        let exec = exec_context_on(&self.context, snapshot, &statement, Vec::new());
         let is_quick = arguments.iter().all(is_quick_expression);
         let work =
-            move || arguments.iter().map(|argument| evaluate(argument, &[], &context)).collect();
+            move || arguments.iter().map(|argument| evaluate(argument, &[], &exec)).collect();
         let values: Result<Vec<Datum>> = if is_quick { work() } else { blocking(work).await };
         let values = values.map_err(|error| statement.explain(error))?;
         statement.carry_time_over();
-        let (access, running, named) = (&self.access, &self.running, &prepared.statement);
-        let mut bound = bound_form(access, running, named, &values).await;
-        if must_confirm_write(access, &named.statement, bound.as_deref()) {
-            wait_for_catalog(access, running).await?;
-            bound = bound_form(access, running, named, &values).await;
+        let (context, running, named) = (&self.context, &self.running, &prepared.statement);
+        let mut bound = bound_form(context, running, named, &values).await;
+        if must_confirm_write(context, &named.statement, bound.as_deref()) {
+            wait_for_catalog(context, running).await?;
+            bound = bound_form(context, running, named, &values).await;
         }
         Ok((bound?.into_owned(), values))
     }
 
     /// Binds the arguments of an EXECUTE.
     async fn bind_arguments(&mut self, execute: &Execute, types: &[PgType]) -> Result<Vec<Expr>> {
-        let ((catalog, _), settings) = (self.access.names.catalog(), self.access.settings.shared());
+        let ((catalog, _), settings) =
+            (self.context.names.catalog(), self.context.settings.shared());
         let bound = briefly(|budget| {
             sql::bind_arguments_within(&catalog, &settings, execute, types, budget)
         });
@@ -188,7 +192,7 @@ impl Session {
             return bound;
         }
         let (execute, types) = (execute.clone(), types.to_vec());
-        before_statement(&self.access, &self.running, move |budget| {
+        before_statement(&self.context, &self.running, move |budget| {
             sql::bind_arguments_within(&catalog, &settings, &execute, &types, budget)
         })
         .await

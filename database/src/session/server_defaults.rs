@@ -37,15 +37,15 @@ impl Session {
     #[inline]
     pub(crate) fn follow(&mut self) {
         let has_changed =
-            self.access.database.shared().defaults_revision() != self.followed.revision;
-        if has_changed && self.access.transaction.is_idle() && !self.access.in_transaction() {
+            self.context.database.shared().defaults_revision() != self.followed.revision;
+        if has_changed && self.context.transaction.is_idle() && !self.context.in_transaction() {
             self.take_over();
         }
     }
 
     #[cold]
     fn take_over(&mut self) {
-        let shared = Arc::clone(self.access.database.shared());
+        let shared = Arc::clone(self.context.database.shared());
         let (revision, now) = shared.defaults();
         let before = std::mem::replace(&mut self.followed.defaults, Arc::clone(&now));
         self.followed.revision = revision;
@@ -53,13 +53,13 @@ impl Session {
         let names: BTreeSet<&String> = before.keys().chain(now.keys()).collect();
         for name in names.into_iter().filter(|name| before.get(*name) != now.get(*name)) {
             if !self.followed.own.contains(name) {
-                self.access.settings.follow_default(name, now.get(name).map(String::as_str));
+                self.context.settings.follow_default(name, now.get(name).map(String::as_str));
             }
         }
         for (name, value) in &*shared.running.shown_settings() {
-            self.access.settings.set_fixed(name, value.clone());
+            self.context.settings.set_fixed(name, value.clone());
         }
-        self.access.resources = Arc::new(shared.resources());
-        follow_defaults(&mut self.access);
+        self.context.resources = Arc::new(shared.resources());
+        follow_defaults(&mut self.context);
     }
 }

@@ -54,7 +54,7 @@ impl Session {
             let execution = self.execute(statement, values, options).await?;
             // Without a row limit, only the node's memory bounds the result.
             let memory = (rows_max == usize::MAX)
-                .then(|| PoolShare::new(&self.access.database.shared().memory));
+                .then(|| PoolShare::new(&self.context.database.shared().memory));
             replies.push(self.reply(execution, rows_max, memory).await?);
         }
         Ok(replies)
@@ -68,9 +68,9 @@ impl Session {
             return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, message));
         }
         let settings = SessionApi::settings(self);
-        let context = ReadContext { settings: &settings, now: self.transaction_time() };
+        let read_context = ReadContext { settings: &settings, now: self.transaction_time() };
         let value = |(ty, text): (&PgType, &Option<String>)| match text {
-            Some(text) => text::read(*ty, text, &context),
+            Some(text) => text::read(*ty, text, &read_context),
             None => Ok(Datum::Null),
         };
         types.iter().zip(parameters).map(value).collect()
@@ -105,7 +105,7 @@ impl Session {
 
     /// Returns how the last `COPY schedule` has read its file, whether it succeeded or failed.
     pub fn take_import_report(&mut self) -> Option<rotabase_sheets::Report> {
-        self.access.import_report.take()
+        self.context.import_report.take()
     }
 
     /// Starts a `COPY … TO STDOUT` and returns its output stream.

@@ -21,25 +21,25 @@ use crate::transaction::store::store_transaction;
 impl Session {
     /// Executes BEGIN or START TRANSACTION.
     pub(crate) fn begin(&mut self, modes: TransactionModes) -> Result<()> {
-        if !self.access.transaction.is_idle() {
+        if !self.context.transaction.is_idle() {
             let message = "there is already a transaction in progress";
-            self.access.notices.warn(SqlState::ACTIVE_SQL_TRANSACTION, message);
-        } else if !self.access.transaction.make_explicit() {
-            self.open_transaction(default_modes(&self.access), false);
+            self.context.notices.warn(SqlState::ACTIVE_SQL_TRANSACTION, message);
+        } else if !self.context.transaction.make_explicit() {
+            self.open_transaction(default_modes(&self.context), false);
         }
-        set_modes(&mut self.access, modes)
+        set_modes(&mut self.context, modes)
     }
 
     fn open_transaction(&mut self, modes: Modes, implicit: bool) {
-        self.access.settings.enter_transaction();
+        self.context.settings.enter_transaction();
         self.portals.begin_transaction();
-        let memory = &self.access.resources.memory_pool;
-        let txn = OpenTransaction::new(self.access.now(), modes, implicit, memory);
-        self.access.transaction.begin(txn);
+        let memory = &self.context.resources.memory_pool;
+        let txn = OpenTransaction::new(self.context.now(), modes, implicit, memory);
+        self.context.transaction.begin(txn);
     }
 
     pub(super) fn begin_implicit_transaction(&mut self) {
-        self.open_transaction(default_modes(&self.access), true);
+        self.open_transaction(default_modes(&self.context), true);
     }
 
     /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
@@ -48,44 +48,44 @@ impl Session {
     /// An [`OpenTransaction`] is created only for a statement that accesses data. A preceding SET therefore does not prevent a
     /// single write from being submitted directly.
     pub(crate) fn begin_implicit(&mut self, bound: &Bound, in_sequence: bool) {
-        if self.access.transaction.open().is_some() {
+        if self.context.transaction.open().is_some() {
             return;
         }
         let is_transaction = in_sequence
             || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
-            || self.access.names.are_changed()
-            || self.access.settings.is_serializable();
+            || self.context.names.are_changed()
+            || self.context.settings.is_serializable();
         if is_transaction && needs_open_transaction(bound) || in_sequence && sets_mode(bound) {
             self.begin_implicit_transaction();
         } else if in_sequence && sets_something(bound) {
-            self.access.settings.enter_transaction();
+            self.context.settings.enter_transaction();
         }
     }
 
     /// Starts an implicit transaction for a statement that uses tables in a scenario, unless one is open.
     pub(crate) fn begin_in_scenario(&mut self, bound: &BoundStatement) {
-        let access = &self.access;
-        if access.names.in_scenario && access.transaction.open().is_none() && uses_tables(bound) {
+        let context = &self.context;
+        if context.names.in_scenario && context.transaction.open().is_none() && uses_tables(bound) {
             self.begin_implicit_transaction();
         }
     }
 
     /// Commits the implicit transaction, if there is one.
     pub(crate) async fn commit_implicit(&mut self) -> Result<()> {
-        if !self.access.transaction.is_idle() || !self.access.in_transaction() {
+        if !self.context.transaction.is_idle() || !self.context.in_transaction() {
             return Ok(());
         }
-        if self.access.settings.has_local_idempotency_key() {
-            warn_if_unused(&mut self.access);
+        if self.context.settings.has_local_idempotency_key() {
+            warn_if_unused(&mut self.context);
         }
-        let statement = self.running.begin(self.access.settings.statement_timeout());
+        let statement = self.running.begin(self.context.settings.statement_timeout());
         Box::pin(self.commit_open(&statement)).await
     }
 
     /// Rolls back the implicit transaction, if there is one.
     pub(crate) fn drop_implicit(&mut self) {
-        if self.access.transaction.is_idle() && self.access.in_transaction() {
-            self.access.transaction.discard();
+        if self.context.transaction.is_idle() && self.context.in_transaction() {
+            self.context.transaction.discard();
             self.transaction_ended(false);
         }
     }
@@ -94,14 +94,14 @@ impl Session {
     pub(crate) async fn commit(
         &mut self,
         chain: bool,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<Execution> {
-        match self.access.transaction.status() {
+        match self.context.transaction.status() {
             Status::Idle if chain => return Err(no_transaction_error("COMMIT AND CHAIN")),
             Status::Idle => {
                 let message = "there is no transaction in progress";
-                self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
-                if self.access.in_transaction() {
+                self.context.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
+                if self.context.in_transaction() {
                     self.commit_open(statement).await?;
                 }
             }
@@ -110,7 +110,7 @@ impl Session {
                 return Ok(Execution::Done("ROLLBACK".to_owned()));
             }
             Status::Open => {
-                let modes = self.access.transaction.open().map(|txn| txn.modes);
+                let modes = self.context.transaction.open().map(|txn| txn.modes);
                 self.commit_open(statement).await?;
                 self.chain(modes.filter(|_| chain));
             }
@@ -119,11 +119,11 @@ impl Session {
     }
 
     /// Commits the open transaction. The transaction ends even if the commit fails.
-    async fn commit_open(&mut self, statement: &running::Statement) -> Result<()> {
-        let txn = self.access.transaction.end();
+    async fn commit_open(&mut self, statement: &running::StatementGuard) -> Result<()> {
+        let txn = self.context.transaction.end();
         // Include the notifications of the transaction's last statement.
         let result = match self.listening.take_requested() {
-            Ok(()) => store_transaction(&mut self.access, txn, statement).await,
+            Ok(()) => store_transaction(&mut self.context, txn, statement).await,
             Err(error) => Err(error),
         };
         self.transaction_ended(result.is_ok());
@@ -132,15 +132,15 @@ impl Session {
 
     /// Commits or rolls back the session's transactional state and releases its locks.
     fn transaction_ended(&mut self, committed: bool) {
-        self.access.forget_definitions();
-        self.access.end_temporary_changes(committed);
-        self.access.settings.leave_transaction(committed);
-        self.access.visibility.end_write(committed);
-        self.access.key.transaction_writes = false;
-        clear_if_spent(&mut self.access);
+        self.context.forget_definitions();
+        self.context.end_temporary_changes(committed);
+        self.context.settings.leave_transaction(committed);
+        self.context.visibility.end_write(committed);
+        self.context.key.transaction_writes = false;
+        clear_if_spent(&mut self.context);
         self.portals.end_transaction(committed);
-        self.access.transaction.unlock_rows();
-        self.access.transaction.unlock_advisory();
+        self.context.transaction.unlock_rows();
+        self.context.transaction.unlock_advisory();
         self.entry.end_transaction(committed);
         if committed {
             self.listening.commit();
@@ -151,18 +151,18 @@ impl Session {
 
     /// Executes ROLLBACK or ABORT.
     pub(crate) fn roll_back(&mut self, chain: bool) -> Result<()> {
-        if self.access.transaction.is_idle() {
+        if self.context.transaction.is_idle() {
             if chain {
                 return Err(no_transaction_error("ROLLBACK AND CHAIN"));
             }
             let message = "there is no transaction in progress";
-            self.access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
+            self.context.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, message);
             self.drop_implicit();
             return Ok(());
         }
-        let txn = self.access.transaction.open();
+        let txn = self.context.transaction.open();
         let modes = txn.map(|txn| Modes { read_only: txn.stays_read_only(), ..txn.modes });
-        self.access.transaction.discard();
+        self.context.transaction.discard();
         self.transaction_ended(false);
         self.chain(modes.filter(|_| chain));
         Ok(())
@@ -172,22 +172,22 @@ impl Session {
     fn chain(&mut self, modes: Option<Modes>) {
         if let Some(modes) = modes {
             self.open_transaction(modes, false);
-            show_modes(&mut self.access);
+            show_modes(&mut self.context);
         }
     }
 
     fn explicit_transaction(&mut self, command: &str) -> Result<&mut OpenTransaction> {
-        let txn = self.access.transaction.open_mut().filter(|txn| !txn.implicit);
+        let txn = self.context.transaction.open_mut().filter(|txn| !txn.implicit);
         txn.ok_or_else(|| no_transaction_error(command))
     }
 
     /// Executes SAVEPOINT.
     pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
         let before = SavepointState {
-            settings: self.access.settings.save(),
-            temporary: self.access.temporary.current().clone(),
+            settings: self.context.settings.save(),
+            temporary: self.context.temporary.current().clone(),
             cursors: self.portals.opened(),
-            definitions: self.access.names.changes(),
+            definitions: self.context.names.changes(),
         };
         self.explicit_transaction("SAVEPOINT")?.savepoint(name.to_owned(), before)?;
         self.listening.savepoint(name.to_owned());
@@ -197,7 +197,7 @@ impl Session {
     /// Executes RELEASE SAVEPOINT.
     pub(crate) fn release(&mut self, name: &str) -> Result<()> {
         if self.explicit_transaction("RELEASE SAVEPOINT")?.release(name) {
-            show_modes(&mut self.access);
+            show_modes(&mut self.context);
             return Ok(());
         }
         Err(no_savepoint(name))
@@ -207,15 +207,15 @@ impl Session {
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Result<()> {
         let txn = self.explicit_transaction("ROLLBACK TO SAVEPOINT")?;
         let before = txn.roll_back_to(name).ok_or_else(|| no_savepoint(name))?;
-        if let Some(system) = self.access.names.undo_since(before.definitions)? {
-            self.access.settings.show_objects(system);
+        if let Some(system) = self.context.names.undo_since(before.definitions)? {
+            self.context.settings.show_objects(system);
         }
-        self.access.settings.restore(&before.settings);
-        show_modes(&mut self.access);
+        self.context.settings.restore(&before.settings);
+        show_modes(&mut self.context);
         self.portals.close_since(before.cursors);
-        self.access.restore_temporary(before.temporary);
+        self.context.restore_temporary(before.temporary);
         self.listening.roll_back_to(name);
-        self.access.transaction.recover();
+        self.context.transaction.recover();
         Ok(())
     }
 }

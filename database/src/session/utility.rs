@@ -14,7 +14,7 @@ use crate::state::session::running;
 use crate::state::session::temporary::TemporarySchema;
 use crate::statement::ignored::{warn_about_maintenance, warn_outside_transaction};
 use crate::statement::utility::{define, settings};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::explain_failure;
 use crate::transaction::{check_deferred, follow_defaults, set_characteristics, set_transaction};
 
@@ -23,9 +23,9 @@ impl Session {
     pub(crate) async fn utility(
         &mut self,
         utility: &Utility,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<Execution> {
-        let access = &mut self.access;
+        let context = &mut self.context;
         match utility {
             Utility::Begin(modes, _) => self.begin(*modes)?,
             Utility::Commit { chain } => return self.commit(*chain, statement).await,
@@ -33,28 +33,28 @@ impl Session {
             Utility::Savepoint(name) => self.savepoint(name)?,
             Utility::Release(name) => self.release(name)?,
             Utility::RollbackTo(name) => self.roll_back_to(name)?,
-            Utility::SetTransaction(modes) => set_transaction(access, *modes)?,
-            Utility::SetSessionCharacteristics(modes) => set_characteristics(access, *modes)?,
-            Utility::Set(set) => settings::set(access, set)?,
-            Utility::Reset(name) => settings::change(access, name, None, false)?,
+            Utility::SetTransaction(modes) => set_transaction(context, *modes)?,
+            Utility::SetSessionCharacteristics(modes) => set_characteristics(context, *modes)?,
+            Utility::Set(set) => settings::set(context, set)?,
+            Utility::Reset(name) => settings::change(context, name, None, false)?,
             Utility::ResetAll => {
-                access.settings.reset_all()?;
-                follow_defaults(access);
+                context.settings.reset_all()?;
+                follow_defaults(context);
             }
             Utility::Show(name) if name.eq_ignore_ascii_case(INSTANT_BARRIER) => {
-                return settings::show_instant_barrier(access, statement).await;
+                return settings::show_instant_barrier(context, statement).await;
             }
             Utility::Show(name) if name.eq_ignore_ascii_case(BACKED_UP) => {
-                return settings::note_backup(access);
+                return settings::note_backup(context);
             }
             Utility::Show(name) if name.eq_ignore_ascii_case(BARRIER) => {
-                return settings::show_barrier(access, statement).await;
+                return settings::show_barrier(context, statement).await;
             }
             Utility::Show(name) if name.eq_ignore_ascii_case(CATALOG_BARRIER) => {
-                return settings::show_catalog_barrier(access, statement).await;
+                return settings::show_catalog_barrier(context, statement).await;
             }
-            Utility::Show(name) => return settings::show(access, name),
-            Utility::ShowAll => return settings::show_all(access),
+            Utility::Show(name) => return settings::show(context, name),
+            Utility::ShowAll => return settings::show_all(context),
             Utility::Discard(what) => self.discard(*what)?,
             Utility::Fetch(fetch) => return self.fetch_rows(fetch).await,
             Utility::Move(fetch) => return self.skip_rows(fetch).await,
@@ -73,19 +73,19 @@ impl Session {
                 // The violations channel reveals the rows of the view with the same name, so it requires the same
                 // privilege.
                 if channel == VIOLATIONS_CHANNEL {
-                    access.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
+                    context.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
                 }
                 self.listening.listen(channel)?;
             }
             Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
-            Utility::Notify { channel, payload } => notify(access, channel, payload)?,
+            Utility::Notify { channel, payload } => notify(context, channel, payload)?,
             Utility::SetConstraints { all, deferred } => {
-                set_constraints(access, *all, *deferred, statement).await?;
+                set_constraints(context, *all, *deferred, statement).await?;
             }
-            Utility::LockTable => warn_outside_transaction(access, utility.tag()),
-            Utility::Nothing(command) => warn_about_maintenance(access, command),
+            Utility::LockTable => warn_outside_transaction(context, utility.tag()),
+            Utility::Nothing(command) => warn_about_maintenance(context, command),
             _ => {
-                Box::pin(define(access, utility, statement)).await?;
+                Box::pin(define(context, utility, statement)).await?;
                 self.log_definition(utility);
             }
         }
@@ -94,44 +94,48 @@ impl Session {
 
     fn discard(&mut self, what: Discard) -> Result<()> {
         if what == Discard::Temp {
-            self.access.change_temporary(|schema| *schema = TemporarySchema::default());
+            self.context.change_temporary(|schema| *schema = TemporarySchema::default());
         }
         if what != Discard::All {
             return Ok(());
         }
-        if !self.access.transaction.is_idle() || self.access.in_transaction() {
+        if !self.context.transaction.is_idle() || self.context.in_transaction() {
             bail!(ACTIVE_SQL_TRANSACTION, "DISCARD ALL cannot run inside a transaction block");
         }
         self.portals.clear();
         self.statements.clear();
-        self.access.restore_temporary(TemporarySchema::default());
+        self.context.restore_temporary(TemporarySchema::default());
         self.listening.unlisten(None)?;
-        self.access.transaction.unlock_all_advisory();
-        self.access.settings.reset("session_authorization")?;
-        self.access.settings.reset_all()?;
-        follow_defaults(&mut self.access);
+        self.context.transaction.unlock_all_advisory();
+        self.context.settings.reset("session_authorization")?;
+        self.context.settings.reset_all()?;
+        follow_defaults(&mut self.context);
         Ok(())
     }
 }
 
 /// Executes SET CONSTRAINTS. `ALL` means the deferrable constraints, which only a write node has.
 async fn set_constraints(
-    access: &mut Access,
+    context: &mut StatementContext,
     all: bool,
     deferred: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    warn_outside_transaction(access, "SET CONSTRAINTS");
-    if deferred && !all && !access.database.is_write_node() {
+    warn_outside_transaction(context, "SET CONSTRAINTS");
+    if deferred && !all && !context.database.is_write_node() {
         let reason = "Every constraint is checked at the end of each statement.";
-        access.notices.warn_once(no_effect("deferring a constraint", reason));
+        context.notices.warn_once(no_effect("deferring a constraint", reason));
     }
-    if !deferred && let Err(error) = check_deferred(access, statement).await {
-        return Err(explain_failure(access, error, statement).await);
+    if !deferred && let Err(error) = check_deferred(context, statement).await {
+        return Err(explain_failure(context, error, statement).await);
     }
     Ok(())
 }
 
-fn notify(access: &Access, channel: &str, payload: &str) -> Result<()> {
-    access.settings.shared().notifications.request(channel, payload, || access.names.is_superuser())
+fn notify(context: &StatementContext, channel: &str, payload: &str) -> Result<()> {
+    context
+        .settings
+        .shared()
+        .notifications
+        .request(channel, payload, || context.names.is_superuser())
 }

@@ -13,7 +13,7 @@ use crate::state::blocking::{blocking_for, permit};
 use crate::state::node::Consistency;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Severity;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum number of violations listed in the notice.
 const NAMED_MAX: usize = 10;
@@ -22,19 +22,20 @@ impl Session {
     /// Queues the verdict notice for the last stored change, if `rotabase.verdict` is on. The change is already
     /// committed, so a failure here only raises a warning.
     pub(crate) async fn report_verdict(&mut self) {
-        let Some(change) = self.access.take_stored() else { return };
+        let Some(change) = self.context.take_stored() else { return };
         if let Err(error) = Box::pin(verdict(self, change)).await {
             let message = format!("could not determine the change's effect on violations: {error}");
-            self.access.notices.warn(SqlState::WARNING, &message);
+            self.context.notices.warn(SqlState::WARNING, &message);
         }
     }
 }
 
 async fn verdict(session: &mut Session, (change, timestamp): (Uuid, Timestamp)) -> Result<()> {
     // The notice contains rows of `violations_of_change`, so it requires the same privilege.
-    session.access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
-    let statement = session.running.begin(session.access.settings.statement_timeout());
-    let Access { visibility, database, notices, settings, resources, .. } = &mut session.access;
+    session.context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    let statement = session.running.begin(session.context.settings.statement_timeout());
+    let StatementContext { visibility, database, notices, settings, resources, .. } =
+        &mut session.context;
     let mut needed = visibility.written().clone();
     if database.node().shards() > 1 && settings.consistency() != Consistency::Eventual {
         // Earlier changes in other shards belong to the state before this change, and may still be in flight.

@@ -26,7 +26,7 @@ pub(crate) async fn blocking<T: Send + 'static>(
 
 /// Like [`blocking`], for a part of a running statement. A cancellation is reported with its reason.
 pub(crate) async fn blocking_for<T: Send + 'static>(
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     work: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<T> {
     blocking(statement.watched(work)).await.map_err(|error| statement.explain(error))
@@ -35,7 +35,7 @@ pub(crate) async fn blocking_for<T: Send + 'static>(
 /// Waits for a permit to run a query. The wait can be cancelled.
 pub(crate) async fn permit(
     permits: &Arc<Semaphore>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<OwnedSemaphorePermit> {
     let permit = statement.wait(Arc::clone(permits).acquire_owned()).await?;
     permit.map_err(|_| error!(ADMIN_SHUTDOWN, "the server is shutting down"))

@@ -11,17 +11,17 @@ use crate::state::session::running;
 use crate::statement::procedures::Filings;
 use crate::statement::read::wait_until_latest;
 use crate::statement::ssim_merge::with_offsets;
-use crate::transaction::{Access, newest_snapshot};
+use crate::transaction::{StatementContext, newest_snapshot};
 
 /// Checks the current schedule, which was loaded from `files`.
 pub(crate) async fn check_schedule(
-    access: &mut Access,
+    context: &mut StatementContext,
     files: Vec<(String, Vec<ImportTrace>)>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<ScheduleReport> {
-    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
-    wait_until_latest(access, statement).await?;
-    let (snapshot, cancel) = (newest_snapshot(access)?, statement.cancel());
+    context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    wait_until_latest(context, statement).await?;
+    let (snapshot, cancel) = (newest_snapshot(context)?, statement.cancel());
     let work = move || {
         let filings = Filings::read_all(&snapshot, &cancel)?;
         let run = |zones: UtcOffsets<'_>| {

@@ -6,19 +6,19 @@ use rotabase_queries::types::Datum;
 
 use crate::state::session::settings::SCENARIO;
 use crate::state::session::settings::support::applies_within_statement;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::modes::scenario_changed_by_write;
 
 /// Reports the binder's remarks before a statement runs. Fails with 25001 if a write selects another scenario.
 #[cold]
 pub(crate) fn report_remarks(
-    access: &mut Access,
+    context: &mut StatementContext,
     remarks: &Remarks,
     bound: &Bound,
     parameters: &[Datum],
 ) -> Result<()> {
     for warning in &remarks.warnings {
-        access.notices.warn_once(warning.clone());
+        context.notices.warn_once(warning.clone());
     }
     for call in &remarks.setting_calls {
         let [Some(name), value] = call.arguments(parameters) else { continue };
@@ -27,7 +27,7 @@ pub(crate) fn report_remarks(
         let is_for_later = value.is_none() && !bound.writes();
         if is_for_later
             || applies_within_statement(&name)
-            || access.settings.get(&name).ok() == value
+            || context.settings.get(&name).ok() == value
         {
             continue;
         }
@@ -37,21 +37,21 @@ pub(crate) fn report_remarks(
         let warning = error!(WARNING, "set_config of \"{name}\" has no effect on this statement")
             .with_detail("A statement uses the value that the setting has when it starts.")
             .with_hint("Change the setting in an earlier statement.");
-        access.notices.warn_once(warning);
+        context.notices.warn_once(warning);
     }
     Ok(())
 }
 
 /// Warns about VACUUM, ANALYZE or CHECKPOINT.
-pub(crate) fn warn_about_maintenance(access: &mut Access, command: &str) {
+pub(crate) fn warn_about_maintenance(context: &mut StatementContext, command: &str) {
     let reason = "Each node flushes, compacts and samples its data automatically.";
-    access.notices.warn_once(no_effect(command, reason));
+    context.notices.warn_once(no_effect(command, reason));
 }
 
 /// Warns if `command`, whose effect ends with the transaction, runs outside one.
-pub(crate) fn warn_outside_transaction(access: &mut Access, command: &str) {
-    if !access.in_transaction() {
+pub(crate) fn warn_outside_transaction(context: &mut StatementContext, command: &str) {
+    if !context.in_transaction() {
         let message = format!("{command} can only be used in transaction blocks");
-        access.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, &message);
+        context.notices.warn(SqlState::NO_ACTIVE_SQL_TRANSACTION, &message);
     }
 }

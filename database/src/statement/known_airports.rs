@@ -41,11 +41,11 @@ impl Relation for KnownAirportsRelation {
     fn scan(
         &self,
         _: &ExecContext,
-        access: &AccessPath,
+        access_path: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let mut airports = known_airports::all();
-        if let AccessPath::Index { prefix, .. } = access
+        if let AccessPath::Index { prefix, .. } = access_path
             && let [Datum::Text(code)] = prefix.as_slice()
         {
             let found = airports.binary_search_by(|it| it.code.as_str().cmp(code));

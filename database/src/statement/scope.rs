@@ -18,7 +18,7 @@ use crate::state::session::api::Severity;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::write_node::refusal::refusal;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::{OpenTransaction, Scope};
 use crate::transaction::row_locks::{lock_rows, read_newest};
 
@@ -46,9 +46,9 @@ fn lists_scenarios(bound: &BoundStatement) -> bool {
 }
 
 /// Fails with 0A000 if scenarios do not support the statement under the session's settings.
-pub(crate) fn check_supported(access: &Access, bound: &BoundStatement) -> Result<()> {
-    if access.settings.scenario().is_none() {
-        if access.settings.as_of().is_some() && lists_scenarios(bound) {
+pub(crate) fn check_supported(context: &StatementContext, bound: &BoundStatement) -> Result<()> {
+    if context.settings.scenario().is_none() {
+        if context.settings.as_of().is_some() && lists_scenarios(bound) {
             return Err(SqlError::unsupported("scenarios cannot be read as of a point in time")
                 .with_hint("Run RESET rotabase.as_of first."));
         }
@@ -57,11 +57,11 @@ pub(crate) fn check_supported(access: &Access, bound: &BoundStatement) -> Result
     if !uses_tables(bound) {
         return Ok(());
     }
-    if access.database.is_write_node() {
+    if context.database.is_write_node() {
         return Err(refusal("Only full nodes can apply a scenario."));
     }
     let what = match &bound.bound {
-        _ if access.settings.as_of().is_some() => "rotabase.as_of",
+        _ if context.settings.as_of().is_some() => "rotabase.as_of",
         _ if bound.has_locking_queries => "a locking clause",
         Bound::Query(BoundQuery { locks: Some(_), .. })
         | Bound::DeclareCursor(DeclareCursor {
@@ -83,12 +83,12 @@ pub(crate) fn check_supported(access: &Access, bound: &BoundStatement) -> Result
 /// Prepares the open transaction for a statement that [uses tables](uses_tables). `continues` is whether more
 /// statements of an implicit transaction follow.
 pub(crate) async fn enter(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
     continues: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let (wanted, Some(txn)) = (access.settings.scenario(), access.transaction.open_mut()) else {
+    let (wanted, Some(txn)) = (context.settings.scenario(), context.transaction.open_mut()) else {
         return Ok(());
     };
     match (txn.scope(), wanted) {
@@ -101,80 +101,83 @@ pub(crate) async fn enter(
         (None, Some(_)) => {}
     }
     let writes = bound.bound.writes();
-    access.names.check_privilege(Privilege::Select, PUBLIC, "scenarios")?;
+    context.names.check_privilege(Privilege::Select, PUBLIC, "scenarios")?;
     if writes {
-        access.names.check_privilege(Privilege::Update, PUBLIC, "scenarios")?;
+        context.names.check_privilege(Privilege::Update, PUBLIC, "scenarios")?;
     }
     if let Bound::CopyFrom(_) = bound.bound {
         // The client may take long to send its input, and must not block the scenario meanwhile.
         return Ok(());
     }
-    let is_unbound = access.transaction.open().is_some_and(|txn| txn.scope().is_none());
-    if is_unbound && !writes && may_write_later(access, continues) {
-        require_latest(access, statement).await?;
+    let is_unbound = context.transaction.open().is_some_and(|txn| txn.scope().is_none());
+    if is_unbound && !writes && may_write_later(context, continues) {
+        require_latest(context, statement).await?;
     }
-    Box::pin(open_scenario(access, writes, statement)).await?;
+    Box::pin(open_scenario(context, writes, statement)).await?;
     if lists_scenarios(bound) {
-        Box::pin(list_own_entries(access, statement)).await?;
+        Box::pin(list_own_entries(context, statement)).await?;
     }
     Ok(())
 }
 
 /// Gives the open transaction the base of the session's scenario, unless the session is in the plan or it has one.
 pub(crate) async fn open_scenario(
-    access: &mut Access,
+    context: &mut StatementContext,
     writes: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let unbound = access.transaction.open().filter(|txn| txn.scope().is_none());
-    let (Some(name), Some(txn)) = (access.settings.scenario().map(str::to_owned), unbound) else {
+    let unbound = context.transaction.open().filter(|txn| txn.scope().is_none());
+    let (Some(name), Some(txn)) = (context.settings.scenario().map(str::to_owned), unbound) else {
         return Ok(());
     };
     let (id, is_implicit) = (ScenarioId::of(&name), txn.implicit);
-    access.database.projections().note_reader();
+    context.database.projections().note_reader();
     if writes {
-        wait_for_time_zones_if_eventual(access, statement).await?;
+        wait_for_time_zones_if_eventual(context, statement).await?;
     }
     if writes && is_implicit {
         let lock = RowLock { row: (AggregateId::Scenario(id), 0), shared: false };
-        lock_rows(access, vec![lock], true, statement).await?;
+        lock_rows(context, vec![lock], true, statement).await?;
         // A COMMIT may have reserved the scenario before the lock was taken. After a failed wait, this one fails instead.
         let _ = statement
-            .wait(access.database.node().wait_for_writers(vec![AggregateId::Scenario(id)]))
+            .wait(context.database.node().wait_for_writers(vec![AggregateId::Scenario(id)]))
             .await?;
-        read_newest(access, statement).await?;
-    } else if writes || access.database.projections().snapshot().scenario(id)?.is_none() {
+        read_newest(context, statement).await?;
+    } else if writes || context.database.projections().snapshot().scenario(id)?.is_none() {
         // Another node may just have created or changed the scenario.
-        require_latest(access, statement).await?;
-        access.visibility.wait_until_current(statement).await?;
+        require_latest(context, statement).await?;
+        context.visibility.wait_until_current(statement).await?;
     }
-    access.visibility.wait_until_visible(&access.settings, statement).await?;
-    let base = match statement.wait(access.database.shared().scenarios.look_up(&name)).await?? {
+    context.visibility.wait_until_visible(&context.settings, statement).await?;
+    let base = match statement.wait(context.database.shared().scenarios.look_up(&name)).await?? {
         Lookup::Current(view) => view,
         Lookup::Outdated(update) => {
-            let limits = access.limits(statement);
+            let limits = context.limits(statement);
             blocking_for(statement, move || update.run(&limits)).await?
         }
     };
-    if let Some(warning) = access.reported_conflicts.warning(&base) {
-        access.notices.add(Severity::Warning, warning);
+    if let Some(warning) = context.reported_conflicts.warning(&base) {
+        context.notices.add(Severity::Warning, warning);
     }
-    if let Some(txn) = access.transaction.open_mut() {
+    if let Some(txn) = context.transaction.open_mut() {
         txn.enter_scenario(base);
     }
     Ok(())
 }
 
-async fn list_own_entries(access: &mut Access, statement: &running::Statement) -> Result<()> {
-    if !access.transaction.open().is_some_and(OpenTransaction::has_written) {
+async fn list_own_entries(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if !context.transaction.open().is_some_and(OpenTransaction::has_written) {
         return Ok(());
     }
-    let (now, Some(mut txn)) = (access.now(), access.transaction.lend_open()) else {
+    let (now, Some(mut txn)) = (context.now(), context.transaction.lend_open()) else {
         return Ok(());
     };
-    let limits = access.limits(statement);
+    let limits = context.limits(statement);
     let (listed, txn) = blocking(move || Ok((txn.list_own_entries(now, &limits), txn))).await?;
-    access.transaction.put_back(txn);
+    context.transaction.put_back(txn);
     listed.map_err(|error| statement.explain(error))
 }
 

@@ -9,7 +9,7 @@ use rotabase_raft::Request;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::References;
 use crate::transaction::row_locks::read_newest;
 
@@ -18,15 +18,15 @@ use crate::transaction::row_locks::read_newest;
 ///
 /// The write has reserved those rotations, so no assignment can be added after this function has read them.
 pub(crate) async fn missing_cascade(
-    access: &mut Access,
+    context: &mut StatementContext,
     references: &References,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Vec<Request<Schedule>>> {
     if !references.removes_rotations() {
         return Ok(Vec::new());
     }
-    Box::pin(read_newest(access, statement)).await?;
-    cascade(references, &access.database.shared().projections.snapshot())
+    Box::pin(read_newest(context, statement)).await?;
+    cascade(references, &context.database.shared().projections.snapshot())
 }
 
 fn cascade(references: &References, snapshot: &Snapshot) -> Result<Vec<Request<Schedule>>> {
@@ -36,8 +36,8 @@ fn cascade(references: &References, snapshot: &Snapshot) -> Result<Vec<Request<S
 
 /// Removes the assignments that one part of a statement has added to a rotation that a later part has deleted. The statement's
 /// events begin at `first`. COMMIT checks for concurrent assignments.
-pub(crate) fn cascade_in_transaction(access: &mut Access, first: usize) -> Result<()> {
-    let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
+pub(crate) fn cascade_in_transaction(context: &mut StatementContext, first: usize) -> Result<()> {
+    let Some(txn) = context.transaction.open_mut() else { return Ok(()) };
     let requests = cascade(&txn.references_since(first), &Snapshot::empty())?;
     if requests.is_empty() {
         return Ok(());

@@ -41,7 +41,7 @@ use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::{CommitRequest, OpenTransaction, PendingEvent, command_of};
 use crate::transaction::unique_keys;
 
@@ -92,46 +92,46 @@ impl CommitFailure {
 
 /// Stores a transaction's writes, unless they conflict with concurrent transactions.
 pub(crate) async fn commit_transaction(
-    access: &mut Access,
+    context: &mut StatementContext,
     txn: OpenTransaction,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     if !txn.deferred().is_empty() {
-        return Box::pin(super::deferred::commit(access, txn, statement)).await;
+        return Box::pin(super::deferred::commit(context, txn, statement)).await;
     }
     if let Some(found) = txn.lost_update {
-        return Err(describe(found, &access.database.projections().snapshot()));
+        return Err(describe(found, &context.database.projections().snapshot()));
     }
     let in_scenario = txn.in_scenario();
     let finished = if in_scenario && txn.has_written() {
-        let (now, limits) = (access.now(), access.limits(statement));
+        let (now, limits) = (context.now(), context.limits(statement));
         let finishing = blocking(move || txn.finish_scenario(now, &limits)).await;
         let (finished, warnings) = finishing.map_err(|error| statement.explain(error))?;
         for warning in warnings {
-            access.notices.add(Severity::Warning, warning);
+            context.notices.add(Severity::Warning, warning);
         }
         finished
     } else {
-        txn.finish(access.settings.validates_reads())
+        txn.finish(context.settings.validates_reads())
     };
     let Some(mut finished) = finished else { return Ok(()) };
-    finished.adds_rotations &= access.cluster_supports_planning();
-    super::text_limits::check_metadata(&finished.metadata(access))?;
+    finished.adds_rotations &= context.cluster_supports_planning();
+    super::text_limits::check_metadata(&finished.metadata(context))?;
     let finished = Arc::new(finished);
-    match store_finished(access, &finished, statement).await {
+    match store_finished(context, &finished, statement).await {
         Ok(outcome) => {
-            note_stored(access, &outcome);
-            if in_scenario && access.take_stored().is_some() {
+            note_stored(context, &outcome);
+            if in_scenario && context.take_stored().is_some() {
                 let message =
                     "rotabase.verdict does not report the effects of a change in a scenario";
-                access.notices.warn(SqlState::WARNING, message);
+                context.notices.warn(SqlState::WARNING, message);
             }
             Ok(())
         }
         Err(error) => {
             if error.state == SqlState::SERIALIZATION_FAILURE {
-                see_conflicting_writes(access, statement).await;
-                new_leg_ids::report_taken(access, &finished, statement).await?;
+                see_conflicting_writes(context, statement).await;
+                new_leg_ids::report_taken(context, &finished, statement).await?;
             }
             Err(error)
         }
@@ -139,16 +139,19 @@ pub(crate) async fn commit_transaction(
 }
 
 /// Makes the session's later statements see the conflicting write. A retry on the old snapshot would only fail again.
-async fn see_conflicting_writes(access: &mut Access, statement: &running::Statement) {
-    if let Ok(Ok(newest)) = statement.wait(access.database.read_barrier()).await {
-        access.visibility.note_seen(&newest);
+async fn see_conflicting_writes(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) {
+    if let Ok(Ok(newest)) = statement.wait(context.database.read_barrier()).await {
+        context.visibility.note_seen(&newest);
     }
 }
 
 async fn store_finished(
-    access: &mut Access,
+    context: &mut StatementContext,
     finished: &Arc<CommitRequest>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Outcome> {
     let length = finished.length();
     offload::rest_if_large(length).await;
@@ -160,20 +163,20 @@ async fn store_finished(
     loop {
         assert!(checked <= CHECKS_MAX, "the attempts on the checked path are bounded");
         let stored = if checked == 0 {
-            store_at_known_versions(access, finished, has_locked, &mut moves, statement).await
+            store_at_known_versions(context, finished, has_locked, &mut moves, statement).await
         } else {
-            store_checked(access, finished, &mut moves, statement).await
+            store_checked(context, finished, &mut moves, statement).await
         };
         match stored {
             Ok(outcome) => return Ok(outcome),
             Err(CommitFailure::Changed(_)) if checked < CHECKS_MAX => checked += 1,
             Err(CommitFailure::Busy(_)) if checked < CHECKS_MAX => {
                 checked += usize::from(std::mem::replace(&mut has_locked, true));
-                lock_rows(access, finished.changed_rows(), true, statement).await?;
+                lock_rows(context, finished.changed_rows(), true, statement).await?;
             }
             Err(CommitFailure::Refused(_)) if checked == 0 => checked = 1,
             Err(CommitFailure::Moved(_))
-                if statement.wait(moves.wait(access.database.node())).await? => {}
+                if statement.wait(moves.wait(context.database.node())).await? => {}
             Err(unstored) => return Err(unstored.into_error()),
         }
     }
@@ -183,13 +186,13 @@ async fn store_finished(
 /// waits in a shard's queue only if the transaction already holds the locks of its rows (`has_locked`), so that it
 /// never waits there for a row lock.
 async fn store_at_known_versions(
-    access: &Access,
+    context: &StatementContext,
     finished: &Arc<CommitRequest>,
     has_locked: bool,
     moves: &mut RetryBudget,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Outcome, CommitFailure> {
-    let node = access.database.node();
+    let node = context.database.node();
     let shard_of = |id: &AggregateId| node.shard_of(id);
     let requests = finished.requests_at_known_versions(&shard_of)?;
     debug_assert!(!finished.needs_check(), "versions cover all reads of the fast path");
@@ -197,34 +200,35 @@ async fn store_at_known_versions(
         requests.is_sorted_by_key(|request| shard_of(&request.id)),
         "the requests are in shard order"
     );
-    let locks_keys_locally = node.is_sole_voter() && access.settings.idempotency_key().is_none();
+    let locks_keys_locally = node.is_sole_voter() && context.settings.idempotency_key().is_none();
     let is_one_step = requests.len() <= STEP_REQUESTS_MAX
-        && access.transaction.stored_as().is_none()
+        && context.transaction.stored_as().is_none()
         && same_shard(&requests, &shard_of)
-        && (locks_keys_locally || !finished.has_unique_keys(access));
+        && (locks_keys_locally || !finished.has_unique_keys(context));
     if is_one_step {
         // The transaction fits in one log entry of one shard, which decides and stores it in one step.
         statement.check()?;
         let timeouts = running::write_timeouts(statement.timeout());
-        let (requests, metadata) = ((requests, finished.leg_ids), finished.metadata(access));
+        let (requests, metadata) = ((requests, finished.leg_ids), finished.metadata(context));
         let stored =
-            unique_keys::execute(&access.database, requests, metadata, timeouts, !has_locked).await;
+            unique_keys::execute(&context.database, requests, metadata, timeouts, !has_locked)
+                .await;
         return stored.map_err(|error| unstored(error, moves, statement));
     }
-    let mut write = node.begin(finished.metadata(access));
+    let mut write = node.begin(finished.metadata(context));
     decide(&mut write, requests, moves, statement).await?;
-    store(access, finished, write, moves, statement).await
+    store(context, finished, write, moves, statement).await
 }
 
 /// The checked path: stores a transaction unless it conflicts with the current state, even if versions differ.
 async fn store_checked(
-    access: &Access,
+    context: &StatementContext,
     finished: &Arc<CommitRequest>,
     moves: &mut RetryBudget,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Outcome, CommitFailure> {
-    let node = access.database.node();
-    let mut write = node.begin(finished.metadata(access));
+    let node = context.database.node();
+    let mut write = node.begin(finished.metadata(context));
     let held = finished.held(node.shards(), &|id| node.shard_of(id));
     debug_assert!(
         finished.indexes().all(|index| held.contains(&(finished.id_at(index), None))),
@@ -232,8 +236,8 @@ async fn store_checked(
     );
     let after = statement.wait(write.hold(&held)).await?;
     let after = after.map_err(|error| unstored(error, moves, statement))?;
-    access.visibility.wait_for(&after, statement).await?;
-    let newest = access.database.shared().projections.snapshot();
+    context.visibility.wait_for(&after, statement).await?;
+    let newest = context.database.shared().projections.snapshot();
     let (checked, seen, cancel) = (Arc::clone(finished), newest.clone(), statement.cancel());
     let validated = blocking(move || checked.validate(&seen, &cancel)).await;
     validated.map_err(|error| statement.explain(error))?;
@@ -251,14 +255,14 @@ async fn store_checked(
         let requests = finished.commands(indexes, |id| Ok(newest.version(id)?))?;
         decide(&mut write, requests, moves, statement).await?;
     }
-    store(access, finished, write, moves, statement).await
+    store(context, finished, write, moves, statement).await
 }
 
 async fn decide(
     write: &mut Write<Schedule>,
     requests: Vec<Request<Schedule>>,
     moves: &mut RetryBudget,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<(), CommitFailure> {
     let count = requests.len();
     let decided = statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
@@ -268,14 +272,14 @@ async fn decide(
 }
 
 async fn store(
-    access: &Access,
+    context: &StatementContext,
     finished: &CommitRequest,
     mut write: Write<Schedule>,
     moves: &mut RetryBudget,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Outcome, CommitFailure> {
     moves.record_progress();
-    if let Some(check) = pending_check(access) {
+    if let Some(check) = pending_check(context) {
         match decide(&mut write, vec![check], moves, statement).await {
             Err(CommitFailure::Changed(error)) => {
                 let detail =
@@ -285,8 +289,9 @@ async fn store(
             decided => decided?,
         }
     }
-    if finished.has_unique_keys(access) {
-        let checked = Box::pin(new_leg_ids::check(access, finished, &mut write, statement)).await?;
+    if finished.has_unique_keys(context) {
+        let checked =
+            Box::pin(new_leg_ids::check(context, finished, &mut write, statement)).await?;
         checked.map_err(|error| unstored(error, moves, statement))?;
     }
     statement.check()?;
@@ -296,14 +301,14 @@ async fn store(
 }
 
 /// Returns the request that fails the commit if its change of roles and views has been discarded.
-pub(super) fn pending_check(access: &Access) -> Option<Request<Schedule>> {
-    commit_check(&access.database, access.transaction.stored_as()?)
+pub(super) fn pending_check(context: &StatementContext) -> Option<Request<Schedule>> {
+    commit_check(&context.database, context.transaction.stored_as()?)
 }
 
 fn unstored(
     error: WriteError<Schedule>,
     moves: &RetryBudget,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> CommitFailure {
     if moves.explain(&error) && !matches!(error, WriteError::Conflict) {
         assert!(
@@ -362,15 +367,15 @@ impl CommitRequest {
     }
 
     /// Returns the metadata for the transaction's events, including the changes that it undoes.
-    fn metadata(&self, access: &Access) -> Metadata {
-        let metadata = access.metadata();
+    fn metadata(&self, context: &StatementContext) -> Metadata {
+        let metadata = context.metadata();
         let note = metadata.note.or_else(|| self.merge_note());
         Metadata { undoes: self.undone.clone().into(), note, ..metadata }
     }
 
     /// Returns whether the commit must lock an idempotency key or leg ids.
-    fn has_unique_keys(&self, access: &Access) -> bool {
-        self.leg_ids.needs_check() || access.settings.idempotency_key().is_some()
+    fn has_unique_keys(&self, context: &StatementContext) -> bool {
+        self.leg_ids.needs_check() || context.settings.idempotency_key().is_some()
     }
 
     /// Returns the number of requests, including the version checks of its reads.

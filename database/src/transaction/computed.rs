@@ -23,7 +23,7 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::{OpenTransaction, References};
 
 /// The result of computing a change.
@@ -77,15 +77,15 @@ impl ComputedChange {
     /// Computes the commands and stores them, or adds them to the open transaction. Then queues the notices.
     pub(crate) async fn store(
         self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
-        let stored = match access.transaction.open().map(OpenTransaction::events) {
-            Some(events) => self.add_to_transaction(events, access, statement).await,
-            None => in_one_write(access, statement, self).await,
+        let stored = match context.transaction.open().map(OpenTransaction::events) {
+            Some(events) => self.add_to_transaction(events, context, statement).await,
+            None => in_one_write(context, statement, self).await,
         };
         for notice in stored.map_err(|error| statement.explain(error.into_sql_error(statement)))? {
-            access.notices.push(notice);
+            context.notices.push(notice);
         }
         Ok(())
     }
@@ -94,11 +94,11 @@ impl ComputedChange {
     async fn add_to_transaction(
         &self,
         events: usize,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<Vec<TypedNotice>, SubmitError> {
-        let snapshot = newest_snapshot(access)?;
-        let (mut requests, notices) = self.requests(snapshot, access, statement).await?;
+        let snapshot = newest_snapshot(context)?;
+        let (mut requests, notices) = self.requests(snapshot, context, statement).await?;
         if requests.is_empty() {
             return Ok(notices);
         }
@@ -108,11 +108,11 @@ impl ComputedChange {
         }
         for piece in self.pieces(requests) {
             statement.cancel().check()?;
-            submit(access, piece, statement)
+            submit(context, piece, statement)
                 .await
-                .map_err(|error| self.name_table(error, access))?;
+                .map_err(|error| self.name_table(error, context))?;
         }
-        if let Some(txn) = access.transaction.open_mut() {
+        if let Some(txn) = context.transaction.open_mut() {
             txn.note_undone(events, &self.undoes);
         }
         Ok(notices)
@@ -123,12 +123,12 @@ impl ComputedChange {
     async fn requests(
         &self,
         snapshot: Snapshot,
-        access: &Access,
-        statement: &running::Statement,
+        context: &StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<(Vec<Request<Schedule>>, Vec<TypedNotice>)> {
-        let (compute, limits) = (Arc::clone(&self.compute), access.limits(statement));
-        let reads = access.transaction.open().and_then(OpenTransaction::reads);
-        let (mut effects, is_restored) = (access.names.effects(), self.origin == Origin::Restored);
+        let (compute, limits) = (Arc::clone(&self.compute), context.limits(statement));
+        let reads = context.transaction.open().and_then(OpenTransaction::reads);
+        let (mut effects, is_restored) = (context.names.effects(), self.origin == Origin::Restored);
         let computed = blocking_for(statement, move || {
             let Computation { commands, depends_on, notices } = compute(&snapshot, &limits)?;
             let mut requests = Vec::with_capacity(depends_on.len() + commands.len());
@@ -175,12 +175,12 @@ impl ComputedChange {
     }
 
     /// Converts the refusal of a plan into an error about its table.
-    fn name_table(&self, error: SubmitError, access: &Access) -> SubmitError {
+    fn name_table(&self, error: SubmitError, context: &StatementContext) -> SubmitError {
         match (&error, self.origin) {
             (
                 SubmitError::Write(WriteError::Refused { refusal, .. }),
                 Origin::Planned { table },
-            ) => access.cause.refused_row(refusal, table).into(),
+            ) => context.cause.refused_row(refusal, table).into(),
             _ => error,
         }
     }
@@ -204,32 +204,32 @@ impl Attempt for ComputedChange {
 
     async fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> AttemptResult<Self::Done> {
-        let basis = newest_snapshot(access).map_err(failed)?;
+        let basis = newest_snapshot(context).map_err(failed)?;
         let (requests, notices) =
-            self.requests(basis.clone(), access, statement).await.map_err(failed)?;
+            self.requests(basis.clone(), context, statement).await.map_err(failed)?;
         let subjects: Vec<_> = requests.iter().map(Request::subject).collect();
         let commands = requests.iter().filter_map(|it| Some((it.id, it.command.as_ref()?)));
         let references = References::of_commands(commands);
         for (number, piece) in self.pieces(requests).enumerate() {
-            let Err(error) = submit(access, piece, statement).await else { continue };
+            let Err(error) = submit(context, piece, statement).await else { continue };
             let SubmitError::Write(WriteError::Refused { request, .. }) = &error else {
                 return Err(classify(error, || subjects));
             };
             let refusing = &subjects[number * PIECE_REQUESTS_MAX.get() + request];
             let is_stale = self.origin == Origin::Restored
-                || has_changed(access, refusing, &basis, statement).await.map_err(failed)?;
+                || has_changed(context, refusing, &basis, statement).await.map_err(failed)?;
             return Err(if is_stale {
                 AttemptError::Late(subjects)
             } else {
-                failed(self.name_table(error, access))
+                failed(self.name_table(error, context))
             });
         }
         // If a rotation that is being removed was concurrently assigned to an airplane, recompute. The next computation
         // reports the conflict.
-        let cascade = missing_cascade(access, &references, statement).await.map_err(failed)?;
+        let cascade = missing_cascade(context, &references, statement).await.map_err(failed)?;
         if cascade.is_empty() { Ok(notices) } else { Err(AttemptError::Late(subjects)) }
     }
 }

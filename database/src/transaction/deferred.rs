@@ -15,41 +15,41 @@ use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::assignments::table_of_last;
 use crate::transaction::open::OpenTransaction;
 
 /// Decides and stores the deferred commands of a transaction, either all or none.
 pub(super) async fn commit(
-    access: &mut Access,
+    context: &mut StatementContext,
     txn: OpenTransaction,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let node = access.database.node();
+    let node = context.database.node();
     let mut requests = txn.deferred().to_vec();
     if let (true, Some(first)) = (txn.is_serializable(), requests.first()) {
         // The sentinel orders this commit with the SERIALIZABLE commits that check predicates.
         let id = serial_aggregate(node.shard_of(&first.id), &|id| node.shard_of(id));
         requests.push(Request { id, expected_version: None, command: None });
     }
-    requests.extend(super::commit::pending_check(access));
-    let stored = dispatch(access, Commands { requests, ..Commands::default() }, statement).await;
+    requests.extend(super::commit::pending_check(context));
+    let stored = dispatch(context, Commands { requests, ..Commands::default() }, statement).await;
     stored.map(drop).map_err(|error| client_error(error, txn.deferred(), statement))
 }
 
 /// Returns the versions that the transaction's last `count` commands would produce now, for RETURNING. The shards decide
 /// the commands of the affected aggregates in a write that is never committed.
 pub(crate) async fn preview_versions(
-    access: &Access,
+    context: &StatementContext,
     count: usize,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Decided> {
-    let deferred = access.transaction.open().map_or(&[][..], OpenTransaction::deferred);
+    let deferred = context.transaction.open().map_or(&[][..], OpenTransaction::deferred);
     offload::rest_if_large(deferred.len()).await;
     let affected: BTreeSet<_> = deferred.iter().rev().take(count).map(|it| it.id).collect();
     let requests: Vec<_> =
         deferred.iter().filter(|it| affected.contains(&it.id)).cloned().collect();
-    let (node, mut retries) = (access.database.node(), RetryBudget::default());
+    let (node, mut retries) = (context.database.node(), RetryBudget::default());
     let earlier = requests.len().saturating_sub(count);
     while !requests.is_empty() {
         let mut write = node.begin(Metadata::default());
@@ -69,15 +69,18 @@ pub(crate) async fn preview_versions(
 }
 
 /// Fails if the shards would refuse one of the transaction's deferred commands now. A full node defers none.
-pub(crate) async fn check_deferred(access: &Access, statement: &running::Statement) -> Result<()> {
-    preview_versions(access, usize::MAX, statement).await.map(drop)
+pub(crate) async fn check_deferred(
+    context: &StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    preview_versions(context, usize::MAX, statement).await.map(drop)
 }
 
 /// Converts a failure into the error that the refused INSERT would have had outside a transaction.
 fn client_error(
     error: SubmitError,
     requests: &[Request<Schedule>],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> SqlError {
     match error {
         SubmitError::Write(WriteError::Refused { request, refusal }) => {

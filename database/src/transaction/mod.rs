@@ -1,11 +1,11 @@
 //! Layer 4: the write path. Every statement hands its commands to [`submit()`], and COMMIT stores those of a transaction
 //! ([`store`]), whose uncommitted state is in [`open`]. Only this layer sends commands to the shards.
 
-pub(crate) mod access;
 pub(crate) mod assignments;
 pub(crate) mod cascade;
 mod commit;
 pub(crate) mod computed;
+pub(crate) mod context;
 pub(crate) mod current;
 mod deferred;
 pub(crate) mod idempotency;
@@ -24,7 +24,7 @@ mod text_limits;
 mod time_zone_names;
 pub(crate) mod unique_keys;
 
-pub(crate) use access::Access;
+pub(crate) use context::StatementContext;
 pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,

@@ -5,15 +5,15 @@ use rotabase_queries::sql::{Isolation, TransactionModes};
 
 use crate::state::session::settings::normalised;
 use crate::state::session::settings::support::ignored_setting;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::Modes;
 
 /// Returns the session's default modes for a new transaction.
-pub(crate) fn default_modes(access: &Access) -> Modes {
+pub(crate) fn default_modes(context: &StatementContext) -> Modes {
     let isolation =
-        isolation_named(access.settings.get("default_transaction_isolation").unwrap_or_default());
-    let is_on = |name: &str| access.settings.get(name) == Ok("on");
-    let on_replica = access.database.replica().is_some();
+        isolation_named(context.settings.get("default_transaction_isolation").unwrap_or_default());
+    let is_on = |name: &str| context.settings.get(name) == Ok("on");
+    let on_replica = context.database.replica().is_some();
     Modes {
         isolation,
         read_only: on_replica || is_on("default_transaction_read_only"),
@@ -22,21 +22,24 @@ pub(crate) fn default_modes(access: &Access) -> Modes {
 }
 
 /// Executes SET TRANSACTION.
-pub(crate) fn set_transaction(access: &mut Access, modes: TransactionModes) -> Result<()> {
-    if access.transaction.open().is_none() {
-        access.notices.warn(
+pub(crate) fn set_transaction(
+    context: &mut StatementContext,
+    modes: TransactionModes,
+) -> Result<()> {
+    if context.transaction.open().is_none() {
+        context.notices.warn(
             SqlState::NO_ACTIVE_SQL_TRANSACTION,
             "SET TRANSACTION can only be used in transaction blocks",
         );
         return Ok(());
     }
-    set_modes(access, modes)
+    set_modes(context, modes)
 }
 
 /// Changes the modes of the open transaction, if there is one.
-pub(crate) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<()> {
-    check_modes(access, modes)?;
-    let Some(txn) = access.transaction.open_mut() else { return Ok(()) };
+pub(crate) fn set_modes(context: &mut StatementContext, modes: TransactionModes) -> Result<()> {
+    check_modes(context, modes)?;
+    let Some(txn) = context.transaction.open_mut() else { return Ok(()) };
     let too_late = |what: &str| Err(error!(ACTIVE_SQL_TRANSACTION, "{what} before any query"));
     if let Some(isolation) = modes.isolation {
         if txn.queried && isolation != txn.modes.isolation {
@@ -62,13 +65,13 @@ pub(crate) fn set_modes(access: &mut Access, modes: TransactionModes) -> Result<
         }
         txn.modes.deferrable = deferrable;
     }
-    show_modes(access);
+    show_modes(context);
     Ok(())
 }
 
 /// Rejects read-write and SERIALIZABLE modes on a read replica, as a PostgreSQL standby does.
-fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
-    if access.database.replica().is_none() {
+fn check_modes(context: &StatementContext, modes: TransactionModes) -> Result<()> {
+    if context.database.replica().is_none() {
         return Ok(());
     }
     if modes.read_only == Some(false) {
@@ -84,20 +87,23 @@ fn check_modes(access: &Access, modes: TransactionModes) -> Result<()> {
 }
 
 /// Copies the open transaction's modes into the `transaction_*` settings.
-pub(crate) fn show_modes(access: &mut Access) {
-    let Some(modes) = access.transaction.open().map(|txn| txn.modes) else { return };
+pub(crate) fn show_modes(context: &mut StatementContext) {
+    let Some(modes) = context.transaction.open().map(|txn| txn.modes) else { return };
     let on = |is_on| if is_on { "on" } else { "off" };
     for (name, value) in [
         ("transaction_isolation", isolation_name(modes.isolation)),
         ("transaction_read_only", on(modes.read_only)),
         ("transaction_deferrable", on(modes.deferrable)),
     ] {
-        access.settings.set_fixed(name, value.to_owned());
+        context.settings.set_fixed(name, value.to_owned());
     }
 }
 
 /// Executes SET SESSION CHARACTERISTICS.
-pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) -> Result<()> {
+pub(crate) fn set_characteristics(
+    context: &mut StatementContext,
+    modes: TransactionModes,
+) -> Result<()> {
     let on = |is_on| if is_on { "on" } else { "off" };
     let values = [
         ("default_transaction_isolation", modes.isolation.map(isolation_name)),
@@ -106,32 +112,36 @@ pub(crate) fn set_characteristics(access: &mut Access, modes: TransactionModes) 
     ];
     for (name, value) in values {
         if let Some(value) = value {
-            access.settings.set_for_session(name, value)?;
+            context.settings.set_for_session(name, value)?;
         }
     }
-    follow_defaults(access);
+    follow_defaults(context);
     Ok(())
 }
 
 /// Applies the current role and, outside a transaction, resets the `transaction_*` settings to the session's defaults.
-pub(crate) fn follow_defaults(access: &mut Access) {
-    access.follow_role();
-    if access.transaction.open().is_some() {
+pub(crate) fn follow_defaults(context: &mut StatementContext) {
+    context.follow_role();
+    if context.transaction.open().is_some() {
         return;
     }
     for name in ["transaction_isolation", "transaction_read_only", "transaction_deferrable"] {
-        let default = access.settings.get(&format!("default_{name}")).unwrap_or_default();
-        let always = name == "transaction_read_only" && access.database.replica().is_some();
+        let default = context.settings.get(&format!("default_{name}")).unwrap_or_default();
+        let always = name == "transaction_read_only" && context.database.replica().is_some();
         let default = if always { "on".to_owned() } else { default.to_owned() };
-        access.settings.set_fixed(name, default);
+        context.settings.set_fixed(name, default);
     }
 }
 
 /// Treats a change of a `transaction_*` setting as SET TRANSACTION. `None` selects the session's default.
-pub(crate) fn set_mode(access: &mut Access, name: &str, given: Option<&str>) -> Result<()> {
+pub(crate) fn set_mode(
+    context: &mut StatementContext,
+    name: &str,
+    given: Option<&str>,
+) -> Result<()> {
     let value = match given {
-        Some(value) => normalised(name, value, &access.settings.shared())?,
-        None => access.settings.get(&format!("default_{name}"))?.to_owned(),
+        Some(value) => normalised(name, value, &context.settings.shared())?,
+        None => context.settings.get(&format!("default_{name}"))?.to_owned(),
     };
     let mut modes = TransactionModes::default();
     match name {
@@ -139,28 +149,28 @@ pub(crate) fn set_mode(access: &mut Access, name: &str, given: Option<&str>) -> 
         "transaction_read_only" => modes.read_only = Some(value == "on"),
         _ => modes.deferrable = Some(value == "on"),
     }
-    let reason = match set_modes(access, modes) {
+    let reason = match set_modes(context, modes) {
         Err(error) if given.is_some() && modes.deferrable.is_none() => return Err(error),
         // Existing scripts rely on RESET and `transaction_deferrable` to succeed at any time.
         Err(_) => "The transaction can no longer change this mode.",
         Ok(()) => "The mode ends with the transaction, and no statement follows in it.",
     };
-    if access.settings.get(name)? != value {
+    if context.settings.get(name)? != value {
         let hint = format!("Specify the mode in BEGIN, or set default_{name}.");
-        access.notices.warn_once(ignored_setting(name, &value, reason).with_hint(hint));
+        context.notices.warn_once(ignored_setting(name, &value, reason).with_hint(hint));
     }
     Ok(())
 }
 
 /// Fails with 25006 in a read-only transaction, on a read replica, or while `rotabase.as_of` is set.
-pub(crate) fn check_writable(access: &Access, command: &str) -> Result<()> {
-    check_present(access, command)?;
-    if let Some(replica) = access.database.replica() {
+pub(crate) fn check_writable(context: &StatementContext, command: &str) -> Result<()> {
+    check_present(context, command)?;
+    if let Some(replica) = context.database.replica() {
         return Err(replica.refusal(command));
     }
-    let read_only = match access.transaction.open() {
+    let read_only = match context.transaction.open() {
         Some(txn) => txn.modes.read_only,
-        None => access.settings.is_read_only(),
+        None => context.settings.is_read_only(),
     };
     if read_only {
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
@@ -187,8 +197,8 @@ fn isolation_name(isolation: Isolation) -> &'static str {
 }
 
 /// Fails with 25006 if `rotabase.as_of` is set.
-fn check_present(access: &Access, command: &str) -> Result<()> {
-    if access.settings.as_of().is_none() {
+fn check_present(context: &StatementContext, command: &str) -> Result<()> {
+    if context.settings.as_of().is_none() {
         return Ok(());
     }
     Err(error!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} while rotabase.as_of is set")

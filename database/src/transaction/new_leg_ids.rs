@@ -11,21 +11,21 @@ use crate::state::node::leg_ids;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::CommitRequest;
 use crate::transaction::unique_keys;
 
 /// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts. The outer error ends the
 /// transaction. The inner one is handled like any other failure of the write.
 pub(super) async fn check(
-    access: &Access,
+    context: &StatementContext,
     finished: &CommitRequest,
     write: &mut Write<Schedule>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<std::result::Result<(), WriteError<Schedule>>> {
     let changes =
         if finished.leg_ids.needs_check() { changes_of(finished) } else { LegIdChanges::default() };
-    let checked = unique_keys::check(write, &access.database, changes);
+    let checked = unique_keys::check(write, &context.database, changes);
     match statement.wait(checked).await? {
         Err(error) if leg_ids::is_taken(&error) && finished.leg_ids == LegIdSource::Client => {
             Err(sqlstate::write_error(error))
@@ -41,15 +41,15 @@ pub(super) async fn check(
 /// As in PostgreSQL, a transaction that has searched for rows keeps its serialization failure, because its retry might
 /// not insert the id.
 pub(super) async fn report_taken(
-    access: &mut Access,
+    context: &mut StatementContext,
     finished: &CommitRequest,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     if finished.leg_ids != LegIdSource::Client || finished.reads.has_ranges() {
         return Ok(());
     }
-    access.visibility.wait_until_current(statement).await?;
-    let (changes, snapshot) = (changes_of(finished), access.database.projections().snapshot());
+    context.visibility.wait_until_current(statement).await?;
+    let (changes, snapshot) = (changes_of(finished), context.database.projections().snapshot());
     let taken = blocking(move || match changes.into_new_ids() {
         Ok(ids) => Ok(ids.first_taken(&snapshot)?),
         Err(repeated) => Ok(Some(repeated)),

@@ -24,7 +24,7 @@ use crate::state::node::{COMMAND_DEADLINE, leg_ids};
 use crate::state::session::parts::OpenWrite;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::assignments::check_assignments;
 use crate::transaction::open::References;
 use crate::transaction::unique_keys;
@@ -72,24 +72,24 @@ pub(crate) trait Attempt: Send + Sync {
     /// Computes the statement's commands and [submits](super::submit) them.
     fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> impl Future<Output = AttemptResult<Self::Done>> + Send;
 }
 
 /// Runs a statement until all its commands are committed as one write. The session must not be in a transaction.
 pub(crate) async fn in_one_write<A: Attempt>(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
     attempt: A,
 ) -> Result<A::Done, SubmitError> {
-    let (node, moves) = (access.database.node().clone(), RetryBudget::default());
-    let mut runner = Runner { access, statement, attempt, moves };
+    let (node, moves) = (context.database.node().clone(), RetryBudget::default());
+    let mut runner = Runner { context, statement, attempt, moves };
     loop {
         match runner.run(node.begin(runner.metadata()), false).await {
             Ok(done) => return Ok(done),
             Err(AttemptError::Late(contended)) => {
-                return recompute(runner.access, statement, runner.attempt, contended).await;
+                return recompute(runner.context, statement, runner.attempt, contended).await;
             }
             Err(AttemptError::Moved(_)) if statement.wait(runner.moves.wait(&node)).await? => {}
             Err(AttemptError::Moved(error) | AttemptError::Failed(error)) => return Err(error),
@@ -99,13 +99,13 @@ pub(crate) async fn in_one_write<A: Attempt>(
 
 /// Like [`in_one_write`], for a statement that has lost a race for the `contended` rows and aggregates.
 pub(crate) async fn recompute<A: Attempt>(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
     attempt: A,
     contended: Vec<Subject<Schedule>>,
 ) -> Result<A::Done, SubmitError> {
-    let (node, moves) = (access.database.node().clone(), RetryBudget::default());
-    node.store_computed(&mut Runner { access, statement, attempt, moves }, contended).await
+    let (node, moves) = (context.database.node().clone(), RetryBudget::default());
+    node.store_computed(&mut Runner { context, statement, attempt, moves }, contended).await
 }
 
 /// Classifies the failure of an attempt. `subjects` returns the aggregates to reserve after a conflict.
@@ -129,11 +129,11 @@ pub(crate) fn failed(error: impl Into<SubmitError>) -> Failure {
 
 /// Decides commands on top of those in the statement's open write.
 pub(super) async fn decide(
-    access: &mut Access,
+    context: &mut StatementContext,
     Commands { requests, leg_ids, .. }: Commands<'_>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
-    let mut open = access.parts.close().ok_or(WriteError::Conflict)?;
+    let mut open = context.parts.close().ok_or(WriteError::Conflict)?;
     super::text_limits::check_metadata(open.write.metadata())?;
     open.leg_ids = open.leg_ids.max(leg_ids);
     let result = if open.is_bulk {
@@ -146,7 +146,7 @@ pub(super) async fn decide(
         let result = open.write.decide(requests.clone(), deadline).await;
         match &result {
             Ok(decided) => {
-                if access.database.is_write_node() {
+                if context.database.is_write_node() {
                     check_assignments(&requests, decided)?;
                 }
                 open.decided.extend(requests);
@@ -155,7 +155,7 @@ pub(super) async fn decide(
                 refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
                 ..
             }) => {
-                open = decide_again(access, open, deadline).await?;
+                open = decide_again(context, open, deadline).await?;
             }
             Err(_) => {}
         }
@@ -165,7 +165,7 @@ pub(super) async fn decide(
         reserve_memory(&mut open)?;
     }
     open.has_commands |= result.is_ok();
-    access.parts.open(open);
+    context.parts.open(open);
     Ok(result?)
 }
 
@@ -180,12 +180,12 @@ fn reserve_memory(open: &mut OpenWrite) -> Result<(), SqlError> {
 /// Decides the earlier commands of an aborted write in a new one. A refusal aborts a write, but ON CONFLICT DO NOTHING
 /// must continue after a duplicate key.
 async fn decide_again(
-    access: &Access,
+    context: &StatementContext,
     mut open: OpenWrite,
     deadline: Duration,
 ) -> Result<OpenWrite, WriteError<Schedule>> {
     // Dropping the aborted write releases its reservations shortly afterwards.
-    open.write = access.database.node().begin(access.metadata());
+    open.write = context.database.node().begin(context.metadata());
     if !open.decided.is_empty() {
         let again = open.write.decide(open.decided.clone(), deadline).await;
         again.map_err(|_| WriteError::Conflict)?;
@@ -195,8 +195,8 @@ async fn decide_again(
 
 /// The attempts of one statement.
 struct Runner<'s, A> {
-    access: &'s mut Access,
-    statement: &'s running::Statement,
+    context: &'s mut StatementContext,
+    statement: &'s running::StatementGuard,
     attempt: A,
     moves: RetryBudget,
 }
@@ -204,20 +204,20 @@ struct Runner<'s, A> {
 impl<A: Attempt> Runner<'_, A> {
     /// Runs the statement once, and commits its commands through `write`, which `holds` its aggregates or nothing.
     async fn run(&mut self, write: Write<Schedule>, holds: bool) -> AttemptResult<A::Done> {
-        let Self { access, statement, attempt, moves } = self;
-        let memory = PoolShare::new(&access.database.shared().memory);
-        access.parts.open(OpenWrite::new(
+        let Self { context, statement, attempt, moves } = self;
+        let memory = PoolShare::new(&context.database.shared().memory);
+        context.parts.open(OpenWrite::new(
             write.nowait(!attempt.waits()),
             holds,
             A::IS_BULK,
             memory,
         ));
-        let mut result = attempt.run(access, statement).await;
-        if let Some(mut open) = access.parts.close().filter(|open| open.has_commands) {
+        let mut result = attempt.run(context, statement).await;
+        if let Some(mut open) = context.parts.close().filter(|open| open.has_commands) {
             moves.record_progress();
             let mut decided = std::mem::take(&mut open.decided);
             if result.is_ok()
-                && let Err(failure) = commit(access, open, &mut decided, statement).await
+                && let Err(failure) = commit(context, open, &mut decided, statement).await
             {
                 result = Err(failure);
             }
@@ -227,7 +227,7 @@ impl<A: Attempt> Runner<'_, A> {
         }
         if matches!(result, Err(AttemptError::Late(_))) {
             // The next result may reveal the concurrent write, for example by reporting that no row matched.
-            access.visibility.note_concurrent_write();
+            context.visibility.note_concurrent_write();
         }
         result
     }
@@ -238,18 +238,18 @@ impl<A: Attempt> Computed<Schedule> for Runner<'_, A> {
     type Error = SubmitError;
 
     fn metadata(&self) -> Metadata {
-        let metadata = self.access.metadata();
+        let metadata = self.context.metadata();
         let note = metadata.note.or_else(|| self.attempt.note());
         Metadata { undoes: self.attempt.undoes().into(), note, ..metadata }
     }
 
     async fn store(&mut self, write: Write<Schedule>, after: &Positions) -> AttemptResult<A::Done> {
-        self.access.visibility.wait_for(after, self.statement).await.map_err(failed)?;
+        self.context.visibility.wait_for(after, self.statement).await.map_err(failed)?;
         self.run(write, true).await
     }
 
     async fn stopped(&self) -> SubmitError {
-        lock_wait_ended(self.access, self.statement).await.into()
+        lock_wait_ended(self.context, self.statement).await.into()
     }
 
     fn failed(&self, error: WriteError<Schedule>) -> SubmitError {
@@ -259,16 +259,16 @@ impl<A: Attempt> Computed<Schedule> for Runner<'_, A> {
 
 /// Completes the cascade of a fully decided write, checks its keys and commits it. `decided` is its copy of the commands.
 async fn commit(
-    access: &mut Access,
+    context: &mut StatementContext,
     mut open: OpenWrite,
     decided: &mut Vec<Request<Schedule>>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> AttemptResult<()> {
     let late = || AttemptError::Late(Vec::new());
     let unstored = |error: WriteError<Schedule>| classify(error.into(), Vec::new);
     let commands = decided.iter().filter_map(|it| Some((it.id, it.command.as_ref()?)));
     let references = References::of_commands(commands);
-    let cascade = missing_cascade(access, &references, statement).await.map_err(failed)?;
+    let cascade = missing_cascade(context, &references, statement).await.map_err(failed)?;
     if !cascade.is_empty() {
         decided.extend_from_slice(&cascade);
         match statement.wait(open.write.decide(cascade, COMMAND_DEADLINE)).await.map_err(failed)? {
@@ -276,7 +276,7 @@ async fn commit(
             result => drop(result.map_err(unstored)?),
         }
     }
-    if access.settings.idempotency_key() != open.write.metadata().idempotency_key {
+    if context.settings.idempotency_key() != open.write.metadata().idempotency_key {
         // The statement has set its key with `set_config` after its write began. The next attempt starts with that key.
         return Err(late());
     }
@@ -288,26 +288,26 @@ async fn commit(
     // If a leg id was taken meanwhile, the next attempt finds that leg, and fails or follows its `ON CONFLICT` clause. A
     // load with the client's ids could only fail, and is not repeated for that.
     let may_find_leg = !open.is_bulk || open.leg_ids == LegIdSource::FoundFree;
-    let checking = unique_keys::check(&mut open.write, &access.database, ids);
+    let checking = unique_keys::check(&mut open.write, &context.database, ids);
     match statement.wait(checking).await.map_err(failed)? {
         Err(error) if may_find_leg && leg_ids::is_taken(&error) => return Err(late()),
         checked => checked.map_err(unstored)?,
     }
     // The commit can no longer be cancelled, so that the client learns its outcome.
     let outcome = open.write.commit(deadline).await.map_err(unstored)?;
-    note_stored(access, &outcome);
+    note_stored(context, &outcome);
     Ok(())
 }
 
 /// Returns whether the aggregate that refused a command has changed since the snapshot from which the command was
 /// computed.
 pub(crate) async fn has_changed(
-    access: &mut Access,
+    context: &mut StatementContext,
     (id, _): &Subject<Schedule>,
     basis: &Snapshot,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<bool, SqlError> {
-    read_newest(access, statement).await?;
-    let newest = access.database.shared().projections.snapshot();
+    read_newest(context, statement).await?;
+    let newest = context.database.shared().projections.snapshot();
     Ok(newest.version(id)? != basis.version(id)?)
 }

@@ -10,12 +10,15 @@ use rotabase_raft::{LockError, Row, RowLock};
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Returns the error that ends a wait for locks: a cancellation, `statement_timeout` or `lock_timeout`.
-pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statement) -> SqlError {
+pub(crate) async fn lock_wait_ended(
+    context: &StatementContext,
+    statement: &running::StatementGuard,
+) -> SqlError {
     let timeout = async {
-        match lock_timeout(access) {
+        match lock_timeout(context) {
             Some(timeout) => tokio::time::sleep(timeout).await,
             None => std::future::pending().await,
         }
@@ -26,13 +29,13 @@ pub(crate) async fn lock_wait_ended(access: &Access, statement: &running::Statem
 /// Locks rows for the transaction. If `waits` is false, returns the indexes of the rows that other transactions have
 /// locked.
 pub(crate) async fn lock_rows(
-    access: &mut Access,
+    context: &mut StatementContext,
     rows: Vec<RowLock<Schedule>>,
     waits: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Vec<usize>> {
-    let timeout = lock_timeout(access);
-    let held = access.transaction.row_locks(access.database.node());
+    let timeout = lock_timeout(context);
+    let held = context.transaction.row_locks(context.database.node());
     let locking = async {
         match timeout {
             Some(timeout) => tokio::time::timeout(timeout, held.lock(rows, waits)).await.ok(),
@@ -51,34 +54,37 @@ pub(crate) async fn lock_rows(
 }
 
 /// Returns `lock_timeout`, or `None` if it is 0.
-fn lock_timeout(access: &Access) -> Option<Duration> {
-    let text = access.settings.get("lock_timeout").ok()?;
+fn lock_timeout(context: &StatementContext) -> Option<Duration> {
+    let text = context.settings.get("lock_timeout").ok()?;
     let read = read_integer(text, Some(SettingUnit::Milliseconds)).ok()?;
     u64::try_from(read).ok().filter(|it| *it > 0).map(Duration::from_millis)
 }
 
 /// Waits until the session sees everything that any node has decided so far.
-pub(crate) async fn read_newest(access: &mut Access, statement: &running::Statement) -> Result<()> {
-    let newest = access.database.settled_barrier();
+pub(crate) async fn read_newest(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let newest = context.database.settled_barrier();
     let newest = statement.wait(newest).await??;
-    access.visibility.note_seen(&newest);
-    access.visibility.wait_for(&newest, statement).await
+    context.visibility.note_seen(&newest);
+    context.visibility.wait_for(&newest, statement).await
 }
 
 /// Waits until the session sees every acknowledged write, and every decided write to `rows`, which it has just locked.
 /// A former holder keeps its locks until its commit has ended, so the session also sees all of that holder's writes.
 pub(crate) async fn read_after_locking(
-    access: &mut Access,
+    context: &mut StatementContext,
     rows: &[Row<Schedule>],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let node = access.database.node();
+    let node = context.database.node();
     let shards = rows.iter().map(|(id, _)| node.shard_of(id)).collect();
     let newest =
         statement.wait(Box::pin(node.settled_barrier_in(&shards, COMMAND_DEADLINE))).await?;
     let newest = newest.map_err(sqlstate::write_error)?;
-    access.visibility.note_seen(&newest);
-    access.visibility.wait_for(&newest, statement).await
+    context.visibility.note_seen(&newest);
+    context.visibility.wait_for(&newest, statement).await
 }
 
 /// Returns error 55P03 for an expired `lock_timeout`.

@@ -3,18 +3,18 @@
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Returns the latest snapshot, or the transaction's view if a transaction is open.
-pub(crate) fn newest_snapshot(access: &mut Access) -> Result<Snapshot> {
-    let newest = access.database.shared().projections.snapshot();
-    if access.transaction.open().is_none() {
+pub(crate) fn newest_snapshot(context: &mut StatementContext) -> Result<Snapshot> {
+    let newest = context.database.shared().projections.snapshot();
+    if context.transaction.open().is_none() {
         return Ok(newest);
     }
-    let now = access.now();
-    let Some(txn) = access.transaction.open_mut() else { return Ok(newest) };
+    let now = context.now();
+    let Some(txn) = context.transaction.open_mut() else { return Ok(newest) };
     // Do not advance between the parts of a statement, which are all decided on one snapshot.
-    if access.parts.snapshot().is_none() {
+    if context.parts.snapshot().is_none() {
         txn.advance(&newest)?;
     }
     txn.snapshot(now)

@@ -13,7 +13,7 @@ use crate::state::node::{Database, schedule_resolve_pending};
 use crate::state::session::catalog::CatalogChanges;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::{confirm_unused, explain_failure, record_key};
 use crate::transaction::open::OpenTransaction;
 
@@ -23,61 +23,61 @@ const RETRY: Duration = Duration::from_millis(20);
 /// Stores a transaction's events and its catalog changes, either both or neither. Reports a used idempotency key in
 /// place of any other result.
 pub(crate) async fn store_transaction(
-    access: &mut Access,
+    context: &mut StatementContext,
     txn: Option<OpenTransaction>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     offload::rest_if_large(txn.as_ref().map_or(0, OpenTransaction::size)).await;
-    let is_keyed = access.key.transaction_writes && access.settings.idempotency_key().is_some();
+    let is_keyed = context.key.transaction_writes && context.settings.idempotency_key().is_some();
     if !is_keyed {
-        return store_changes(access, txn, statement).await;
+        return store_changes(context, txn, statement).await;
     }
-    access.key.is_spent = false;
+    context.key.is_spent = false;
     let has_events = txn.as_ref().is_some_and(OpenTransaction::has_written);
-    if !has_events && access.names.are_changed() {
-        Box::pin(confirm_unused(access, statement)).await?;
+    if !has_events && context.names.are_changed() {
+        Box::pin(confirm_unused(context, statement)).await?;
     }
-    match store_changes(access, txn, statement).await {
-        Err(error) => Err(Box::pin(explain_failure(access, error, statement)).await),
-        Ok(()) if !access.key.is_spent => Box::pin(record_key(access, statement)).await,
+    match store_changes(context, txn, statement).await {
+        Err(error) => Err(Box::pin(explain_failure(context, error, statement)).await),
+        Ok(()) if !context.key.is_spent => Box::pin(record_key(context, statement)).await,
         Ok(()) => Ok(()),
     }
 }
 
 async fn store_changes(
-    access: &mut Access,
+    context: &mut StatementContext,
     txn: Option<OpenTransaction>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let names = access.names.changed();
-    access.forget_definitions();
+    let names = context.names.changed();
+    context.forget_definitions();
     match (txn, names) {
         (None, None) => Ok(()),
-        (Some(txn), None) => commit_transaction(access, txn, statement).await,
+        (Some(txn), None) => commit_transaction(context, txn, statement).await,
         (Some(txn), Some(names)) if txn.has_written() => {
-            Box::pin(store_both(access, txn, names, statement)).await
+            Box::pin(store_both(context, txn, names, statement)).await
         }
         (txn, Some(names)) => {
             if let Some(txn) = txn {
-                commit_transaction(access, txn, statement).await?;
+                commit_transaction(context, txn, statement).await?;
             }
-            let writer = statement.wait(access.database.catalog_writer()).await??;
+            let writer = statement.wait(context.database.catalog_writer()).await??;
             Box::pin(writer.change(|objects| names.apply(objects))).await?;
-            access.visibility.note_defined();
+            context.visibility.note_defined();
             Ok(())
         }
     }
 }
 
 async fn store_both(
-    access: &mut Access,
+    context: &mut StatementContext,
     txn: OpenTransaction,
     names: CatalogChanges,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let database = access.database.clone();
+    let database = context.database.clone();
     let shared = database.shared();
-    let named = access.transaction.name();
+    let named = context.transaction.name();
     // A write node has no position in the shards that it does not store.
     let after = if database.is_write_node() {
         statement.wait(database.read_barrier()).await??
@@ -86,16 +86,16 @@ async fn store_both(
     };
     let writer = statement.wait(database.catalog_writer()).await??;
     // A pending change counts as abandoned by its age, which must not include the wait.
-    let now = access.now();
+    let now = context.now();
     let storing = CommitInfo {
         transaction: named.unwrap_or_else(|| shared.config.random.uuid_v7(now)),
         after,
         now,
     };
     let pending = writer.rewrite(|objects| objects.prepare(&storing, |it| names.apply(it))).await?;
-    access.transaction.store_as(Some(storing.transaction));
-    let stored = commit_transaction(access, txn, statement).await;
-    access.transaction.store_as(None);
+    context.transaction.store_as(Some(storing.transaction));
+    let stored = commit_transaction(context, txn, statement).await;
+    context.transaction.store_as(None);
     match &stored {
         // The outcome is unknown. A background task resolves the prepared catalog change from the log.
         Err(error) if error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN => {
@@ -103,7 +103,7 @@ async fn store_both(
         }
         Ok(()) => {
             conclude(&database, &pending, true).await?;
-            access.visibility.note_defined();
+            context.visibility.note_defined();
         }
         Err(_) => drop(conclude(&database, &pending, false).await),
     }

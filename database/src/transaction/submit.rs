@@ -19,7 +19,7 @@ use crate::state::node::{COMMAND_DEADLINE, time_zones};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::write_node::refusal::refusal;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::assignments::is_assignment;
 use crate::transaction::modes::scenario_changed_by_write;
 use crate::transaction::open::OpenTransaction;
@@ -45,23 +45,23 @@ pub(crate) struct Commands<'s> {
 
 /// Decides commands. Adds their events to the statement's open write or to the open transaction, or else stores them.
 pub(crate) async fn submit(
-    access: &mut Access,
+    context: &mut StatementContext,
     commands: Commands<'_>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
-    check_destination(access)?;
-    dispatch(access, commands, statement).await
+    check_destination(context)?;
+    dispatch(context, commands, statement).await
 }
 
 /// Refuses the commands of a statement in a scenario unless they go to a transaction in that scenario, and the reverse.
 /// Whichever path a statement takes, it then cannot change the plan from a scenario.
-fn check_destination(access: &Access) -> Result<()> {
-    if access.settings.is_leaving_scenario() {
+fn check_destination(context: &StatementContext) -> Result<()> {
+    if context.settings.is_leaving_scenario() {
         return Err(scenario_changed_by_write());
     }
-    let goes_to_scenario = access.transaction.open().is_some_and(OpenTransaction::in_scenario)
-        && !access.parts.are_open();
-    if goes_to_scenario == access.names.in_scenario {
+    let goes_to_scenario = context.transaction.open().is_some_and(OpenTransaction::in_scenario)
+        && !context.parts.are_open();
+    if goes_to_scenario == context.names.in_scenario {
         return Ok(());
     }
     Err(SqlError::internal("a statement's commands are not for the schedule that it runs in"))
@@ -69,9 +69,9 @@ fn check_destination(access: &Access) -> Result<()> {
 
 /// Like [`submit`], for commands whose destination has been checked.
 pub(super) async fn dispatch(
-    access: &mut Access,
+    context: &mut StatementContext,
     commands: Commands<'_>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
     if commands.requests.is_empty() {
         return Ok(Decided::default());
@@ -83,27 +83,27 @@ pub(super) async fn dispatch(
         tokio::task::yield_now().await;
         statement.check()?;
     }
-    if admit(access, &commands.requests)? {
-        access.visibility.note_time_zones();
+    if admit(context, &commands.requests)? {
+        context.visibility.note_time_zones();
     }
-    if access.parts.are_open() {
-        return Box::pin(open_write::decide(access, commands, statement)).await;
+    if context.parts.are_open() {
+        return Box::pin(open_write::decide(context, commands, statement)).await;
     }
-    if let Some(txn) = access.transaction.lend_open() {
-        return add_to_transaction(access, txn, commands);
+    if let Some(txn) = context.transaction.lend_open() {
+        return add_to_transaction(context, txn, commands);
     }
     let Commands { requests, computed, leg_ids, .. } = commands;
-    if access.database.is_write_node() && requests.iter().any(is_assignment) {
+    if context.database.is_write_node() && requests.iter().any(is_assignment) {
         let assignments = Assignments { requests, leg_ids };
-        return Box::pin(open_write::in_one_write(access, statement, assignments)).await;
+        return Box::pin(open_write::in_one_write(context, statement, assignments)).await;
     }
     let (count, timeouts) = (requests.len(), running::write_timeouts(statement.timeout()));
-    let (requests, metadata) = ((requests, leg_ids), access.metadata());
+    let (requests, metadata) = ((requests, leg_ids), context.metadata());
     check_metadata(&metadata)?;
-    let outcome = unique_keys::execute(&access.database, requests, metadata, timeouts, computed);
+    let outcome = unique_keys::execute(&context.database, requests, metadata, timeouts, computed);
     let outcome = outcome.await?;
-    note_stored(access, &outcome);
-    access.visibility.note_commands(count);
+    note_stored(context, &outcome);
+    context.visibility.note_commands(count);
     Ok(Decided { versions: outcome.versions, emitted: outcome.emitted })
 }
 
@@ -119,28 +119,31 @@ impl Pipeline {
     /// Adds a statement without keys, whose commands are all for one aggregate.
     pub(crate) fn push(
         &mut self,
-        access: &mut Access,
+        context: &mut StatementContext,
         requests: Vec<Request<Schedule>>,
     ) -> Result<()> {
-        check_destination(access)?;
-        let metadata = access.metadata();
+        check_destination(context)?;
+        let metadata = context.metadata();
         check_metadata(&metadata)?;
-        self.admitted.push((requests.len(), admit(access, &requests)?));
+        self.admitted.push((requests.len(), admit(context, &requests)?));
         self.statements.push((requests, metadata));
         Ok(())
     }
 
     /// Stores the statements in order, and returns the result of each.
-    pub(crate) async fn submit(self, access: &mut Access) -> Vec<Result<(), SubmitError>> {
-        let storing = access.database.node().execute_pipelined(self.statements, COMMAND_DEADLINE);
+    pub(crate) async fn submit(
+        self,
+        context: &mut StatementContext,
+    ) -> Vec<Result<(), SubmitError>> {
+        let storing = context.database.node().execute_pipelined(self.statements, COMMAND_DEADLINE);
         let outcomes = storing.await.into_iter().zip(self.admitted);
         let results = outcomes.map(|(outcome, (count, changes_time_zones))| {
             let outcome = outcome?;
             if changes_time_zones {
-                access.visibility.note_time_zones();
+                context.visibility.note_time_zones();
             }
-            note_stored(access, &outcome);
-            access.visibility.note_commands(count);
+            note_stored(context, &outcome);
+            context.visibility.note_commands(count);
             Ok(())
         });
         results.collect()
@@ -149,34 +152,34 @@ impl Pipeline {
 
 /// Checks that the session may submit commands. Returns whether they change airport time zones, which later inserts of
 /// legs must see.
-fn admit(access: &mut Access, requests: &[Request<Schedule>]) -> Result<bool> {
+fn admit(context: &mut StatementContext, requests: &[Request<Schedule>]) -> Result<bool> {
     let commands = || requests.iter().filter_map(|request| request.command.as_ref());
     commands().try_for_each(check_rotation_name)?;
     if let Some(key) = commands().find_map(Command::child_key) {
-        access
+        context
             .require(Feature::Routing, &format!("writing to {}", Target::of_child(key).table()))?;
     }
     if !commands().any(|it| matches!(it, Command::SetAirportTimeZone(_))) {
         return Ok(time_zones::are_changed_by(requests));
     }
-    if access.database.is_write_node() {
+    if context.database.is_write_node() {
         return Err(refusal("Only full nodes can distribute an airport's time zone."));
     }
-    access.require_planning("setting an airport's time zone")?;
-    warn_if_ambiguous(commands(), &mut access.notices);
+    context.require_planning("setting an airport's time zone")?;
+    warn_if_ambiguous(commands(), &mut context.notices);
     Ok(true)
 }
 
 /// Decides commands against the transaction's view, and puts the transaction back. A write node has no view, and
 /// defers the commands until COMMIT.
 fn add_to_transaction(
-    access: &mut Access,
+    context: &mut StatementContext,
     mut txn: OpenTransaction,
     Commands { requests, leg_ids, source, .. }: Commands<'_>,
 ) -> Result<Decided, SubmitError> {
-    let decided = if access.database.is_write_node() {
+    let decided = if context.database.is_write_node() {
         txn.defer(requests).map(|()| Decided::default()).map_err(SubmitError::Sql)
-    } else if let Err(error) = ensure_snapshot(access, &mut txn) {
+    } else if let Err(error) = ensure_snapshot(context, &mut txn) {
         Err(error)
     } else if requests.len() <= DECIDED_INLINE_MAX {
         txn.note_leg_ids(leg_ids);
@@ -185,31 +188,35 @@ fn add_to_transaction(
         txn.note_leg_ids(leg_ids);
         offload::run(|| txn.decide(&requests, source))
     };
-    access.transaction.put_back(txn);
+    context.transaction.put_back(txn);
     decided
 }
 
 /// Gives the transaction its first snapshot if it has none.
-fn ensure_snapshot(access: &Access, txn: &mut OpenTransaction) -> Result<(), SubmitError> {
+fn ensure_snapshot(
+    context: &StatementContext,
+    txn: &mut OpenTransaction,
+) -> Result<(), SubmitError> {
     if !txn.has_view() {
-        txn.advance(&access.database.shared().projections.snapshot())?;
+        txn.advance(&context.database.shared().projections.snapshot())?;
     }
     Ok(())
 }
 
 /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
-pub(super) fn note_stored(access: &mut Access, outcome: &Outcome) {
-    access.visibility.note_written(&outcome.positions);
-    access.key.is_spent |= outcome.stored_key;
-    if !access.cluster_supports_planning() && access.note().is_some() {
+pub(super) fn note_stored(context: &mut StatementContext, outcome: &Outcome) {
+    context.visibility.note_written(&outcome.positions);
+    context.key.is_spent |= outcome.stored_key;
+    if !context.cluster_supports_planning() && context.note().is_some() {
         let message = "the note was not stored, because it requires a newer version on all nodes of the cluster";
-        access.notices.warn(SqlState::WARNING, message);
+        context.notices.warn(SqlState::WARNING, message);
     }
     // An empty `emitted` does not mean that nothing was stored: the outcome of a `Write` has no event counts, and
     // only the log shows whether it stored a change.
     let emitted = &outcome.emitted;
-    if access.settings.wants_verdict() && (emitted.is_empty() || emitted.iter().any(|it| *it > 0)) {
-        access.stored = Some((outcome.transaction, outcome.timestamp));
+    if context.settings.wants_verdict() && (emitted.is_empty() || emitted.iter().any(|it| *it > 0))
+    {
+        context.stored = Some((outcome.transaction, outcome.timestamp));
     }
 }
 
@@ -226,12 +233,12 @@ impl Attempt for Assignments {
 
     async fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> AttemptResult<Decided> {
         let (requests, leg_ids) = (self.requests.clone(), self.leg_ids);
         let commands = Commands { requests, leg_ids, ..Commands::default() };
-        let decided = open_write::decide(access, commands, statement).await;
+        let decided = open_write::decide(context, commands, statement).await;
         let subjects = || self.requests.iter().map(Request::subject).collect();
         decided.map_err(|error| open_write::classify(error, subjects))
     }

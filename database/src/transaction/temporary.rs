@@ -6,7 +6,7 @@ use rotabase_queries::error::{Result, error};
 use rotabase_queries::sql::{self, OnCommit};
 use rotabase_queries::temporary::{TableRows, TemporaryRows};
 
-use super::Access;
+use super::StatementContext;
 use crate::state::session::temporary::TemporarySchema;
 
 /// The OIDs of temporary relations. Those of stored views are lower, and those of row types are higher.
@@ -53,7 +53,7 @@ impl TemporaryVersions {
     }
 }
 
-impl Access {
+impl StatementContext {
     /// Changes the temporary relations. Outside a transaction, this begins an implicit one.
     pub(crate) fn change_temporary(&mut self, change: impl FnOnce(&mut TemporarySchema)) {
         self.settings.enter_transaction();

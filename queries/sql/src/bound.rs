@@ -12,7 +12,7 @@ use rotabase_values::error::SqlError;
 
 use super::bind::query::row_locking::RowLocking;
 use super::copy_options::CopyOptions;
-use super::statement::{Statement, SubscribeNode};
+use super::statement::{ParsedStatement, SubscribeNode};
 use super::temporary::TemporaryStatement;
 use super::utility::Utility;
 use crate::catalog::View;
@@ -352,7 +352,7 @@ pub struct Prepare {
     /// The declared types; [`PgType::Unknown`] for those to be inferred.
     pub types: Vec<PgType>,
     /// The statement, to be bound with these types.
-    pub statement: Arc<Statement>,
+    pub statement: Arc<ParsedStatement>,
 }
 
 /// `EXECUTE name (arguments)`.

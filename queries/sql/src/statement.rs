@@ -15,7 +15,7 @@ use super::utility::{ExplainOptions, Utility, ViewChange};
 
 /// A parsed statement. It is immutable and can be shared.
 #[derive(Clone, Debug)]
-pub struct Statement {
+pub struct ParsedStatement {
     pub(super) node: Node,
     pub(super) source: Source,
     /// The names in a utility statement that start with a database. Only the binder can check that database.
@@ -52,7 +52,7 @@ pub(super) enum Node {
     Prepare {
         name: String,
         types: Vec<ast::DataType>,
-        statement: Arc<Statement>,
+        statement: Arc<ParsedStatement>,
     },
     Execute {
         name: String,
@@ -263,7 +263,7 @@ pub(super) enum ObjectClass {
     Named,
 }
 
-impl Statement {
+impl ParsedStatement {
     /// The statement as it was written, without the semicolon.
     pub fn text(&self) -> &str {
         &self.source.text[self.source.range.clone()]

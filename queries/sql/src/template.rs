@@ -17,7 +17,7 @@ use super::bind::slots::Slot;
 use super::bound::{Bound, Delete, Insert, Update};
 use super::parse::position::Positions;
 use super::shape::{Shape, between_comments};
-use super::statement::{Node, Source, Statement};
+use super::statement::{Node, ParsedStatement, Source};
 use crate::catalog::Catalog;
 
 /// The maximum size of a template's statement, in the weighted nodes of [`size`].
@@ -45,7 +45,7 @@ impl Template {
     pub fn bind(
         catalog: &Catalog,
         settings: &Settings,
-        (statement, shape): (&Statement, &Shape),
+        (statement, shape): (&ParsedStatement, &Shape),
         budget: &PlanningBudget,
     ) -> Option<(Self, (Bound, RequiredPrivileges))> {
         if shape.between_comments.as_ref().is_some_and(|it| *it != statement.source.range) {
@@ -60,7 +60,7 @@ impl Template {
 
     /// Returns a template without slots, for the [verbatim](Shape::verbatim) shape of a text whose only statement is
     /// already bound. Returns `None` for a statement that is large, or neither a plain query nor a plain write.
-    pub fn verbatim(statement: &Statement, bound: &Bound) -> Option<Self> {
+    pub fn verbatim(statement: &ParsedStatement, bound: &Bound) -> Option<Self> {
         let (plan, returning) = match bound {
             Bound::Query(query) if query.locks.is_none() => (&query.plan, &None),
             Bound::Insert(Insert { source, returning, .. })
@@ -88,7 +88,7 @@ impl Template {
     }
 
     /// Returns the statement of a text that [fits](Self::fits), without parsing it. Binding the statement parses it.
-    pub fn statement(&self, text: &str) -> Statement {
+    pub fn statement(&self, text: &str) -> ParsedStatement {
         let text: Arc<str> = Arc::from(text);
         let range = match self.margins {
             Some((before, after)) => before..text.len() - after,
@@ -96,14 +96,14 @@ impl Template {
         };
         let source =
             Source { positions: Arc::new(Positions::new(&text)), text, range, memory: None };
-        Statement { node: Node::Unparsed(self.tag), source, database_qualified: Vec::new() }
+        ParsedStatement { node: Node::Unparsed(self.tag), source, database_qualified: Vec::new() }
     }
 
     /// Returns the parameter values for a result of [`Self::statement`]. Returns `None` if a literal is invalid or would
     /// be bound differently, like an integer that needs a wider type. The caller must then bind the statement.
     pub fn values(
         &self,
-        (statement, shape): (&Statement, &Shape),
+        (statement, shape): (&ParsedStatement, &Shape),
         settings: &Settings,
     ) -> Option<Vec<Datum>> {
         let text = &statement.source.text;

@@ -241,7 +241,8 @@ fn version_predicate_becomes_the_expected_version() {
 #[test]
 fn multiple_statements_keep_their_text_and_error_positions() {
     let statements = parse(" SELECT 1 ; ; -- nothing\n SELECT 'a;b' ;").unwrap();
-    let texts: Vec<&str> = statements.iter().map(rotabase_queries::sql::Statement::text).collect();
+    let texts: Vec<&str> =
+        statements.iter().map(rotabase_queries::sql::ParsedStatement::text).collect();
     assert_eq!(texts, ["SELECT 1", "SELECT 'a;b'"]);
     assert!(parse(" -- nothing\n").unwrap()[0].is_empty());
     let error = parse("SELECT 1; SELECT * FORM k").unwrap_err();

@@ -7,7 +7,7 @@ use rotabase_engine::domain::Domain;
 
 use super::LeaderTask;
 use super::proposal::{Accepted, Response};
-use super::reply::{Job, Statement};
+use super::reply::{Job, ShardStatement};
 use crate::replica::type_config::LeaderId;
 use crate::request::Decided;
 
@@ -37,7 +37,9 @@ impl<D: Domain> LeaderTask<D> {
 
 /// Returns the response to a barrier, unless its requester has stopped waiting.
 fn response_to<D: Domain>(barrier: Job<D>) -> Option<Response<D>> {
-    let Job::Statement(Statement { transaction, reply, proven, .. }) = barrier else { return None };
+    let Job::Statement(ShardStatement { transaction, reply, proven, .. }) = barrier else {
+        return None;
+    };
     let verdict = Ok(Accepted { decided: Decided::default(), transaction, last_ordinal: None });
     reply.take_up().then_some(Response::Statement { reply, verdict, proven })
 }

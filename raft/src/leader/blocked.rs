@@ -4,7 +4,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::threshold::Threshold;
 
 use super::LeaderTask;
-use super::reply::{Job, Statement};
+use super::reply::{Job, ShardStatement};
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::shard::Shard;
@@ -37,7 +37,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         let reservations = &self.shard.reservations;
         let Job::Statement(statement) = job else { return false };
-        let Statement { requests, nowait, pending, transaction, .. } = statement;
+        let ShardStatement { requests, nowait, pending, transaction, .. } = statement;
         if self.shard.row_locks.blocks(*transaction, requests) {
             *pending = None;
             return true;

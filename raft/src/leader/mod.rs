@@ -43,7 +43,7 @@ use self::parts::StatementPart;
 use self::proposal::{
     Accepted, Pipeline, ProposalContent, ProposalOutcome, Response, WaitingResponses,
 };
-use self::reply::{Job, Statement, StatementReply};
+use self::reply::{Job, ShardStatement, StatementReply};
 use self::speculation::{DecideError, Draft, Speculation};
 use self::timestamps::{Floors, Times, time_of};
 use self::two_phase::Attempts;
@@ -346,7 +346,7 @@ impl<D: Domain> LeaderTask<D> {
         &mut self,
         leader: LeaderId,
         timestamp: Timestamp,
-        statement: Statement<D>,
+        statement: ShardStatement<D>,
     ) {
         if !statement.reply.take_up() {
             return;
@@ -364,7 +364,7 @@ impl<D: Domain> LeaderTask<D> {
             result.is_ok() || self.entry.len() <= events_before,
             "a rejected statement leaves no event in the entry"
         );
-        let Statement { requests, metadata, transaction, reply, .. } = statement;
+        let ShardStatement { requests, metadata, transaction, reply, .. } = statement;
         let verdict = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
@@ -397,8 +397,8 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     /// Decides a statement and adds either all or none of its events to the current entry.
-    fn try_decide(&mut self, statement: &Statement<D>) -> Result<Decided, DecideError<D>> {
-        let Statement { requests, metadata, .. } = statement;
+    fn try_decide(&mut self, statement: &ShardStatement<D>) -> Result<Decided, DecideError<D>> {
+        let ShardStatement { requests, metadata, .. } = statement;
         if let [request] = requests.as_slice() {
             let decided = self.speculation.decide_one(request, metadata, &mut self.entry)?;
             return Ok(Decided { versions: vec![decided.0], emitted: vec![decided.1] });

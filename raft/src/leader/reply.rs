@@ -39,14 +39,14 @@ pub(crate) const QUEUE_COMMANDS_MAX: Threshold = Threshold::new(65_536, 32);
 )]
 pub(crate) enum Job<D: Domain> {
     /// Decide and store a statement whose aggregates are all in this shard.
-    Statement(Statement<D>),
+    Statement(ShardStatement<D>),
     /// Decide part of a multi-shard statement, and keep the result until the coordinator's next order.
     Part(PartJob<D>),
 }
 
 /// A single-shard statement.
 #[derive(Debug)]
-pub(crate) struct Statement<D: Domain> {
+pub(crate) struct ShardStatement<D: Domain> {
     pub(crate) requests: Vec<Request<D>>,
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
@@ -61,7 +61,7 @@ pub(crate) struct Statement<D: Domain> {
     pub(crate) reply: ReplySender<StatementReply<D>>,
 }
 
-/// The reply to a [`Statement`].
+/// The reply to a [`ShardStatement`].
 #[derive(Debug)]
 pub(crate) enum StatementReply<D: Domain> {
     /// The statement's result.

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::Node;
 use crate::error::WriteError;
-use crate::leader::reply::{Job, Reply, Statement, StatementReply, Withdrawal, reply_channel};
+use crate::leader::reply::{Job, Reply, ShardStatement, StatementReply, Withdrawal, reply_channel};
 use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request, Timeouts};
@@ -167,7 +167,7 @@ impl<D: Domain> Node<D> {
         QueueOptions { pipeline_id, has_followers, nowait, proven }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
-        let job = Job::Statement(Statement {
+        let job = Job::Statement(ShardStatement {
             requests,
             metadata,
             transaction,

@@ -32,7 +32,7 @@ use crate::request::{Outcome, Request};
 type Waiting<D> = (ShardId, Reply<StatementReply<D>>);
 
 /// A statement's requests and metadata.
-type Statement<D> = (Vec<Request<D>>, Metadata);
+type PipelinedWrite<D> = (Vec<Request<D>>, Metadata);
 
 impl<D: Domain> Node<D> {
     /// Returns whether pipelined statements can be in flight together on this node.
@@ -44,7 +44,7 @@ impl<D: Domain> Node<D> {
     /// statement's requests must be for one aggregate.
     pub async fn execute_pipelined(
         &self,
-        pipelined: Vec<Statement<D>>,
+        pipelined: Vec<PipelinedWrite<D>>,
         deadline: Duration,
     ) -> Vec<Result<Outcome, WriteError<D>>> {
         let mut responses = Vec::with_capacity(pipelined.len());
@@ -61,12 +61,13 @@ impl<D: Domain> Node<D> {
     /// Executes statements concurrently. Leaves the remainder in `pipelined` if one does not reach the log writer in time.
     async fn execute_together(
         &self,
-        pipelined: &mut std::vec::IntoIter<Statement<D>>,
+        pipelined: &mut std::vec::IntoIter<PipelinedWrite<D>>,
         deadline: Duration,
         responses: &mut Vec<Result<Outcome, WriteError<D>>>,
     ) {
         let until = tokio::time::Instant::now() + deadline;
-        let shard_of = |(requests, _): &Statement<D>| Some(self.shard_of(&requests.first()?.id));
+        let shard_of =
+            |(requests, _): &PipelinedWrite<D>| Some(self.shard_of(&requests.first()?.id));
         let shards: Vec<ShardId> = pipelined.as_slice().iter().map_while(shard_of).collect();
         let last_hop = shards.windows(2).rposition(|two| two[0] != two[1]);
         let id = self.next_write();

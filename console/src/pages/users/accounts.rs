@@ -74,10 +74,10 @@ impl User {
     }
 
     /// Returns one page of the users, by name.
-    pub(super) async fn list(visit: &AuthenticatedRequest, page: usize) -> Result<Vec<Self>> {
+    pub(super) async fn list(request: &AuthenticatedRequest, page: usize) -> Result<Vec<Self>> {
         let sql =
             Self::query(&format!("ORDER BY lower(rolname), rolname {}", listing::limit(page)));
-        Ok(visit.within(None).rows(&sql, &[]).await?.into_iter().map(Self::of).collect())
+        Ok(request.within(None).rows(&sql, &[]).await?.into_iter().map(Self::of).collect())
     }
 
     async fn find(session: &mut Session, name: &str) -> SqlResult<Self> {
@@ -96,13 +96,13 @@ pub(super) enum Change {
 }
 
 /// Returns whether the Users page leaves a role unchanged, so that an administrator always remains.
-pub(super) fn is_protected(visit: &AuthenticatedRequest, name: &str) -> bool {
-    name == visit.login.role || name == BOOTSTRAP_ROLE
+pub(super) fn is_protected(request: &AuthenticatedRequest, name: &str) -> bool {
+    name == request.login.role || name == BOOTSTRAP_ROLE
 }
 
 /// Derives the verifier of a new password. As with psql's `\password`, no statement contains the password itself.
 pub(super) async fn verifier(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     password: &str,
 ) -> SqlResult<ScramVerifier> {
     if password.chars().count() < PASSWORD_LENGTH_MIN {
@@ -111,7 +111,7 @@ pub(super) async fn verifier(
             "A password needs at least {PASSWORD_LENGTH_MIN} characters."
         ));
     }
-    let (random, password) = (&visit.console.random, password.to_owned());
+    let (random, password) = (&request.console.random, password.to_owned());
     let salt = (u128::from(random.next_u64()) << 64) | u128::from(random.next_u64());
     let derived =
         tokio::task::spawn_blocking(move || ScramVerifier::derive(&password, salt.to_be_bytes()));
@@ -119,8 +119,12 @@ pub(super) async fn verifier(
 }
 
 /// Applies a change to the user `name`. A failure changes nothing.
-pub(super) async fn apply(visit: &AuthenticatedRequest, name: &str, change: Change) -> Result<()> {
-    if !matches!(change, Change::Add(..)) && is_protected(visit, name) {
+pub(super) async fn apply(
+    request: &AuthenticatedRequest,
+    name: &str,
+    change: Change,
+) -> Result<()> {
+    if !matches!(change, Change::Add(..)) && is_protected(request, name) {
         return Err(error!(
             OBJECT_IN_USE,
             "You cannot change or remove yourself or {BOOTSTRAP_ROLE} on this page."
@@ -128,13 +132,13 @@ pub(super) async fn apply(visit: &AuthenticatedRequest, name: &str, change: Chan
         .into());
     }
     let ends_logins = !matches!(change, Change::Level(_));
-    let (plan, user) = (visit.within(None), name.to_owned());
+    let (plan, user) = (request.within(None), name.to_owned());
     plan.work(settings(), move |session| {
         Box::pin(async move { run(session, &user, change).await })
     })
     .await?;
     if ends_logins {
-        visit.console.logins.remove_role(name);
+        request.console.logins.remove_role(name);
     }
     Ok(())
 }

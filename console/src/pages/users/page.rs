@@ -41,56 +41,56 @@ pub(super) struct Fields {
     page: usize,
 }
 
-pub(super) async fn show(Reader(visit): Reader, Query(fields): Query<Fields>) -> Response {
-    let body = body(&visit, &fields, html! {}).await;
-    layout::answer(&visit, PATH, TITLE, html! {}, body).await
+pub(super) async fn show(Reader(request): Reader, Query(fields): Query<Fields>) -> Response {
+    let body = body(&request, &fields, html! {}).await;
+    layout::answer(&request, PATH, TITLE, html! {}, body).await
 }
 
 /// Runs a command. The response is not a redirect, because it is the only copy of a generated password.
 pub(super) async fn submit(
-    Reader(visit): Reader,
+    Reader(request): Reader,
     headers: HeaderMap,
     Form(fields): Form<Fields>,
 ) -> Response {
-    match execute(&visit, &headers, &fields).await {
+    match execute(&request, &headers, &fields).await {
         Ok(message) => {
             let next = Fields { page: fields.page, ..Fields::default() };
-            let body = body(&visit, &next, message).await;
-            layout::answer(&visit, PATH, TITLE, html! {}, body).await
+            let body = body(&request, &next, message).await;
+            layout::answer(&request, PATH, TITLE, html! {}, body).await
         }
         Err(refusal) => {
-            let body = body(&visit, &fields, layout::error(&refusal)).await;
-            layout::rejection(&visit, PATH, TITLE, &refusal, body).await
+            let body = body(&request, &fields, layout::error(&refusal)).await;
+            layout::rejection(&request, PATH, TITLE, &refusal, body).await
         }
     }
 }
 
 /// Fails unless the role is a superuser, since no other role can grant all privileges.
-fn require_administrator(visit: &AuthenticatedRequest) -> Result<()> {
+fn require_administrator(request: &AuthenticatedRequest) -> Result<()> {
     let refusal = || HttpError::forbidden("Only administrators can manage users.");
-    visit.is_administrator().then_some(()).ok_or_else(refusal)
+    request.is_administrator().then_some(()).ok_or_else(refusal)
 }
 
 /// Runs a command and returns its confirmation.
 async fn execute(
-    visit: &AuthenticatedRequest,
+    request: &AuthenticatedRequest,
     headers: &HeaderMap,
     fields: &Fields,
 ) -> Result<Markup> {
-    require_administrator(visit)?;
+    require_administrator(request)?;
     let name = if fields.command == Command::Add { fields.name.trim() } else { &fields.name };
     let level = fields.level.ok_or_else(|| HttpError::malformed("Choose an access level."));
-    let random = token(visit.console.random.as_ref());
+    let random = token(request.console.random.as_ref());
     let generated = fields.password.is_empty().then_some(&random[..GENERATED_LENGTH]);
-    let verifier = accounts::verifier(visit, generated.unwrap_or(&fields.password));
+    let verifier = accounts::verifier(request, generated.unwrap_or(&fields.password));
     let (change, done) = match fields.command {
         Command::Add => (Change::Add(level?, verifier.await?), "Added"),
         Command::Change => (Change::Level(level?), "Changed the access of"),
         Command::Reset => (Change::Password(verifier.await?), "Reset the password of"),
         Command::Remove => (Change::Remove, "Removed"),
     };
-    accounts::apply(visit, name, change).await?;
-    let scheme = if visit.peer.is_encrypted { "https" } else { "http" };
+    accounts::apply(request, name, change).await?;
+    let scheme = if request.peer.is_encrypted { "https" } else { "http" };
     let host = headers.get(header::HOST).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let invites = matches!(fields.command, Command::Add | Command::Reset);
     Ok(html! {
@@ -104,7 +104,7 @@ async fn execute(
                 }
             }
         }
-        @if invites && visit.peer.is_local() {
+        @if invites && request.peer.is_local() {
             p.note {
                 "You are connected from the server's own computer. Colleagues elsewhere need its network address, and a server started with "
                 code { "--http 0.0.0.0:PORT" } " and either " code { "tls_certificate" } " or " code { "console_plain_networks" }
@@ -114,14 +114,14 @@ async fn execute(
     })
 }
 
-async fn body(visit: &AuthenticatedRequest, fields: &Fields, message: Markup) -> Result<Markup> {
-    require_administrator(visit)?;
-    let is_replica = visit.is_replica().await?;
-    let users = User::list(visit, fields.page).await?;
+async fn body(request: &AuthenticatedRequest, fields: &Fields, message: Markup) -> Result<Markup> {
+    require_administrator(request)?;
+    let is_replica = request.is_replica().await?;
+    let users = User::list(request, fields.page).await?;
     let table = html! {
         table.rows {
             thead { tr { th { "User" } th { "Access" } (listing::unseen_heading("Actions")) } }
-            tbody { @for user in users.iter().take(listing::ROWS) { (row(visit, user, fields.page, is_replica)) } }
+            tbody { @for user in users.iter().take(listing::ROWS) { (row(request, user, fields.page, is_replica)) } }
         }
     };
     let selected = users.iter().find(|it| fields.command != Command::Add && it.name == fields.name);
@@ -130,19 +130,19 @@ async fn body(visit: &AuthenticatedRequest, fields: &Fields, message: Markup) ->
             (layout::title(TITLE, "", &html! {}))
             (message)
             div.halves {
-                div { (listing::frame(TITLE, &table)) (listing::pages(&visit.link(PATH), fields.page, users.len())) }
+                div { (listing::frame(TITLE, &table)) (listing::pages(&request.link(PATH), fields.page, users.len())) }
                 @if is_replica { p.note { "This node is a read replica. Manage users on a node that accepts writes." } }
-                @else { (form(visit, fields, selected)) }
+                @else { (form(request, fields, selected)) }
             }
         }
     })
 }
 
-fn row(visit: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool) -> Markup {
-    let address = visit.link(PATH).with("page", page).with("name", &user.name);
-    let is_own = user.name == visit.login.role;
+fn row(request: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool) -> Markup {
+    let address = request.link(PATH).with("page", page).with("name", &user.name);
+    let is_own = user.name == request.login.role;
     let has_password =
-        visit.console.database.login(&user.name).is_some_and(|it| it.verifier.is_some());
+        request.console.database.login(&user.name).is_some_and(|it| it.verifier.is_some());
     html! {
         tr {
             td {
@@ -156,8 +156,8 @@ fn row(visit: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool)
                 @for group in user.groups.iter().filter(|it| !Level::is_group(it)) { " " span.badge { "member of " (group) } }
             }
             td.links {
-                @if is_own && !is_replica { a href=(visit.link("/password")) { "Change password…" } }
-                @if !is_replica && !accounts::is_protected(visit, &user.name) {
+                @if is_own && !is_replica { a href=(request.link("/password")) { "Change password…" } }
+                @if !is_replica && !accounts::is_protected(request, &user.name) {
                     @for (command, label) in [("change", "Change access…"), ("reset", "Reset password…"), ("remove", "Remove…")] {
                         a href=(address.with("command", command)) { (label) }
                     }
@@ -168,7 +168,7 @@ fn row(visit: &AuthenticatedRequest, user: &User, page: usize, is_replica: bool)
 }
 
 /// Renders the form of a command for the selected user, or else the form that adds a user.
-fn form(visit: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) -> Markup {
+fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) -> Markup {
     let password = html! {
         label { "Password" input name="password" type="password" minlength=(PASSWORD_LENGTH_MIN) autocomplete="new-password" placeholder="Leave empty to generate one"; }
     };
@@ -208,7 +208,7 @@ fn form(visit: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) 
         ),
     };
     html! {
-        form.box.account method="post" action=(visit.link(PATH)) {
+        form.box.account method="post" action=(request.link(PATH)) {
             h2 { (title) @if let Some(user) = selected { ": " (user.name) } }
             (content)
             input type="hidden" name="page" value=(fields.page);
@@ -216,7 +216,7 @@ fn form(visit: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>) 
                 button.main.danger[command == "remove"] type="submit" name="command" value=(command) { (title) }
                 @if let Some(user) = selected {
                     input type="hidden" name="name" value=(user.name);
-                    a.button href=(visit.link(PATH)) { "Cancel" }
+                    a.button href=(request.link(PATH)) { "Cancel" }
                 }
             }
         }

@@ -23,44 +23,47 @@ pub(super) struct Fields {
     repeated: String,
 }
 
-pub(super) async fn show(Reader(visit): Reader, RawQuery(query): RawQuery) -> Response {
+pub(super) async fn show(Reader(request): Reader, RawQuery(query): RawQuery) -> Response {
     let message = html! {
         @if query.as_deref() == Some("changed") { p.success role="status" { "Your password was changed. Other browsers must log in again." } }
     };
-    let body = body(&visit, message).await;
-    layout::answer(&visit, PATH, TITLE, html! {}, body).await
+    let body = body(&request, message).await;
+    layout::answer(&request, PATH, TITLE, html! {}, body).await
 }
 
-pub(super) async fn submit(Reader(visit): Reader, Form(fields): Form<Fields>) -> Response {
-    match change(&visit, &fields).await {
+pub(super) async fn submit(Reader(request): Reader, Form(fields): Form<Fields>) -> Response {
+    match change(&request, &fields).await {
         Ok(response) => response,
         Err(refusal) => {
-            let body = body(&visit, layout::error(&refusal)).await;
-            layout::rejection(&visit, PATH, TITLE, &refusal, body).await
+            let body = body(&request, layout::error(&refusal)).await;
+            layout::rejection(&request, PATH, TITLE, &refusal, body).await
         }
     }
 }
 
-async fn change(visit: &AuthenticatedRequest, fields: &Fields) -> Result<Response> {
+async fn change(request: &AuthenticatedRequest, fields: &Fields) -> Result<Response> {
     if fields.new != fields.repeated {
         return Err(HttpError::malformed("The two new passwords differ."));
     }
-    authentication::confirm(visit, &fields.current).await?;
-    let verifier = accounts::verifier(visit, &fields.new).await?;
-    visit.within(None).rows(&format!("ALTER ROLE SESSION_USER PASSWORD '{verifier}'"), &[]).await?;
-    Ok(authentication::renew(visit, verifier, visit.link("/password?changed").redirect()))
+    authentication::confirm(request, &fields.current).await?;
+    let verifier = accounts::verifier(request, &fields.new).await?;
+    request
+        .within(None)
+        .rows(&format!("ALTER ROLE SESSION_USER PASSWORD '{verifier}'"), &[])
+        .await?;
+    Ok(authentication::renew(request, verifier, request.link("/password?changed").redirect()))
 }
 
-async fn body(visit: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
-    let (role, is_replica) = (&visit.login.role, visit.is_replica().await?);
-    let has_password = visit.console.database.login(role).is_some_and(|it| it.verifier.is_some());
+async fn body(request: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
+    let (role, is_replica) = (&request.login.role, request.is_replica().await?);
+    let has_password = request.console.database.login(role).is_some_and(|it| it.verifier.is_some());
     Ok(html! {
         main.page.password {
             (layout::title(TITLE, role, &html! {}))
             (message)
             @if is_replica { p.note { "This node is a read replica. Change your password on a node that accepts writes." } }
             @else {
-                form.box.account method="post" action=(visit.link(PATH)) {
+                form.box.account method="post" action=(request.link(PATH)) {
                     input hidden autocomplete="username" value=(role);
                     @if has_password { label { "Current password" input name="current" type="password" required autofocus autocomplete="current-password"; } }
                     @else { p { "You have no password yet. Once you set one, psql and the link printed at startup also ask for it." } }

@@ -126,7 +126,7 @@ impl Worker {
             // Test this after the rollback. A request of a dropped transaction was dropped before its guard, and must
             // not run outside the transaction.
             if let Some(request) = request.filter(|request| !request.responses.is_closed()) {
-                let failures = self.session.access.database.shared().failures.clone();
+                let failures = self.session.context.database.shared().failures.clone();
                 let caller = Caller { responses: request.responses, stop: stop.clone(), failures };
                 self.serve(request.action, &caller).await;
             }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, Ordering};
 use parking_lot::{Mutex, MutexGuard};
 use rotabase_queries::catalog::{CursorRow, PreparedRow, SessionRow};
 use rotabase_queries::error::{Result, bail};
-use rotabase_queries::sql::Statement;
+use rotabase_queries::sql::ParsedStatement;
 
 use crate::state::session::redaction::without_password;
 use crate::state::session::running::{CancelSignal, CancelState};
@@ -30,7 +30,7 @@ pub(crate) struct SessionActivity {
     peer: Option<SocketAddr>,
     connected_at: i64,
     pub(crate) application_name: Mutex<String>,
-    statement: Mutex<Option<Arc<Statement>>>,
+    statement: Mutex<Option<Arc<ParsedStatement>>>,
     active: AtomicU8,
     status: AtomicU8,
     transaction_start: AtomicI64,
@@ -152,7 +152,7 @@ impl Registry {
 
 impl SessionEntry {
     /// Records the start of a statement.
-    pub(crate) fn begin(&self, statement: &Arc<Statement>, now: i64) {
+    pub(crate) fn begin(&self, statement: &Arc<ParsedStatement>, now: i64) {
         *self.known.statement.lock() = Some(Arc::clone(statement));
         self.known.active.store(1, Ordering::Relaxed);
         self.known.query_start.store(now, Ordering::Relaxed);

@@ -16,7 +16,7 @@ use rotabase_queries::optimize::{StatisticsVersions, optimize_within, relations}
 use rotabase_queries::plan::{Plan, PlanNode, is_quick_to_compute, may_wait};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{
-    self, Bound, BoundQuery, RequiredPrivileges, Shape, Statement, Template,
+    self, Bound, BoundQuery, ParsedStatement, RequiredPrivileges, Shape, Template,
 };
 use rotabase_queries::types::datetime::{DateStyle, IntervalStyle};
 use rotabase_queries::types::{Datum, PgType};
@@ -27,7 +27,7 @@ use super::pace::Pace;
 #[derive(Debug)]
 pub struct SessionStatement {
     /// The syntax tree.
-    pub(crate) statement: Arc<Statement>,
+    pub(crate) statement: Arc<ParsedStatement>,
     /// The bound form, if the statement was prepared.
     pub(crate) bound: Option<Arc<BoundStatement>>,
     /// The parameter types that the client declared.
@@ -44,7 +44,7 @@ pub struct SessionStatement {
 
 impl SessionStatement {
     /// Wraps a statement of a simple query, which is bound when it is executed.
-    pub(crate) fn unbound(statement: Statement) -> Self {
+    pub(crate) fn unbound(statement: ParsedStatement) -> Self {
         let (statement, again) = (Arc::new(statement), Mutex::default());
         let (prepared_at, from_sql) = (0, false);
         Self {

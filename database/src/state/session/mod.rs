@@ -1,4 +1,4 @@
-//! The state of one connection. Statements reach it through [`crate::transaction::Access`].
+//! The state of one connection. Statements reach it through [`crate::transaction::StatementContext`].
 
 pub mod api;
 pub mod bound;

@@ -64,9 +64,9 @@ impl CancelState {
     }
 
     /// Starts a statement, which is cancelled after `timeout` if one is given.
-    pub(crate) fn begin(self: &Arc<Self>, timeout: Option<Duration>) -> Statement {
+    pub(crate) fn begin(self: &Arc<Self>, timeout: Option<Duration>) -> StatementGuard {
         let stop = self.spare.lock().take().unwrap_or_default();
-        let mut statement = Statement {
+        let mut statement = StatementGuard {
             running: Arc::clone(self),
             stop,
             before: None,
@@ -135,7 +135,7 @@ impl CancelSignal {
 
 /// A guard for a running statement, which carries its cancellation signal and timeout. Dropping it ends the statement.
 #[derive(Debug)]
-pub(crate) struct Statement {
+pub(crate) struct StatementGuard {
     running: Arc<CancelState>,
     stop: Arc<CancelSignal>,
     /// The signal of the statement that was running when this one started. That statement may still be streaming rows,
@@ -147,7 +147,7 @@ pub(crate) struct Statement {
     timed_since: Option<(Instant, Duration)>,
 }
 
-impl Statement {
+impl StatementGuard {
     fn run(&mut self) {
         self.before = self.running.current.lock().replace(Arc::clone(&self.stop));
         if self.running.client.load(Ordering::SeqCst) & CANCELLED != 0 {
@@ -268,7 +268,7 @@ impl Statement {
     }
 }
 
-impl Drop for Statement {
+impl Drop for StatementGuard {
     fn drop(&mut self) {
         let had_timer = self.timer.is_some();
         self.pause();

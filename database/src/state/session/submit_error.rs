@@ -32,7 +32,7 @@ impl From<SqlError> for SubmitError {
 impl SubmitError {
     /// Converts to the error for the client. A deadline that came from `statement_timeout` is reported as a statement
     /// timeout.
-    pub(crate) fn into_sql_error(self, statement: &running::Statement) -> SqlError {
+    pub(crate) fn into_sql_error(self, statement: &running::StatementGuard) -> SqlError {
         let error = match self {
             Self::Write(error) => error,
             Self::Sql(error) => return error,

@@ -62,9 +62,9 @@ impl TemporarySchema {
     pub(crate) fn writer(
         &self,
         table: &Arc<RelationSchema>,
-        context: &ExecContext,
+        exec: &ExecContext,
     ) -> Result<TableWriter> {
-        Ok(TableWriter::new(table, Arc::clone(self.rows.of(table)?), context))
+        Ok(TableWriter::new(table, Arc::clone(self.rows.of(table)?), exec))
     }
 
     /// Makes the optimiser and the system catalog describe this version's rows.

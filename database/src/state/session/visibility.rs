@@ -164,7 +164,7 @@ impl Visibility {
     pub(crate) async fn wait_until_visible(
         &self,
         settings: &SessionSettings,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
         if self.database.is_write_node() {
             return Ok(());
@@ -189,7 +189,7 @@ impl Visibility {
     async fn wait_for_token(
         &self,
         token: &Positions,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
         if *self.checked_read_after.lock() == *token {
             return Ok(());
@@ -209,7 +209,7 @@ impl Visibility {
     /// Waits for all writes that the node has acknowledged, before a statement selects rows to change.
     pub(crate) async fn wait_until_current(
         &mut self,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
         self.seen.merge(&self.database.shared().acknowledged_positions());
         self.wait_for(&self.written, statement).await?;
@@ -217,7 +217,10 @@ impl Visibility {
     }
 
     /// Throttles a session that is far ahead of the projections. Fails only if the statement is cancelled.
-    pub(crate) async fn wait_if_ahead(&mut self, statement: &running::Statement) -> Result<()> {
+    pub(crate) async fn wait_if_ahead(
+        &mut self,
+        statement: &running::StatementGuard,
+    ) -> Result<()> {
         let Some(before) = self.ahead.due(&self.written) else { return Ok(()) };
         let waiting = Box::pin(self.wait_for(&before, statement));
         match tokio::time::timeout(THROTTLE_TIMEOUT, waiting).await {
@@ -228,7 +231,10 @@ impl Visibility {
 
     /// Waits until new snapshots include all airport time zone changes that any node has acknowledged. Usually none is
     /// pending, and no message is sent.
-    pub(crate) async fn wait_for_time_zones(&self, statement: &running::Statement) -> Result<()> {
+    pub(crate) async fn wait_for_time_zones(
+        &self,
+        statement: &running::StatementGuard,
+    ) -> Result<()> {
         if !time_zones::knows_all_changes(self.database.shared()) {
             statement.wait(Box::pin(time_zones::renew_lease(&self.database))).await??;
         }
@@ -246,7 +252,7 @@ impl Visibility {
     pub(crate) async fn wait_for(
         &self,
         positions: &Positions,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
         self.wait_or(positions, statement, unreachable_data).await
     }
@@ -255,7 +261,7 @@ impl Visibility {
     async fn wait_or(
         &self,
         positions: &Positions,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
         cut_off: fn() -> SqlError,
     ) -> Result<()> {
         let projections = self.database.projections();

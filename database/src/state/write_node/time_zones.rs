@@ -76,7 +76,7 @@ pub(crate) fn start(database: &Database) {
 /// Waits until a write node's time zones include the changes that it knows. Fails with 57P03 after [`COPY_TIMEOUT`].
 pub(crate) async fn wait_for_copy(
     database: &Database,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     let shared = database.shared();
     let is_current = |installed: &Option<Positions>| {

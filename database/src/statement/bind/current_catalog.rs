@@ -3,16 +3,19 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::sql::{Effect, Statement, Utility};
+use rotabase_queries::sql::{Effect, ParsedStatement, Utility};
 
 use crate::state::node::Consistency;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running::CancelState;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Returns whether `statement` must [wait for the current catalog](wait_for_catalog) before it is bound.
-pub(crate) fn needs_current_catalog(access: &Access, statement: &Statement) -> bool {
-    let database = &access.database;
+pub(crate) fn needs_current_catalog(
+    context: &StatementContext,
+    statement: &ParsedStatement,
+) -> bool {
+    let database = &context.database;
     if !database.has_replicated_catalog() {
         return false;
     }
@@ -21,29 +24,29 @@ pub(crate) fn needs_current_catalog(access: &Access, statement: &Statement) -> b
         // A replica rejects the statement anyway.
         return database.replica().is_none();
     }
-    let is_needed = match access.settings.consistency() {
+    let is_needed = match context.settings.consistency() {
         Consistency::Eventual => false,
         Consistency::Session => {
-            let token = access.settings.read_after_catalog();
+            let token = context.settings.read_after_catalog();
             (token > 0 && token > database.catalog_revision()) || database.awaits_catalog()
         }
         Consistency::Strong => true,
     };
-    if !is_needed || !uses_catalog(statement) || has_fixed_snapshot(access) {
+    if !is_needed || !uses_catalog(statement) || has_fixed_snapshot(context) {
         return false;
     }
     match effect {
         // A write node's queries show only its own state, which an operator needs without a quorum too.
         Effect::None => !database.is_write_node() || database.reaches_catalog(),
-        _ => database.replica().is_none() || access.names.has_temporary(),
+        _ => database.replica().is_none() || context.names.has_temporary(),
     }
 }
 
 /// Returns whether a statement must be bound again with the current catalog, because it is a write that reads a view or
 /// that a stale catalog may have refused. Such a write also reads the current rows.
 pub(crate) fn must_confirm_write(
-    access: &Access,
-    statement: &Statement,
+    context: &StatementContext,
+    statement: &ParsedStatement,
     bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
 ) -> bool {
     let depends_on_views = match bound {
@@ -54,22 +57,25 @@ pub(crate) fn must_confirm_write(
         }
     };
     depends_on_views
-        && access.database.shared().membership().is_some()
-        && access.settings.consistency() == Consistency::Session
+        && context.database.shared().membership().is_some()
+        && context.settings.consistency() == Consistency::Session
         && statement.effect() != Effect::Definition
 }
 
 /// Waits until the node has the current catalog. The time counts towards the timeout of the statement.
-pub(crate) async fn wait_for_catalog(access: &Access, running: &Arc<CancelState>) -> Result<()> {
-    let statement = running.begin(access.settings.statement_timeout());
-    statement.wait(access.database.catalog_barrier()).await??;
+pub(crate) async fn wait_for_catalog(
+    context: &StatementContext,
+    running: &Arc<CancelState>,
+) -> Result<()> {
+    let statement = running.begin(context.settings.statement_timeout());
+    statement.wait(context.database.catalog_barrier()).await??;
     statement.check()?;
     statement.carry_time_over();
     Ok(())
 }
 
 /// Returns whether roles or views determine a statement's result. The other statements must work without a quorum.
-fn uses_catalog(statement: &Statement) -> bool {
+fn uses_catalog(statement: &ParsedStatement) -> bool {
     match statement.utility() {
         Some(Utility::Set(set)) => matches!(set.name.as_str(), "role" | "session_authorization"),
         Some(_) => false,
@@ -77,6 +83,6 @@ fn uses_catalog(statement: &Statement) -> bool {
     }
 }
 
-fn has_fixed_snapshot(access: &Access) -> bool {
-    access.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view())
+fn has_fixed_snapshot(context: &StatementContext) -> bool {
+    context.transaction.open().is_some_and(|txn| txn.is_fixed() && txn.has_view())
 }

@@ -12,7 +12,7 @@ use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::{Remedy, Result, SqlError};
 use rotabase_queries::exec::Settings;
-use rotabase_queries::sql::{self, Bound, Statement};
+use rotabase_queries::sql::{self, Bound, ParsedStatement};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::bind::planning_thread::{before_statement, briefly, in_background};
@@ -21,27 +21,27 @@ use crate::state::session::api::PLAN_CHANGED;
 use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
 use crate::state::session::running;
 use crate::state::session::running::CancelState;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Binds and plans a statement against the session's current catalog.
 pub(crate) async fn bind(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
-    statement: &Arc<Statement>,
+    statement: &Arc<ParsedStatement>,
     declared: &[PgType],
 ) -> Result<Arc<BoundStatement>> {
-    let (catalog, generation) = access.names.catalog_with_temporary();
-    let names = BindingNames { catalog, generation, settings: access.settings.shared() };
-    if let Some(bound) = briefly(|budget| names.bind(statement, declared, budget, || access.now()))
+    let (catalog, generation) = context.names.catalog_with_temporary();
+    let names = BindingNames { catalog, generation, settings: context.settings.shared() };
+    if let Some(bound) = briefly(|budget| names.bind(statement, declared, budget, || context.now()))
     {
         return bound;
     }
     let (statement, declared) = (Arc::clone(statement), declared.to_vec());
-    let clock = Arc::clone(&access.database.shared().config.clock);
+    let clock = Arc::clone(&context.database.shared().config.clock);
     let work = move |budget: &PlanningBudget| {
         names.bind(&statement, &declared, budget, || clock.now_microseconds())
     };
-    Box::pin(before_statement(access, running, work)).await
+    Box::pin(before_statement(context, running, work)).await
 }
 
 /// The state of a session that binding reads, in a form that another thread can take.
@@ -54,7 +54,7 @@ struct BindingNames {
 impl BindingNames {
     fn bind(
         &self,
-        statement: &Statement,
+        statement: &ParsedStatement,
         declared: &[PgType],
         budget: &PlanningBudget,
         now: impl Fn() -> i64,
@@ -71,17 +71,17 @@ impl BindingNames {
 
 /// Binds a statement that is being prepared, or reuses the `template` of its text.
 pub(crate) async fn bind_prepared(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
-    (text, statement): (&str, &Arc<Statement>),
+    (text, statement): (&str, &Arc<ParsedStatement>),
     declared: &[PgType],
     template: Option<Arc<PlannedTemplate>>,
 ) -> Result<Arc<BoundStatement>> {
     if let Some(planned) = template.and_then(|it| briefly(|budget| it.plan(&[], budget))) {
         return planned;
     }
-    let bound = bind(access, running, statement, declared).await?;
-    remember_verbatim(access, (text, statement), &bound);
+    let bound = bind(context, running, statement, declared).await?;
+    remember_verbatim(context, (text, statement), &bound);
     Ok(bound)
 }
 
@@ -91,18 +91,18 @@ pub(crate) async fn bind_prepared(
 /// The result is borrowed where possible. Sessions share the `Arc`, so cloning it would contend for the cache line of
 /// its reference count.
 pub(crate) async fn bound_form<'p>(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
     prepared: &'p SessionStatement,
     values: &[Datum],
 ) -> Result<Cow<'p, Arc<BoundStatement>>> {
-    let bound = match (current_form(access, prepared), &prepared.bound) {
+    let bound = match (current_form(context, prepared), &prepared.bound) {
         (Some(bound), _) => bound,
         (None, Some(before)) => {
-            Cow::Owned(Box::pin(bind_again(access, running, prepared, before)).await?)
+            Cow::Owned(Box::pin(bind_again(context, running, prepared, before)).await?)
         }
         (None, None) => {
-            Cow::Owned(bind(access, running, &prepared.statement, &prepared.declared).await?)
+            Cow::Owned(bind(context, running, &prepared.statement, &prepared.declared).await?)
         }
     };
     if bound.depends_on_values
@@ -115,25 +115,25 @@ pub(crate) async fn bound_form<'p>(
 
 /// Returns the bound form of a prepared statement, or `None` if it is unbound or stale.
 pub(crate) fn current_form<'p>(
-    access: &Access,
+    context: &StatementContext,
     prepared: &'p SessionStatement,
 ) -> Option<Cow<'p, Arc<BoundStatement>>> {
     let bound = prepared.bound.as_ref()?;
-    if is_current(access, bound) {
+    if is_current(context, bound) {
         return Some(Cow::Borrowed(bound));
     }
-    prepared.again.lock().clone().filter(|again| is_current(access, again)).map(Cow::Owned)
+    prepared.again.lock().clone().filter(|again| is_current(context, again)).map(Cow::Owned)
 }
 
 /// Rebinds a prepared statement against the current catalog. The client still uses the original description of the
 /// parameters and columns, so this fails if the result columns would change.
 async fn bind_again(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
     prepared: &SessionStatement,
     before: &BoundStatement,
 ) -> Result<Arc<BoundStatement>> {
-    let bound = bind(access, running, &prepared.statement, before.bound.parameters()).await?;
+    let bound = bind(context, running, &prepared.statement, before.bound.parameters()).await?;
     let shape = |bound: &Bound| -> Option<Vec<(String, PgType, i32)>> {
         let columns = bound.columns()?;
         Some(columns.iter().map(|it| (it.name.clone(), it.ty, it.typmod)).collect())
@@ -148,9 +148,9 @@ async fn bind_again(
 /// Plans `part`, a statement nested in the running statement `whole`, such as a data-modifying CTE or the statement
 /// under `EXPLAIN`.
 pub(crate) async fn plan_part(
-    access: &Access,
+    context: &StatementContext,
     whole: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     part: Bound,
 ) -> Result<Arc<BoundStatement>> {
     if !whole.is_large
@@ -159,13 +159,13 @@ pub(crate) async fn plan_part(
         return planned.map(Arc::new);
     }
     let whole = Arc::clone(whole);
-    Box::pin(in_background(access, statement, move |budget| {
+    Box::pin(in_background(context, statement, move |budget| {
         whole.with_bound(part, budget).map(Arc::new)
     }))
     .await
 }
 
 /// Returns whether the catalog and the settings that a statement was bound with are still current.
-pub(crate) fn is_current(access: &Access, bound: &BoundStatement) -> bool {
-    bound.is_current(&access.settings.shared(), access.names.generation())
+pub(crate) fn is_current(context: &StatementContext, bound: &BoundStatement) -> bool {
+    bound.is_current(&context.settings.shared(), context.names.generation())
 }

@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use rotabase_queries::budget::PlanningBudget;
 use rotabase_queries::error::Result;
-use rotabase_queries::sql::{self, Statement};
+use rotabase_queries::sql::{self, ParsedStatement};
 
 use crate::state::blocking::blocking_for;
 use crate::state::session::running;
 use crate::state::session::running::CancelState;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Runs `work` on the current thread. Returns `None` if it needs more than a few milliseconds.
 pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Option<Result<T>> {
@@ -24,22 +24,22 @@ pub(crate) fn briefly<T>(work: impl FnOnce(&PlanningBudget) -> Result<T>) -> Opt
 
 /// Runs `work` on a blocking thread as a part of a running statement.
 pub(crate) async fn in_background<T: Send + 'static>(
-    access: &Access,
-    statement: &running::Statement,
+    context: &StatementContext,
+    statement: &running::StatementGuard,
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let budget = PlanningBudget::full(statement.cancel(), &access.resources.memory_pool);
+    let budget = PlanningBudget::full(statement.cancel(), &context.resources.memory_pool);
     blocking_for(statement, move || work(&budget)).await
 }
 
 /// Runs `work` on a blocking thread before its statement runs. The time counts towards that statement's timeout.
 pub(crate) async fn before_statement<T: Send + 'static>(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
     work: impl FnOnce(&PlanningBudget) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let statement = running.begin(access.settings.statement_timeout());
-    let value = in_background(access, &statement, work).await?;
+    let statement = running.begin(context.settings.statement_timeout());
+    let value = in_background(context, &statement, work).await?;
     statement.check()?;
     statement.carry_time_over();
     Ok(value)
@@ -47,10 +47,10 @@ pub(crate) async fn before_statement<T: Send + 'static>(
 
 /// Parses a query string into statements.
 pub(crate) async fn parse(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
     text: &str,
-) -> Result<Vec<Statement>> {
+) -> Result<Vec<ParsedStatement>> {
     if let Some(parsed) = briefly(|budget| sql::parse_within(text, budget)) {
         return parsed;
     }
@@ -59,6 +59,6 @@ pub(crate) async fn parse(
         return sql::parse(text);
     }
     let text = text.to_owned();
-    Box::pin(before_statement(access, running, move |budget| sql::parse_retained(&text, budget)))
+    Box::pin(before_statement(context, running, move |budget| sql::parse_retained(&text, budget)))
         .await
 }

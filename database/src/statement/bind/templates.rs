@@ -3,34 +3,35 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::sql::{Shape, Statement, Template};
+use rotabase_queries::sql::{ParsedStatement, Shape, Template};
 use rotabase_queries::types::{Datum, PgType};
 
 use super::planning_thread::{briefly, parse};
 use crate::state::session::bound::{BoundStatement, PlannedTemplate, SessionStatement};
 use crate::state::session::running::CancelState;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Parses a query string into unbound statements, omitting empty ones. A text that fits a template is not parsed.
 pub(crate) async fn parse_query_string(
-    access: &Access,
+    context: &StatementContext,
     running: &Arc<CancelState>,
     text: &str,
 ) -> Result<Vec<SessionStatement>> {
-    let (templates, generation) = (&access.database.shared().templates, access.names.generation());
+    let (templates, generation) =
+        (&context.database.shared().templates, context.names.generation());
     // The cache is shared, and must not get a plan that names a temporary relation.
-    let shape = if access.names.has_temporary() { None } else { Shape::of(text) };
+    let shape = if context.names.has_temporary() { None } else { Shape::of(text) };
     let found = shape.as_ref().and_then(|shape| {
-        templates.find((text, shape), &access.settings.shared(), generation, &[])
+        templates.find((text, shape), &context.settings.shared(), generation, &[])
     });
     if let Some(planned) = found {
         let statement = SessionStatement::unbound(planned.template.statement(text));
         return Ok(vec![SessionStatement { template: Some(planned).zip(shape), ..statement }]);
     }
-    let statements = parse(access, running, text).await?;
+    let statements = parse(context, running, text).await?;
     if let (Some(shape), [statement]) = (&shape, statements.as_slice())
         && templates.note_miss(shape, generation)
-        && let Some(planned) = plan_template(access, statement, shape)
+        && let Some(planned) = plan_template(context, statement, shape)
     {
         templates.insert(shape, planned);
     }
@@ -38,8 +39,12 @@ pub(crate) async fn parse_query_string(
 }
 
 /// Binds and plans a template. Ignores errors, which the statement reports when it is bound with its literals.
-fn plan_template(access: &Access, statement: &Statement, shape: &Shape) -> Option<PlannedTemplate> {
-    let ((catalog, generation), settings) = (access.names.catalog(), access.settings.shared());
+fn plan_template(
+    context: &StatementContext,
+    statement: &ParsedStatement,
+    shape: &Shape,
+) -> Option<PlannedTemplate> {
+    let ((catalog, generation), settings) = (context.names.catalog(), context.settings.shared());
     let planned = briefly(|budget| {
         let (template, bound) = Template::bind(&catalog, &settings, (statement, shape), budget)
             .ok_or_else(|| SqlError::internal("the statement has no template"))?;
@@ -52,12 +57,12 @@ fn plan_template(access: &Access, statement: &Statement, shape: &Shape) -> Optio
 /// Returns the bound form and the parameters of a statement that fits a template. Returns `None` if the statement must
 /// be bound instead, for example to report an invalid literal.
 pub(crate) fn instantiate(
-    access: &Access,
+    context: &StatementContext,
     statement: &SessionStatement,
 ) -> Option<(Arc<BoundStatement>, Vec<Datum>)> {
     let (planned, shape) = statement.template.as_ref()?;
-    let settings = access.settings.shared();
-    if !planned.bound.is_for(&settings, access.names.generation(), &[]) {
+    let settings = context.settings.shared();
+    if !planned.bound.is_for(&settings, context.names.generation(), &[]) {
         return None;
     }
     let values = planned.template.values((&statement.statement, shape), &settings)?;
@@ -67,27 +72,27 @@ pub(crate) fn instantiate(
 
 /// Returns the template of a text that is being prepared, if the same text was prepared before.
 pub(crate) fn find_verbatim(
-    access: &Access,
+    context: &StatementContext,
     text: &str,
     declared: &[PgType],
 ) -> Option<Arc<PlannedTemplate>> {
-    let (settings, generation) = (access.settings.shared(), access.names.generation());
+    let (settings, generation) = (context.settings.shared(), context.names.generation());
     let shape = Shape::verbatim(text)?;
-    access.database.shared().templates.find((text, &shape), &settings, generation, declared)
+    context.database.shared().templates.find((text, &shape), &settings, generation, declared)
 }
 
 /// Keeps a template of a statement that was bound for the protocol's Parse, if its text recurs. Many drivers send an
 /// unnamed statement for each execution.
 pub(crate) fn remember_verbatim(
-    access: &Access,
-    (text, statement): (&str, &Statement),
+    context: &StatementContext,
+    (text, statement): (&str, &ParsedStatement),
     bound: &Arc<BoundStatement>,
 ) {
-    let templates = &access.database.shared().templates;
+    let templates = &context.database.shared().templates;
     if !bound.is_large
-        && !access.names.has_temporary()
+        && !context.names.has_temporary()
         && let Some(shape) = Shape::verbatim(text)
-        && templates.note_miss(&shape, access.names.generation())
+        && templates.note_miss(&shape, context.names.generation())
         && let Some(template) = Template::verbatim(statement, &bound.bound)
     {
         templates.insert(&shape, PlannedTemplate::new(template, Arc::clone(bound)));

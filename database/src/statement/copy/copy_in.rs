@@ -21,7 +21,7 @@ use crate::state::session::api::{CopyInFormat, Notice, Severity};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// A COPY FROM STDIN that is receiving input.
 #[derive(Debug)]
@@ -36,10 +36,10 @@ pub(crate) struct CopyIn {
 impl CopyIn {
     /// Starts a COPY into a temporary table, which needs no privilege.
     pub(crate) fn to_temporary(
-        access: &Access,
+        context: &StatementContext,
         bound: &Arc<TemporaryCopy>,
     ) -> (Self, CopyInFormat) {
-        let (input, format) = start_input(access, &bound.copy);
+        let (input, format) = start_input(context, &bound.copy);
         (Self { temporary: Some(Arc::clone(bound)), ..input }, format)
     }
 
@@ -59,16 +59,19 @@ impl CopyIn {
 }
 
 /// Starts a COPY FROM STDIN, after checking the privileges that any input needs. `CommandSink` checks the others.
-pub(crate) fn copy_from(access: &mut Access, copy: &CopyFrom) -> Result<(CopyIn, CopyInFormat)> {
-    access.import_report = None;
-    if let Some(traces) = &mut access.import_traces {
+pub(crate) fn copy_from(
+    context: &mut StatementContext,
+    copy: &CopyFrom,
+) -> Result<(CopyIn, CopyInFormat)> {
+    context.import_report = None;
+    if let Some(traces) = &mut context.import_traces {
         traces.clear();
     }
-    check_privileges(access, copy)?;
-    Ok(start_input(access, copy))
+    check_privileges(context, copy)?;
+    Ok(start_input(context, copy))
 }
 
-fn start_input(access: &Access, copy: &CopyFrom) -> (CopyIn, CopyInFormat) {
+fn start_input(context: &StatementContext, copy: &CopyFrom) -> (CopyIn, CopyInFormat) {
     let (name, columns) = match &copy.target {
         CopyTarget::Table { columns, .. } => (table_of(&copy.target), columns.len()),
         CopyTarget::Schedule(_) => ("schedule", 1),
@@ -80,8 +83,8 @@ fn start_input(access: &Access, copy: &CopyFrom) -> (CopyIn, CopyInFormat) {
         CopyTarget::Schedule(load) => schedule_file::is_binary(load),
         _ => copy.options.format == CopyFormat::Binary,
     };
-    let pid = access.settings.shared().backend_pid;
-    let shared = access.database.shared();
+    let pid = context.settings.shared().backend_pid;
+    let shared = context.database.shared();
     let entry = shared.copies.begin(pid, name, "COPY FROM");
     let spool = Spool::sparing(shared.spill_reserve.clone());
     (CopyIn { copy: copy.clone(), spool, entry, temporary: None }, CopyInFormat { binary, columns })
@@ -89,13 +92,13 @@ fn start_input(access: &Access, copy: &CopyFrom) -> (CopyIn, CopyInFormat) {
 
 /// Ends the input of a COPY. `COPY schedule` also reads its sheets.
 pub(crate) async fn complete_copy(
-    access: &mut Access,
+    context: &mut StatementContext,
     CopyIn { copy, spool, entry, .. }: CopyIn,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<CompleteCopy> {
     let spooled = spool.complete()?;
     if let CopyTarget::Schedule(load) = &copy.target {
-        return Box::pin(schedule_file::read(access, (&copy, load), spooled, entry, statement))
+        return Box::pin(schedule_file::read(context, (&copy, load), spooled, entry, statement))
             .await;
     }
     if let CopyTarget::Table { table, .. } = &copy.target
@@ -113,29 +116,29 @@ pub(crate) async fn complete_copy(
 
 /// Stores the input of a COPY, and returns the command tag.
 pub(crate) async fn finish_copy(
-    access: &mut Access,
+    context: &mut StatementContext,
     copy: &CompleteCopy,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<String> {
     let (mut rows, mut stored_notices) = (0, Vec::new());
     for part in &copy.parts {
         let sheet = if let PartInput::Sheet(sheet) = &part.input { Some(sheet) } else { None };
         let located = |error| in_sheet(sheet.and_then(|it| it.name.as_deref()), error);
-        let stored = store(access, &CommandSource { part, entry: &copy.entry }, statement).await;
+        let stored = store(context, &CommandSource { part, entry: &copy.entry }, statement).await;
         let ReadRows { counts, notices, trace } =
             stored.map_err(|error| match part.copy.options.on_conflict {
                 CopyConflict::Refuse => located(error),
                 CopyConflict::Update | CopyConflict::Ignore => located(raced(error)),
             })?;
         rows += counts.rows;
-        if let Some((trace, traces)) = trace.zip(access.import_traces.as_mut()) {
+        if let Some((trace, traces)) = trace.zip(context.import_traces.as_mut()) {
             traces.push(ImportTrace { sheet: sheet.and_then(|it| it.name.clone()), ..trace });
         }
-        if let Some((sheet, report)) = sheet.zip(access.import_report.as_mut()) {
+        if let Some((sheet, report)) = sheet.zip(context.import_report.as_mut()) {
             sheet.note_counts(counts, report);
         }
         // Warnings describe the input. Notices compare it with stored rows, so they require the SELECT privilege.
-        let may_read = access
+        let may_read = context
             .names
             .check_privilege(Privilege::Select, PUBLIC, table_of(&part.copy.target))
             .is_ok();
@@ -158,7 +161,7 @@ pub(crate) async fn finish_copy(
     let is_spooled = copy.parts.iter().any(|it| matches!(it.input, PartInput::Spooled(_)));
     let at = if is_spooled { 0 } else { notices.len() };
     notices.splice(at..at, stored_notices);
-    access.notices.add_warnings_first(notices);
+    context.notices.add_warnings_first(notices);
     Ok(format!("COPY {rows}"))
 }
 

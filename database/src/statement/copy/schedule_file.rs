@@ -25,7 +25,7 @@ use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
 /// Returns whether the client is asked for a binary transfer, without which psql truncates a workbook. A text format keeps the
@@ -36,17 +36,17 @@ pub(super) fn is_binary(load: &ScheduleLoad) -> bool {
 
 /// Recognises a file, and reads its sheets if it has any.
 pub(super) async fn read(
-    access: &mut Access,
+    context: &mut StatementContext,
     (copy, load): (&CopyFrom, &ScheduleLoad),
     spooled: Spooled,
     entry: Arc<Entry>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<CompleteCopy> {
     let mut head = Vec::new();
     let limit = u64::try_from(HEAD_BYTES).unwrap_or(u64::MAX);
     spooled.reader()?.take(limit).read_to_end(&mut head).map_err(|error| disk_error(&error))?;
     let format = load.format.as_deref().and_then(Format::find).unwrap_or_else(|| Format::of(&head));
-    access.import_report = Some(Report::new(format));
+    context.import_report = Some(Report::new(format));
     if Format::of(&head) == Format::Workbook && !is_binary(load) {
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
@@ -54,10 +54,10 @@ pub(super) async fn read(
     let ignored = ignored_options(&copy.options, load, format);
     let (parts, mut notices) = match format {
         Format::Csv | Format::Workbook => {
-            read_sheets(access, (copy, load), (format, spooled), statement).await?
+            read_sheets(context, (copy, load), (format, spooled), statement).await?
         }
         Format::Ssim | Format::Messages => {
-            check_privileges(access, &CopyFrom { target: CopyTarget::Ssim, ..copy.clone() })?;
+            check_privileges(context, &CopyFrom { target: CopyTarget::Ssim, ..copy.clone() })?;
             let target =
                 if format == Format::Ssim { CopyTarget::Ssim } else { copy.target.clone() };
             // These files are always merged with the stored legs.
@@ -104,7 +104,11 @@ fn ignored_options(options: &CopyOptions, load: &ScheduleLoad, format: Format) -
     })
 }
 
-fn sheet_options(access: &Access, options: &CopyOptions, load: &ScheduleLoad) -> Result<Options> {
+fn sheet_options(
+    context: &StatementContext,
+    options: &CopyOptions,
+    load: &ScheduleLoad,
+) -> Result<Options> {
     let date_order = |name: &String| {
         DateOrder::find(name).ok_or_else(|| {
             error!(INVALID_PARAMETER_VALUE, "COPY DATE_ORDER \"{name}\" not recognized")
@@ -119,7 +123,8 @@ fn sheet_options(access: &Access, options: &CopyOptions, load: &ScheduleLoad) ->
             .map(|is_utc| if is_utc { TimeMode::Utc } else { TimeMode::Local }),
         date_order: load.date_order.as_ref().map(date_order).transpose()?,
         // Month first is the default, so it is no evidence about the user's files.
-        session_date_order: (access.settings.shared().date_style.order == datetime::DateOrder::Dmy)
+        session_date_order: (context.settings.shared().date_style.order
+            == datetime::DateOrder::Dmy)
             .then_some(DateOrder::Dmy),
         carrier: load.carrier.clone(),
         days: load.days.clone(),
@@ -131,19 +136,19 @@ fn sheet_options(access: &Access, options: &CopyOptions, load: &ScheduleLoad) ->
 }
 
 async fn read_sheets(
-    access: &mut Access,
+    context: &mut StatementContext,
     (copy, load): (&CopyFrom, &ScheduleLoad),
     (format, spooled): (Format, Spooled),
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<(Vec<CopyPart>, Vec<SqlError>)> {
-    let options = sheet_options(access, &copy.options, load)?;
-    wait_until_latest(access, statement).await?;
-    let (snapshot, cancel) = (newest_snapshot(access)?, statement.cancel());
-    let encoding = copy.options.encoding.unwrap_or(access.settings.shared().encoding);
+    let options = sheet_options(context, &copy.options, load)?;
+    wait_until_latest(context, statement).await?;
+    let (snapshot, cancel) = (newest_snapshot(context)?, statement.cancel());
+    let encoding = copy.options.encoding.unwrap_or(context.settings.shared().encoding);
     // Tail assignments raise an airplane's revision. If a new fleet began at the exported revisions, it would count as changed
     // since the export.
     let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
-    let mut memory = PoolShare::new(&access.resources.memory_pool);
+    let mut memory = PoolShare::new(&context.resources.memory_pool);
     let read = move || {
         let stored = Stored {
             zones: snapshot.time_zone_names()?.into_iter().collect(),
@@ -170,22 +175,22 @@ async fn read_sheets(
         Ok((import, report, memory))
     };
     let (import, report, mut memory) = blocking_for(statement, read).await?;
-    let report = access.import_report.insert(report).clone();
+    let report = context.import_report.insert(report).clone();
     let Import { sheets, messages } = import.map_err(|error| statement.explain(error))?;
     memory.resize(sheets.iter().map(Rows::bytes).sum())?;
     let memory = Arc::new(memory);
     let part = |rows: Rows| {
         let ignores_revisions =
             copy.options.ssim.overwrite || is_new_fleet && rows.table.id == TableId::Airplanes;
-        let copy = sheet_copy(access, copy, &rows)?;
-        check_privileges(access, &copy)?;
+        let copy = sheet_copy(context, copy, &rows)?;
+        check_privileges(context, &copy)?;
         Ok(CopyPart {
             copy,
             input: PartInput::Sheet(Arc::new(SheetInput::new(
                 rows,
                 &report,
                 ignores_revisions,
-                access.database.stamp_sources(),
+                context.database.stamp_sources(),
                 &memory,
             ))),
         })
@@ -194,11 +199,11 @@ async fn read_sheets(
 }
 
 /// Returns the COPY that stores the rows of a sheet.
-fn sheet_copy(access: &Access, copy: &CopyFrom, rows: &Rows) -> Result<CopyFrom> {
+fn sheet_copy(context: &StatementContext, copy: &CopyFrom, rows: &Rows) -> Result<CopyFrom> {
     let target = match rows.table.id {
         TableId::LegRotations => CopyTarget::LegRotations(Vec::new()),
         _ => CopyTarget::Table {
-            table: access.database.shared().relation(rows.table.target())?,
+            table: context.database.shared().relation(rows.table.target())?,
             columns: Vec::new(),
         },
     };

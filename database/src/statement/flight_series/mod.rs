@@ -75,20 +75,20 @@ impl Relation for FlightSeriesRelation {
 
     fn scan(
         &self,
-        context: &ExecContext,
-        access: &AccessPath,
+        exec: &ExecContext,
+        access_path: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
         let mut scan = SeriesScan {
-            snapshot: context.snapshot.clone(),
-            cancel: context.eval.cancel.clone(),
+            snapshot: exec.snapshot.clone(),
+            cancel: exec.eval.cancel.clone(),
             columns: columns.to_vec(),
             flights: FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?,
             flight_number: None,
             series_numbers: (ops::Bound::Unbounded, ops::Bound::Unbounded),
             backward: false,
         };
-        match access {
+        match access_path {
             AccessPath::Full => {}
             AccessPath::Index { index: BY_FLIGHT_NUMBER, prefix, .. } => {
                 scan.flight_number = prefix.first().map(int4).transpose()?;

@@ -45,12 +45,12 @@ impl Relation for LegDetailsRelation {
 
     fn scan(
         &self,
-        context: &ExecContext,
-        access: &AccessPath,
+        exec: &ExecContext,
+        access_path: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        let snapshot = context.snapshot.clone();
-        let key = match access {
+        let snapshot = exec.snapshot.clone();
+        let key = match access_path {
             AccessPath::Full => None,
             AccessPath::Index { prefix, .. } => prefix.first(),
         };
@@ -73,8 +73,8 @@ impl Relation for LegDetailsRelation {
         true
     }
 
-    fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
-        Ok(Some(context.snapshot.count(Count::Legs)?))
+    fn count(&self, exec: &ExecContext) -> Result<Option<u64>> {
+        Ok(Some(exec.snapshot.count(Count::Legs)?))
     }
 
     fn estimate(&self) -> u64 {

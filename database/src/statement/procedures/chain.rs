@@ -22,16 +22,16 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, hours_and_minutes, parse_code, rotation_ids};
 use crate::state::session::outcome::{ChainOutcome, LinkSeries, Links, Listed, Outcome, count};
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Chains open legs into new rotations.
 pub(super) fn chain_open_legs(
-    access: &Access,
+    context: &StatementContext,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
-    let (open, new_id) = (open_legs(arguments)?, rotation_ids(access));
+    let (open, new_id) = (open_legs(arguments)?, rotation_ids(context));
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let mut selection = open.select(snapshot, &|| cancel.check())?;
         let minimums = GroundMinimums::read(snapshot)?;

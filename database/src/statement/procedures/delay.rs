@@ -12,7 +12,7 @@ use rotabase_queries::types::compare::span;
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS};
 use crate::state::session::outcome::{DelayOutcome, Listed, Outcome, ShiftedLeg};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::{Computation, ComputedChange};
 use crate::transaction::open::OpenTransaction;
 
@@ -21,7 +21,7 @@ const LEGS_SHOWN: usize = 10;
 
 /// Re-times a leg, and delays the following legs as far as minimum ground times require, or opens the missed ones.
 pub(super) fn delay_leg(
-    access: &Access,
+    context: &StatementContext,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
@@ -33,7 +33,7 @@ pub(super) fn delay_leg(
         .map_err(|_| error!(DATETIME_FIELD_OVERFLOW, "interval out of range"))?;
     let propagates = !matches!(optional, [Datum::Bool(false)]);
     let asked = Delay { leg: LegId(*leg), by: microseconds, propagates };
-    let reads = access.transaction.open().and_then(OpenTransaction::serializable_reads);
+    let reads = context.transaction.open().and_then(OpenTransaction::serializable_reads);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let Some(delayed) = delay(snapshot, asked, &cancel)? else {
             bail!(NO_DATA_FOUND, "leg {} does not exist", asked.leg);

@@ -28,7 +28,7 @@ use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
 use crate::state::session::running;
 use crate::statement::read::{exec_context, wait_until_latest};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::Origin;
 
 /// The origin of a change that reassigns or re-times legs.
@@ -39,59 +39,59 @@ const EXPLANATIONS_MAX: usize = 100_000;
 
 /// Executes a CALL.
 pub(crate) async fn call(
-    access: &mut Access,
+    context: &mut StatementContext,
     call: &CallProcedure,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    wait_until_latest(access, statement).await?;
-    let context = exec_context(access, statement, parameters)?;
+    wait_until_latest(context, statement).await?;
+    let exec = exec_context(context, statement, parameters)?;
     let mut arguments = Vec::with_capacity(call.arguments.len());
-    Evaluator::new(&call.arguments, &context)?.evaluate(&[], &mut arguments)?;
-    drop(context);
-    access.transaction.note_unconditional_reads(call.procedure.reads);
-    check_conditions(access, call.procedure)?;
+    Evaluator::new(&call.arguments, &exec)?.evaluate(&[], &mut arguments)?;
+    drop(exec);
+    context.transaction.note_unconditional_reads(call.procedure.reads);
+    check_conditions(context, call.procedure)?;
     let name = call.procedure.signature.name;
     let change = match call.procedure.id {
-        ProcedureId::Undo => undo::undo(access, &arguments)?,
-        ProcedureId::DelayLeg => delay::delay_leg(access, &arguments, statement.cancel())?,
+        ProcedureId::Undo => undo::undo(context, &arguments)?,
+        ProcedureId::DelayLeg => delay::delay_leg(context, &arguments, statement.cancel())?,
         ProcedureId::ChainOpenLegs => {
-            chain::chain_open_legs(access, &arguments, statement.cancel())?
+            chain::chain_open_legs(context, &arguments, statement.cancel())?
         }
         ProcedureId::AssignOpenRotations => assign::assign_open_rotations(statement.cancel()),
-        ProcedureId::ApplyFix => routing::apply_fix(access, &arguments, statement.cancel())?,
+        ProcedureId::ApplyFix => routing::apply_fix(context, &arguments, statement.cancel())?,
         ProcedureId::RepairRouting => {
-            routing::repair_routing(access, name, &arguments, statement.cancel())?
+            routing::repair_routing(context, name, &arguments, statement.cancel())?
         }
         ProcedureId::FitOpenLegs => {
-            routing::fit_open_legs(access, name, &arguments, statement.cancel())?
+            routing::fit_open_legs(context, name, &arguments, statement.cancel())?
         }
-        ProcedureId::CreateScenario => scenarios::create(access, &arguments)?,
+        ProcedureId::CreateScenario => scenarios::create(context, &arguments)?,
         ProcedureId::DropScenario => scenarios::drop(&arguments)?,
         ProcedureId::DropScenarioChange => scenarios::drop_change(&arguments)?,
-        ProcedureId::MergeScenario => scenarios::merge(access, &arguments)?,
+        ProcedureId::MergeScenario => scenarios::merge(context, &arguments)?,
     };
-    change.store(access, statement).await?;
+    change.store(context, statement).await?;
     Ok(Execution::Done("CALL".to_owned()))
 }
 
 /// Fails with 42501 if the role lacks a privilege of a procedure, and with 55000 if a node lacks its feature.
-fn check_conditions(access: &Access, procedure: &ProcedureDefinition) -> Result<()> {
+fn check_conditions(context: &StatementContext, procedure: &ProcedureDefinition) -> Result<()> {
     for (privilege, table) in procedure.privileges {
         if let Some(privilege) = Privilege::from_sql(*privilege) {
-            access.names.check_privilege(privilege, PUBLIC, table)?;
+            context.names.check_privilege(privilege, PUBLIC, table)?;
         }
     }
     match procedure.upgrade {
-        Some(Upgrade::Planning(operation)) => access.require(Feature::Planning, operation),
-        Some(Upgrade::Scenarios(operation)) => access.require(Feature::Scenarios, operation),
+        Some(Upgrade::Planning(operation)) => context.require(Feature::Planning, operation),
+        Some(Upgrade::Scenarios(operation)) => context.require(Feature::Scenarios, operation),
         None => Ok(()),
     }
 }
 
 /// Returns a generator of ids for new rotations.
-fn rotation_ids(access: &Access) -> impl Fn() -> RotationId + Send + Sync + use<> {
-    let config = &access.database.shared().config;
+fn rotation_ids(context: &StatementContext) -> impl Fn() -> RotationId + Send + Sync + use<> {
+    let config = &context.database.shared().config;
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
     move || RotationId(random.uuid_v7(clock.now_microseconds()))
 }

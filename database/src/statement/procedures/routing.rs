@@ -18,12 +18,12 @@ use crate::state::session::outcome::{
     UnreachableAirport, count, minutes,
 };
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::{Computation, ComputedChange};
 
 /// Applies a result of `suggest_fixes`.
 pub(super) fn apply_fix(
-    access: &Access,
+    context: &StatementContext,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
@@ -31,7 +31,7 @@ pub(super) fn apply_fix(
         [Datum::Jsonb(fix)] => Fix::parse(&fix.to_string())?,
         _ => bail!(NULL_VALUE_NOT_ALLOWED, "apply_fix requires a fix"),
     };
-    let new_id = rotation_ids(access);
+    let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let rerouting = fix.apply(snapshot, &cancel, &mut &new_id)?;
         let [moved, delayed, opened] = fix.counts().map(count);
@@ -41,7 +41,7 @@ pub(super) fn apply_fix(
 
 /// Reassigns and delays the legs in a window at the lowest cost.
 pub(super) fn repair_routing(
-    access: &Access,
+    context: &StatementContext,
     procedure: &str,
     arguments: &[Datum],
     cancel: Cancel,
@@ -52,7 +52,7 @@ pub(super) fn repair_routing(
         registrations: codes("registrations", arguments.get(4), registration)?,
         ferry_cost: ferry_cost(arguments.get(5))?,
     };
-    let new_id = rotation_ids(access);
+    let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let (rerouting, repaired) = repair(snapshot, &wanted, &cancel, &mut &new_id)?;
         Ok(computation(rerouting, Outcome::Repair(repair_outcome(&wanted, repaired))))
@@ -61,12 +61,12 @@ pub(super) fn repair_routing(
 
 /// Assigns the open legs in a window, without harm to other legs.
 pub(super) fn fit_open_legs(
-    access: &Access,
+    context: &StatementContext,
     procedure: &str,
     arguments: &[Datum],
     cancel: Cancel,
 ) -> Result<ComputedChange> {
-    let (window, new_id) = (window(procedure, "fit", arguments)?, rotation_ids(access));
+    let (window, new_id) = (window(procedure, "fit", arguments)?, rotation_ids(context));
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let (rerouting, changes) = fit(snapshot, &window, &cancel, &mut &new_id)?;
         let outcome = FitOutcome {

@@ -17,7 +17,7 @@ use crate::state::roles::Privilege::Select;
 use crate::state::session::api::{Notice, Severity};
 use crate::state::session::outcome::{Listed, MergeOutcome, Outcome, count};
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::{Computation, ComputedChange, Origin};
 use crate::transaction::open::{OpenTransaction, Scope, merge_effects, merge_note};
 
@@ -31,12 +31,12 @@ const COMMENT_BYTES_MAX: usize = 10_000;
 const CONFLICTS_LISTED: usize = 10;
 
 /// `create_scenario(name, comment)`.
-pub(super) fn create(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {
+pub(super) fn create(context: &StatementContext, arguments: &[Datum]) -> Result<ComputedChange> {
     let (name, comment) = (name(arguments)?, text(arguments, 1));
     if comment.as_ref().is_some_and(|it| it.len() > COMMENT_BYTES_MAX) {
         bail!(INVALID_PARAMETER_VALUE, "a comment must not exceed {COMMENT_BYTES_MAX} bytes");
     }
-    let new = NewScenario { name, comment, created_by: access.names.user().to_owned() };
+    let new = NewScenario { name, comment, created_by: context.names.user().to_owned() };
     Ok(change(move |snapshot, _| {
         let id = ScenarioId::of(&new.name);
         if snapshot.scenario(id)?.is_some() {
@@ -85,11 +85,11 @@ pub(super) fn drop_change(arguments: &[Datum]) -> Result<ComputedChange> {
 }
 
 /// `merge_scenario(name, version)`.
-pub(super) fn merge(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {
+pub(super) fn merge(context: &StatementContext, arguments: &[Datum]) -> Result<ComputedChange> {
     let name = name(arguments)?;
     let reviewed =
         if let Some(Datum::Int8(version)) = arguments.get(1) { Some(*version) } else { None };
-    let may_read = |table| access.names.check_privilege(Select, PUBLIC, table).is_ok();
+    let may_read = |table| context.names.check_privilege(Select, PUBLIC, table).is_ok();
     let tables = Target::ALL.map(Target::table).into_iter().chain(["filed_legs"]);
     let readable: Vec<&str> =
         tables.filter(|table| may_read("scenarios") && may_read(table)).collect();
@@ -141,20 +141,20 @@ fn duplicates_warning(legs: Vec<String>, readable: &[&str]) -> Option<SqlError> 
 
 /// Adds an edit to the open transaction of a scenario.
 pub(crate) async fn replay(
-    access: &mut Access,
+    context: &mut StatementContext,
     edit: Replay,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let Some(Scope::Scenario(base)) = access.transaction.open().and_then(OpenTransaction::scope)
+    let Some(Scope::Scenario(base)) = context.transaction.open().and_then(OpenTransaction::scope)
     else {
         return Err(SqlError::unsupported("only a transaction in a scenario can replay entries"));
     };
     let scenario = base.scenario.clone();
-    if let (Replay::Revert { replaced, .. }, Some(open)) = (&edit, access.transaction.open_mut()) {
+    if let (Replay::Revert { replaced, .. }, Some(open)) = (&edit, context.transaction.open_mut()) {
         open.restore_entries(replaced.clone());
     }
     change(move |view, limits| edit.commands(view, &scenario, limits))
-        .store(access, statement)
+        .store(context, statement)
         .await
 }
 

@@ -8,25 +8,25 @@ use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_queries::undo::{self, Obstacle, Statement};
+use rotabase_queries::undo::{self, Obstacle, WriteKind};
 use uuid::Uuid;
 
 use crate::state::roles::Privilege;
 use crate::state::session::cause::{Cause, LastCause};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::computed::{ComputedChange, Origin};
 use crate::transaction::leg_id_repair::is_repair;
 use crate::transaction::open::OpenTransaction;
 
 /// Undoes the given changes atomically.
-pub(super) fn undo(access: &Access, arguments: &[Datum]) -> Result<ComputedChange> {
-    let privileges = UndoPrivileges::of(access)?;
+pub(super) fn undo(context: &StatementContext, arguments: &[Datum]) -> Result<ComputedChange> {
+    let privileges = UndoPrivileges::of(context)?;
     let changes = changes(arguments)?;
-    let undone = access.transaction.open().map(OpenTransaction::undone);
+    let undone = context.transaction.open().map(OpenTransaction::undone);
     if let Some(change) = undone.into_iter().flatten().find(|it| changes.contains(it)) {
         return Err(refused(&change, "It was undone by this transaction."));
     }
-    let (ids, cause) = (changes.clone(), access.cause.clone());
+    let (ids, cause) = (changes.clone(), context.cause.clone());
     let mut change = ComputedChange::new(Origin::Restored, move |snapshot, limits| {
         refuse_repairs(snapshot, &ids)?;
         match undo::undo(snapshot, &ids, limits)? {
@@ -45,24 +45,24 @@ pub(super) fn undo(access: &Access, arguments: &[Datum]) -> Result<ComputedChang
 /// The privileges of the session's role that decide how an obstacle to an undo is reported.
 struct UndoPrivileges {
     /// The statements that the role must not run, each with its error.
-    denied: BTreeMap<(Target, Statement), SqlError>,
+    denied: BTreeMap<(Target, WriteKind), SqlError>,
     /// The tables that the role can read. Empty if the role cannot read `changes`.
     readable: BTreeSet<Target>,
 }
 
 impl UndoPrivileges {
     /// Collects the privileges of the current role. Fails with 42501 if the role can change none of the tables.
-    fn of(access: &Access) -> Result<Self> {
+    fn of(context: &StatementContext) -> Result<Self> {
         let tables = Target::ALL;
         let statements = [
-            (Statement::Insert, Privilege::Insert),
-            (Statement::Update, Privilege::Update),
-            (Statement::Delete, Privilege::Delete),
+            (WriteKind::Insert, Privilege::Insert),
+            (WriteKind::Update, Privilege::Update),
+            (WriteKind::Delete, Privilege::Delete),
         ];
         let mut denied = BTreeMap::new();
         for table in tables {
             for (statement, privilege) in statements {
-                if let Err(error) = access.names.check_write(privilege, table) {
+                if let Err(error) = context.names.check_write(privilege, table) {
                     denied.insert((table, statement), error);
                 }
             }
@@ -73,18 +73,18 @@ impl UndoPrivileges {
                 .with_hint(hint));
         }
         let may_read =
-            |table| access.names.check_privilege(Privilege::Select, PUBLIC, table).is_ok();
+            |table| context.names.check_privilege(Privilege::Select, PUBLIC, table).is_ok();
         let readable = tables.into_iter().filter(|it| may_read("changes") && may_read(it.table()));
         Ok(Self { denied, readable: readable.collect() })
     }
 
     /// Returns 42501 unless the role may run all of the statements.
-    fn check(&self, statements: &BTreeSet<(Target, Statement)>) -> Result<()> {
+    fn check(&self, statements: &BTreeSet<(Target, WriteKind)>) -> Result<()> {
         statements.iter().find_map(|it| self.denied.get(it)).cloned().map_or(Ok(()), Err)
     }
 
     /// Removes the description of an obstacle unless the role can read the rows and the changes that it names.
-    fn redact(&self, error: SqlError, statements: &BTreeSet<(Target, Statement)>) -> SqlError {
+    fn redact(&self, error: SqlError, statements: &BTreeSet<(Target, WriteKind)>) -> SqlError {
         if statements.iter().all(|(table, _)| self.readable.contains(table)) {
             return error;
         }

@@ -17,36 +17,36 @@ use crate::state::session::bound::{BoundStatement, SessionStatement};
 use crate::state::session::cursor::{Backward, Cursor, CursorKind, Rerun};
 use crate::state::session::portals::{Formats, Portals, RowCursor};
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Executes DECLARE.
 pub(crate) async fn declare_cursor(
-    access: &mut Access,
+    context: &mut StatementContext,
     portals: &mut Portals<SessionStatement>,
     declare: &DeclareCursor,
     bound: &Arc<BoundStatement>,
-    statement: running::Statement,
+    statement: running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
-    if access.transaction.open().is_none() && !declare.hold {
+    if context.transaction.open().is_none() && !declare.hold {
         bail!(NO_ACTIVE_SQL_TRANSACTION, "DECLARE CURSOR can only be used in transaction blocks");
     }
     portals.check_declared(&declare.name)?;
     let planned = bound.rows()?;
-    let context = reading(access, &planned.instants, &statement, parameters).await?;
-    let permits = Arc::clone(&access.database.shared().queries);
+    let exec = reading(context, &planned.instants, &statement, parameters).await?;
+    let permits = Arc::clone(&context.database.shared().queries);
     let backward = match declare.scroll {
         Some(true) => Backward::Kept,
         None if declare.hold => Backward::Kept,
         None if declare.query.locks.is_none() && scans_backward(&declare.query.plan) => {
-            Backward::Rerun(again(bound, &context, &statement, &permits))
+            Backward::Rerun(again(bound, &exec, &statement, &permits))
         }
         None | Some(false) => Backward::Never,
     };
-    let rows = run(bound, context, statement, permits).await?;
+    let rows = run(bound, exec, statement, permits).await?;
     let (hold, binary) = (declare.hold, declare.binary);
     let kind = CursorKind { backward, hold, binary, formats: Formats::Text, tag: "SELECT" };
-    let mut cursor = Cursor::new(RowCursor::new(rows), kind, &access.resources.memory_pool);
+    let mut cursor = Cursor::new(RowCursor::new(rows), kind, &context.resources.memory_pool);
     if declare.hold {
         cursor.read_all().await?;
     }
@@ -58,30 +58,29 @@ pub(crate) async fn declare_cursor(
 /// Runs a cursor's query.
 async fn run(
     bound: &BoundStatement,
-    context: ExecContext,
-    statement: running::Statement,
+    exec: ExecContext,
+    statement: running::StatementGuard,
     permits: Arc<Semaphore>,
 ) -> Result<ResultRows> {
     let rows = bound.rows()?;
     let columns = Arc::clone(&rows.plan.columns);
-    let stream = Stream::open(rows, context, statement, permits).await?;
+    let stream = Stream::open(rows, exec, statement, permits).await?;
     Ok(stream.into_rows(columns, RowsTag::Counted("FETCH")))
 }
 
 /// Returns a function that reruns a cursor's query on its original snapshot.
 fn again(
     bound: &Arc<BoundStatement>,
-    context: &ExecContext,
-    statement: &running::Statement,
+    exec: &ExecContext,
+    statement: &running::StatementGuard,
     permits: &Arc<Semaphore>,
 ) -> Rerun {
-    let (bound, context, permits) = (Arc::clone(bound), context.clone(), Arc::clone(permits));
+    let (bound, exec, permits) = (Arc::clone(bound), exec.clone(), Arc::clone(permits));
     let repeat = statement.repeat();
     Box::new(move |timeout| {
-        let (bound, mut context, permits) =
-            (Arc::clone(&bound), context.clone(), Arc::clone(&permits));
+        let (bound, mut exec, permits) = (Arc::clone(&bound), exec.clone(), Arc::clone(&permits));
         let statement = repeat(timeout);
-        context.eval.cancel = statement.cancel();
-        async move { run(&bound, context, statement, permits).await }.boxed()
+        exec.eval.cancel = statement.cancel();
+        async move { run(&bound, exec, statement, permits).await }.boxed()
     })
 }

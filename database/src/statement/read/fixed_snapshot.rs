@@ -15,21 +15,21 @@ use super::past::past_error;
 use crate::state::blocking::blocking;
 use crate::state::node::Consistency;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum number of timestamps to try. An attempt fails if too many writes arrive while the shards confirm it.
 const TRIES: usize = 8;
 
 /// Fixes the snapshot of a REPEATABLE READ or SERIALIZABLE transaction that does not have one yet.
 pub(super) async fn ensure_fixed_snapshot(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let begins = access.transaction.open().is_some_and(|txn| txn.is_fixed() && !txn.has_view());
-    if !begins || access.database.node().shards() == 1 || access.database.is_write_node() {
+    let begins = context.transaction.open().is_some_and(|txn| txn.is_fixed() && !txn.has_view());
+    if !begins || context.database.node().shards() == 1 || context.database.is_write_node() {
         return Ok(());
     }
-    Box::pin(take_fixed_snapshot(access, statement)).await
+    Box::pin(take_fixed_snapshot(context, statement)).await
 }
 
 /// Returns `newest` if it already contains everything that the shards have decided. Otherwise waits for those entries
@@ -37,44 +37,47 @@ pub(super) async fn ensure_fixed_snapshot(
 ///
 /// This handles a log with future timestamps from a wrong clock, which the shards cannot confirm.
 async fn settled(
-    access: &mut Access,
+    context: &mut StatementContext,
     newest: &Snapshot,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Option<Snapshot>> {
     // The barrier treats a future timestamp as the present.
-    let decided = statement.wait(access.database.instant_barrier(Timestamp(u64::MAX))).await??;
+    let decided = statement.wait(context.database.instant_barrier(Timestamp(u64::MAX))).await??;
     if newest.positions().covers(&decided) {
         return Ok(Some(newest.clone()));
     }
-    access.visibility.wait_for(&decided, statement).await?;
+    context.visibility.wait_for(&decided, statement).await?;
     Ok(None)
 }
 
-async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement) -> Result<()> {
-    if access.settings.consistency() == Consistency::Eventual {
+async fn take_fixed_snapshot(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if context.settings.consistency() == Consistency::Eventual {
         // Eventual consistency reads this node's state without contacting the leaders.
         return Ok(());
     }
     for _ in 0..TRIES {
-        let newest = access.database.shared().projections.snapshot();
+        let newest = context.database.shared().projections.snapshot();
         let at = newest.newest();
-        if access.database.node().is_in_future(at) {
-            if let Some(base) = settled(access, &newest, statement).await? {
-                if let Some(txn) = access.transaction.open_mut() {
+        if context.database.node().is_in_future(at) {
+            if let Some(base) = settled(context, &newest, statement).await? {
+                if let Some(txn) = context.transaction.open_mut() {
                     txn.begin_at(base, newest.positions().clone());
                 }
                 return Ok(());
             }
             continue;
         }
-        match statement.wait(access.database.instant_barrier(at)).await? {
-            Ok(positions) => access.visibility.wait_for(&positions, statement).await?,
+        match statement.wait(context.database.instant_barrier(at)).await? {
+            Ok(positions) => context.visibility.wait_for(&positions, statement).await?,
             // A read replica keeps serving reads when its source is unreachable.
-            Err(_) if access.database.replica().is_some() => return Ok(()),
+            Err(_) if context.database.replica().is_some() => return Ok(()),
             Err(error) => return Err(error),
         }
-        let projections = Arc::clone(&access.database.shared().projections);
-        if access.database.node().is_in_future(projections.snapshot().newest()) {
+        let projections = Arc::clone(&context.database.shared().projections);
+        if context.database.node().is_in_future(projections.snapshot().newest()) {
             // A change with a future timestamp has arrived. Reading as of `at` would hide it, but show its successors.
             continue;
         }
@@ -83,7 +86,7 @@ async fn take_fixed_snapshot(access: &mut Access, statement: &running::Statement
             projections.as_of_lately(at, &|| cancel.check().is_err()).map_err(past_error)
         });
         if let Some(base) = base.await.map_err(|error| statement.explain(error))? {
-            if let Some(txn) = access.transaction.open_mut() {
+            if let Some(txn) = context.transaction.open_mut() {
                 txn.begin_at(base, newest.positions().clone());
             }
             return Ok(());

@@ -15,7 +15,7 @@ use crate::state::blocking::{blocking, permit};
 use crate::state::node::{Consistency, Database};
 use crate::state::session::running;
 use crate::state::session::visibility::Visibility;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum time between a leader's decision of a command and its commit. A more recent point in time may have
 /// changes that are not applied yet. A command that is still uncommitted after its client's timeout is usually lost
@@ -30,24 +30,23 @@ pub(crate) struct PastReader<'a> {
 }
 
 impl<'a> PastReader<'a> {
-    fn of(access: &'a Access) -> Self {
-        let consistency = access.settings.consistency();
-        Self { database: &access.database, visibility: &access.visibility, consistency }
+    fn of(context: &'a StatementContext) -> Self {
+        let consistency = context.settings.consistency();
+        Self { database: &context.database, visibility: &context.visibility, consistency }
     }
 }
 
-/// Adds a snapshot to `context` for each AS OF clause of a plan.
+/// Adds a snapshot to `exec` for each AS OF clause of a plan.
 pub(crate) async fn load_past_snapshots(
-    access: &Access,
+    context: &StatementContext,
     instants: &[Arc<Instant>],
-    context: &mut ExecContext,
-    statement: &running::Statement,
+    exec: &mut ExecContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     if instants.is_empty() {
         return Ok(());
     }
-    context.past =
-        Box::pin(snapshots_at(&PastReader::of(access), instants, context, statement)).await?;
+    exec.past = Box::pin(snapshots_at(&PastReader::of(context), instants, exec, statement)).await?;
     Ok(())
 }
 
@@ -55,13 +54,13 @@ pub(crate) async fn load_past_snapshots(
 pub(crate) async fn snapshots_at(
     reader: &PastReader<'_>,
     instants: &[Arc<Instant>],
-    context: &ExecContext,
-    statement: &running::Statement,
+    exec: &ExecContext,
+    statement: &running::StatementGuard,
 ) -> Result<PastSnapshots> {
     let mut snapshots: Vec<(Arc<Instant>, Snapshot)> = Vec::with_capacity(instants.len());
     let mut known: Vec<(Timestamp, Snapshot)> = Vec::new();
     for instant in instants {
-        let at = instant.timestamp(context)?;
+        let at = instant.timestamp(exec)?;
         let snapshot = match known.iter().find(|(of, _)| *of == at) {
             Some((_, snapshot)) => snapshot.clone(),
             None if known.len() == INSTANTS_MAX => {
@@ -82,17 +81,17 @@ pub(crate) async fn snapshots_at(
 
 /// Returns the snapshot of the schedule at the timestamp `at`.
 pub(crate) async fn snapshot_as_of(
-    access: &Access,
+    context: &StatementContext,
     at: Timestamp,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Snapshot> {
-    snapshot_at(&PastReader::of(access), at, statement).await
+    snapshot_at(&PastReader::of(context), at, statement).await
 }
 
 async fn snapshot_at(
     reader: &PastReader<'_>,
     at: Timestamp,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Snapshot> {
     if reader.consistency != Consistency::Eventual && !is_complete(reader.database, at) {
         // Some changes decided before `at` may not be committed yet, or may not have reached this node.

@@ -31,7 +31,7 @@ use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::pace::time_limit;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::access::{Access, Measuring};
+use crate::transaction::context::{Measuring, StatementContext};
 
 /// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
 const COMMAND_ROWS_MAX: usize = 2_000_000;
@@ -40,42 +40,46 @@ const SELECTED: RowsTag = RowsTag::Counted("SELECT");
 
 /// Executes a query.
 pub(crate) async fn query(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
-    statement: running::Statement,
+    statement: running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let rows = bound.rows()?;
     // `current_setting` and `pg_settings` can show the position. Queries of the schedule skip the cost of formatting it.
     if rows.relations.iter().all(|relation| relation.schema != PUBLIC) {
-        access.refresh_position();
+        context.refresh_position();
     }
-    let mut context = reading(access, &rows.instants, &statement, parameters).await?;
+    let mut exec = reading(context, &rows.instants, &statement, parameters).await?;
     let columns = Arc::clone(&rows.plan.columns);
     if let Some(direct) = &rows.direct {
         let mut batch = Batch::of_width(columns.len());
         let (done, unread) =
-            direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
+            direct.run(exec, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
-            return complete(access, columns, batch);
+            return complete(context, columns, batch);
         }
-        context = unread;
+        exec = unread;
     }
-    if let Some(batch) = run_inline(rows, &context) {
-        return complete(access, columns, batch);
+    if let Some(batch) = run_inline(rows, &exec) {
+        return complete(context, columns, batch);
     }
-    let permits = Arc::clone(&access.database.shared().queries);
-    let stream = Box::pin(Stream::open(rows, context, statement, permits)).await?;
+    let permits = Arc::clone(&context.database.shared().queries);
+    let stream = Box::pin(Stream::open(rows, exec, statement, permits)).await?;
     Ok(Execution::Rows(stream.into_rows(columns, SELECTED)))
 }
 
 /// Returns the result of a query that has run on the connection's task. A suspended portal can keep it indefinitely, so a
 /// large one draws on the node's memory.
-fn complete(access: &Access, columns: Arc<[OutputColumn]>, batch: Batch) -> Result<Execution> {
+fn complete(
+    context: &StatementContext,
+    columns: Arc<[OutputColumn]>,
+    batch: Batch,
+) -> Result<Execution> {
     let bytes = if batch.rows > 1 { batch.bytes() } else { 0 };
     let mut rows = ResultRows::complete(columns, SELECTED, batch);
     if bytes > UNPOOLED_BYTES {
-        rows.memory.insert(PoolShare::new(&access.resources.memory_pool)).grow(bytes)?;
+        rows.memory.insert(PoolShare::new(&context.resources.memory_pool)).grow(bytes)?;
     }
     Ok(Execution::Rows(rows))
 }
@@ -84,19 +88,19 @@ fn complete(access: &Access, columns: Arc<[OutputColumn]>, batch: Batch) -> Resu
 pub(crate) async fn permit_if(
     needs: bool,
     permits: &Arc<Semaphore>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Option<OwnedSemaphorePermit>> {
     if needs { permit(permits, statement).await.map(Some) } else { Ok(None) }
 }
 
 /// Runs a plan on the connection's task if its recent executions were quick, and returns all its rows. Returns `None` if
 /// the plan must run on a blocking thread.
-fn run_inline(planned: &Planned, context: &ExecContext) -> Option<Batch> {
+fn run_inline(planned: &Planned, exec: &ExecContext) -> Option<Batch> {
     if !planned.pace.is_quick() || !Cursor::can_run_briefly(&planned.plan) {
         return None;
     }
     let (plan, started) = (Arc::clone(&planned.plan), Instant::now());
-    let result = Cursor::run_briefly(plan, context.clone(), time_limit(started), read_short_result);
+    let result = Cursor::run_briefly(plan, exec.clone(), time_limit(started), read_short_result);
     match result {
         Some(Ok(Some(batch))) => {
             planned.pace.note(Some(started.elapsed()));
@@ -132,51 +136,51 @@ fn read_short_result(cursor: &mut Cursor) -> Result<Option<Batch>> {
 /// Runs a plan to completion and returns its rows together with the context. If they are many, offloads the rest of
 /// the statement.
 pub(crate) async fn collect(
-    access: &Access,
+    context: &StatementContext,
     planned: &Planned,
-    mut context: ExecContext,
-    statement: &running::Statement,
+    mut exec: ExecContext,
+    statement: &running::StatementGuard,
 ) -> Result<(Vec<Vec<Datum>>, ExecContext)> {
-    if let Some(measuring) = &access.measuring {
-        let rows = collect_measured(access, planned, context.clone(), statement, measuring);
-        return Ok((Box::pin(rows).await?, context));
+    if let Some(measuring) = &context.measuring {
+        let rows = collect_measured(context, planned, exec.clone(), statement, measuring);
+        return Ok((Box::pin(rows).await?, exec));
     }
     if let Some(direct) = &planned.direct {
         let mut batch = Batch::of_width(planned.plan.columns.len());
         let (done, unread) =
-            direct.run(context, &mut batch).map_err(|error| statement.explain(error))?;
+            direct.run(exec, &mut batch).map_err(|error| statement.explain(error))?;
         if done {
             offload::rest_if_large(batch.rows).await;
             return Ok((batch.into_rows(), unread));
         }
-        context = unread;
+        exec = unread;
     }
     let plan = Arc::clone(&planned.plan);
     let rows = if planned.inline && planned.direct.is_none() {
-        gather(Cursor::open(plan, context.clone())?).map_err(|error| statement.explain(error))?
-    } else if let Some(batch) = run_inline(planned, &context) {
+        gather(Cursor::open(plan, exec.clone())?).map_err(|error| statement.explain(error))?
+    } else if let Some(batch) = run_inline(planned, &exec) {
         batch.into_rows()
     } else {
-        Box::pin(collect_on_thread(access, planned, context.clone(), statement)).await?
+        Box::pin(collect_on_thread(context, planned, exec.clone(), statement)).await?
     };
     offload::rest_if_large(rows.len()).await;
-    Ok((rows, context))
+    Ok((rows, exec))
 }
 
 /// Like [`collect`], but also records execution statistics for `EXPLAIN ANALYZE`.
 async fn collect_measured(
-    access: &Access,
+    context: &StatementContext,
     planned: &Planned,
-    context: ExecContext,
-    statement: &running::Statement,
+    exec: ExecContext,
+    statement: &running::StatementGuard,
     measuring: &Measuring,
 ) -> Result<Vec<Vec<Datum>>> {
     let _permit =
-        permit_if(planned.needs_permit, &access.database.shared().queries, statement).await?;
+        permit_if(planned.needs_permit, &context.database.shared().queries, statement).await?;
     let plan = Arc::clone(&planned.plan);
     let run = move || {
-        let (cursor, measured) = Measured::open(plan, context.clone())?;
-        Ok((gather(cursor)?, (measured, context)))
+        let (cursor, measured) = Measured::open(plan, exec.clone())?;
+        Ok((gather(cursor)?, (measured, exec)))
     };
     let (rows, measured) = blocking_for(statement, run).await?;
     *measuring.lock() = Some(measured);
@@ -185,17 +189,17 @@ async fn collect_measured(
 }
 
 async fn collect_on_thread(
-    access: &Access,
+    context: &StatementContext,
     planned: &Planned,
-    context: ExecContext,
-    statement: &running::Statement,
+    exec: ExecContext,
+    statement: &running::StatementGuard,
 ) -> Result<Vec<Vec<Datum>>> {
     let _permit =
-        permit_if(planned.needs_permit, &access.database.shared().queries, statement).await?;
+        permit_if(planned.needs_permit, &context.database.shared().queries, statement).await?;
     let plan = Arc::clone(&planned.plan);
     let gathered = blocking_for(statement, move || {
         let started = Instant::now();
-        Ok((gather(Cursor::open(plan, context)?)?, started.elapsed()))
+        Ok((gather(Cursor::open(plan, exec)?)?, started.elapsed()))
     });
     let (rows, duration) = gathered.await?;
     planned.pace.note((rows.len() < BATCH_ROWS).then_some(duration));
@@ -227,7 +231,7 @@ pub(crate) struct Stream {
     cursor: Option<Cursor>,
     /// The batches that were read ahead.
     first: VecDeque<Batch>,
-    statement: running::Statement,
+    statement: running::StatementGuard,
     permits: Arc<Semaphore>,
     needs_permit: bool,
     /// The node's memory for the batches that the client has not consumed yet.
@@ -238,18 +242,18 @@ impl Stream {
     /// Starts a query and waits for its first rows.
     pub(crate) async fn open(
         planned: &Planned,
-        context: ExecContext,
-        statement: running::Statement,
+        exec: ExecContext,
+        statement: running::StatementGuard,
         permits: Arc<Semaphore>,
     ) -> Result<Self> {
         let needs_permit = planned.needs_permit;
         let permit = permit_if(needs_permit, &permits, &statement).await?;
-        let memory = PoolShare::new(&context.resources.memory_pool);
+        let memory = PoolShare::new(&exec.resources.memory_pool);
         let plan = Arc::clone(&planned.plan);
         let opened = blocking_for(&statement, move || {
             let _permit = permit;
             let started = Instant::now();
-            let mut cursor = Cursor::open(plan, context)?;
+            let mut cursor = Cursor::open(plan, exec)?;
             let mut first = VecDeque::new();
             // Read a short result to its end here, which saves another switch to a blocking thread.
             while first.len() < 2 {

@@ -25,7 +25,7 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::{lock_rows, lock_wait_ended, read_after_locking, read_newest};
@@ -45,17 +45,17 @@ struct WantedLock {
 
 /// Executes a query with a locking clause.
 pub(crate) async fn query_locking(
-    access: &mut Access,
+    context: &mut StatementContext,
     locking: &RowLocking,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &[Datum],
 ) -> Result<Execution> {
     let own_plan = bound.rows_to_lock.as_deref();
-    let rows = lock_and_read(access, locking, own_plan, bound, statement, parameters).await;
-    if access.transaction.open().is_none() {
+    let rows = lock_and_read(context, locking, own_plan, bound, statement, parameters).await;
+    if context.transaction.open().is_none() {
         // Outside a transaction, the locks end with the statement.
-        access.transaction.unlock_rows();
+        context.transaction.unlock_rows();
     }
     let mut batch = Batch { width: locking.visible, rows: 0, values: Vec::new() };
     for mut row in rows? {
@@ -69,47 +69,47 @@ pub(crate) async fn query_locking(
 
 /// Runs the locking queries inside a statement, and returns the statement with their rows in their place.
 pub(crate) async fn run_locking_queries(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &[Datum],
 ) -> Result<Arc<BoundStatement>> {
     let mut resolved = bound.bound.clone();
     let locking = async {
         while let Some((id, locking)) = resolved.next_locking_query()? {
             statement.check()?;
-            let rows = lock_and_read(access, &locking, None, bound, statement, parameters).await?;
+            let rows = lock_and_read(context, &locking, None, bound, statement, parameters).await?;
             resolved.resolve_locking_query(id, &rows);
         }
         Ok(())
     };
     let locked: Result<()> = locking.await;
-    if access.transaction.open().is_none() {
+    if context.transaction.open().is_none() {
         // Without an open transaction the statement writes nothing, so its locks can be released now.
-        access.transaction.unlock_rows();
+        context.transaction.unlock_rows();
     }
     locked?;
-    plan_part(access, bound, statement, resolved).await
+    plan_part(context, bound, statement, resolved).await
 }
 
 /// Reads rows and locks them, and repeats until every row read is locked and unchanged. Only a clause at the top of a
 /// statement has its `own_plan` already.
 async fn lock_and_read(
-    access: &mut Access,
+    context: &mut StatementContext,
     locking: &RowLocking,
     own_plan: Option<&Planned>,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &[Datum],
 ) -> Result<Vec<Vec<Datum>>> {
     for table in &locking.tables {
         check_writable(
-            access,
+            context,
             if table.shared { "SELECT FOR SHARE" } else { "SELECT FOR UPDATE" },
         )?;
     }
     let mut others: Vec<Vec<Datum>> = vec![Vec::new(); locking.tables.len()];
-    let (mut locked, mut input) = (HeldLocks::new(), WriteInput::new(access));
+    let (mut locked, mut input) = (HeldLocks::new(), WriteInput::new(context));
     loop {
         let replanned;
         let planned = if let Some(plan) = own_plan.filter(|_| others.iter().all(Vec::is_empty)) {
@@ -117,38 +117,38 @@ async fn lock_and_read(
         } else {
             let plan = locking.plan_without(&others);
             let parts = BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None };
-            replanned = plan_part(access, bound, statement, Bound::Query(parts)).await?;
+            replanned = plan_part(context, bound, statement, Bound::Query(parts)).await?;
             replanned.rows()?
         };
-        input.wait(access, planned, statement).await?;
-        let mut context = exec_context(access, statement, parameters.to_vec())?;
-        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
-        if !access.transaction.open().is_some_and(OpenTransaction::is_fixed) {
+        input.wait(context, planned, statement).await?;
+        let mut exec = exec_context(context, statement, parameters.to_vec())?;
+        load_past_snapshots(context, &planned.instants, &mut exec, statement).await?;
+        if !context.transaction.open().is_some_and(OpenTransaction::is_fixed) {
             // Do not record the reads of this scan. Only the returned rows count as read, and only once they are
             // locked.
-            context.reads = None;
+            exec.reads = None;
         }
-        let selected = collect(access, planned, context, statement).await;
-        let found = selected.as_ref().ok().map(|(rows, context)| (rows.len(), context));
+        let selected = collect(context, planned, exec, statement).await;
+        let found = selected.as_ref().ok().map(|(rows, exec)| (rows.len(), exec));
         if input.must_repeat(planned, found)? {
             continue;
         }
-        let (rows, context) = selected?;
+        let (rows, exec) = selected?;
         let wanted = rows_to_lock(&locking.tables, &rows, &locked)?;
         if wanted.is_empty() {
-            note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
+            note_locked(context, bound, &locking.tables, &rows, &exec.snapshot)?;
             return Ok(rows);
         }
-        let skipped = take_locks(access, &locking.tables, &wanted, statement).await?;
+        let skipped = take_locks(context, &locking.tables, &wanted, statement).await?;
         for row in &skipped {
             others[row.table].push(row.key.clone());
         }
         if skipped.is_empty() {
             locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
             let new: Vec<_> = wanted.iter().map(|wanted| wanted.lock.row).collect();
-            read_after_locking(access, &new, statement).await?;
-            if !have_changed(access, locked.iter().map(|(row, _)| row), &context.snapshot)? {
-                note_locked(access, bound, &locking.tables, &rows, &context.snapshot)?;
+            read_after_locking(context, &new, statement).await?;
+            if !have_changed(context, locked.iter().map(|(row, _)| row), &exec.snapshot)? {
+                note_locked(context, bound, &locking.tables, &rows, &exec.snapshot)?;
                 return Ok(rows);
             }
         }
@@ -158,10 +158,10 @@ async fn lock_and_read(
 /// Takes each lock with the [`LockWait`] of its table, or returns the rows to skip. `SKIP LOCKED` comes first, so that a
 /// skipped row causes neither an error nor a wait.
 async fn take_locks<'w>(
-    access: &mut Access,
+    context: &mut StatementContext,
     tables: &[LockedTable],
     wanted: &'w [WantedLock],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Vec<&'w WantedLock>> {
     for wait in [LockWait::Skip, LockWait::Fail, LockWait::Wait] {
         let group: Vec<_> = wanted.iter().filter(|it| tables[it.table].wait == wait).collect();
@@ -169,14 +169,14 @@ async fn take_locks<'w>(
             continue;
         }
         let locks = group.iter().map(|wanted| wanted.lock.clone()).collect();
-        let busy = lock_rows(access, locks, wait == LockWait::Wait, statement).await?;
+        let busy = lock_rows(context, locks, wait == LockWait::Wait, statement).await?;
         match (busy.first(), wait) {
             (Some(first), LockWait::Fail) => {
                 let table = tables[group[*first].table].target.table();
                 bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
             }
             (Some(_), _) => return Ok(busy.iter().map(|number| group[*number]).collect()),
-            (None, LockWait::Wait) => wait_for_writers(access, &group, statement).await?,
+            (None, LockWait::Wait) => wait_for_writers(context, &group, statement).await?,
             (None, _) => {}
         }
     }
@@ -185,28 +185,28 @@ async fn take_locks<'w>(
 
 /// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
 async fn wait_for_writers(
-    access: &Access,
+    context: &StatementContext,
     locked: &[&WantedLock],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     let ids: BTreeSet<_> = locked.iter().map(|wanted| wanted.lock.row.0).collect();
-    let waiting = access.database.node().wait_for_writers(ids.into_iter().collect());
+    let waiting = context.database.node().wait_for_writers(ids.into_iter().collect());
     tokio::select! { biased;
         // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
         _ = waiting => Ok(()),
-        error = lock_wait_ended(access, statement) => Err(error),
+        error = lock_wait_ended(context, statement) => Err(error),
     }
 }
 
 /// Records locked rows with the versions at which they were read, for COMMIT to check.
 fn note_locked(
-    access: &Access,
+    context: &StatementContext,
     bound: &BoundStatement,
     tables: &[LockedTable],
     rows: &[Vec<Datum>],
     snapshot: &Snapshot,
 ) -> Result<()> {
-    let Some(txn) = access.transaction.open() else { return Ok(()) };
+    let Some(txn) = context.transaction.open() else { return Ok(()) };
     let (mut locked, mut returned) = (Vec::with_capacity(rows.len()), RowKeys::default());
     for values in rows {
         for table in tables {
@@ -236,42 +236,42 @@ fn child_of(table: &LockedTable, row: &[Datum]) -> Option<LegId> {
 /// Returns whether the running statement locks the rows that it changes. This applies in an implicit transaction, which
 /// cannot be recomputed if its commit finds a conflict. It is limited to single nodes, because each lock would cost a
 /// round trip in a cluster.
-pub(crate) fn locks_written(access: &Access) -> bool {
-    access.transaction.open().is_some_and(|txn| txn.implicit && !txn.in_scenario())
-        && access.parts.snapshot().is_none()
-        && access.database.shared().is_single_node()
+pub(crate) fn locks_written(context: &StatementContext) -> bool {
+    context.transaction.open().is_some_and(|txn| txn.implicit && !txn.in_scenario())
+        && context.parts.snapshot().is_none()
+        && context.database.shared().is_single_node()
 }
 
 /// Locks the rows that a statement changes. Returns `true` if they have changed since the snapshot `before`, in which
 /// case the statement must be recomputed.
 pub(crate) async fn lock_written(
-    access: &mut Access,
+    context: &mut StatementContext,
     written: Vec<RowLock<Schedule>>,
     locked: &mut LockedRows,
     before: &Snapshot,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<bool> {
     let is_new = |lock: &RowLock<Schedule>| locked.insert(lock.row);
     let wanted: Vec<_> = written.into_iter().filter(is_new).collect();
     if wanted.is_empty() {
         return Ok(false);
     }
-    if lock_rows(access, wanted.clone(), false, statement).await?.is_empty() {
-        wait_until_current(access, statement).await?;
+    if lock_rows(context, wanted.clone(), false, statement).await?.is_empty() {
+        wait_until_current(context, statement).await?;
     } else {
-        lock_rows(access, wanted, true, statement).await?;
-        read_newest(access, statement).await?;
+        lock_rows(context, wanted, true, statement).await?;
+        read_newest(context, statement).await?;
     }
-    have_changed(access, locked.iter(), before)
+    have_changed(context, locked.iter(), before)
 }
 
 /// Returns whether the aggregate of any of `rows` has changed since the snapshot `before`.
 fn have_changed<'r>(
-    access: &mut Access,
+    context: &mut StatementContext,
     rows: impl Iterator<Item = &'r Row<Schedule>>,
     before: &Snapshot,
 ) -> Result<bool> {
-    let now = read_snapshot(access)?;
+    let now = read_snapshot(context)?;
     for (aggregate, _) in rows {
         if now.version(aggregate)? != before.version(aggregate)? {
             return Ok(true);

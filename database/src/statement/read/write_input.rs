@@ -12,85 +12,86 @@ use super::snapshot::wait_until_current;
 use crate::state::node::Consistency;
 use crate::state::session::bound::Planned;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
 
 /// Returns whether the local log may lack acknowledged writes that the running statement has to see.
-fn may_lag(access: &Access) -> bool {
-    let (database, txn) = (&access.database, access.transaction.open());
+fn may_lag(context: &StatementContext) -> bool {
+    let (database, txn) = (&context.database, context.transaction.open());
     // The level `strong` contacts the leaders for every statement. The parts of a `WITH` share an earlier snapshot.
-    access.settings.consistency() == Consistency::Session
+    context.settings.consistency() == Consistency::Session
         && !database.shared().is_single_node()
         && !database.is_write_node()
-        && access.parts.snapshot().is_none()
+        && context.parts.snapshot().is_none()
         && !txn.is_some_and(|txn| txn.is_fixed() && txn.has_view())
 }
 
 /// Makes the session's next wait for the projections cover the writes that other nodes have acknowledged.
 pub(crate) async fn require_latest(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    if may_lag(access) {
-        access.database.projections().note_reader();
-        let latest = statement.wait(Box::pin(access.database.read_barrier())).await??;
-        access.visibility.note_seen(&latest);
+    if may_lag(context) {
+        context.database.projections().note_reader();
+        let latest = statement.wait(Box::pin(context.database.read_barrier())).await??;
+        context.visibility.note_seen(&latest);
     }
     Ok(())
 }
 
 /// Like [`wait_until_current`], but also waits for the writes that other nodes have acknowledged.
 pub(crate) async fn wait_until_latest(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    require_latest(access, statement).await?;
-    wait_for_time_zones_if_eventual(access, statement).await?;
-    wait_until_current(access, statement).await
+    require_latest(context, statement).await?;
+    wait_for_time_zones_if_eventual(context, statement).await?;
+    wait_until_current(context, statement).await
 }
 
 /// Waits for the airports' time zones, which a write needs even if it accepts outdated rows. At the other consistency
 /// levels, its read barrier covers them.
 pub(crate) async fn wait_for_time_zones_if_eventual(
-    access: &Access,
-    statement: &running::Statement,
+    context: &StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    if access.settings.consistency() == Consistency::Eventual && !access.database.is_write_node() {
-        Box::pin(access.visibility.wait_for_time_zones(statement)).await?;
+    if context.settings.consistency() == Consistency::Eventual && !context.database.is_write_node()
+    {
+        Box::pin(context.visibility.wait_for_time_zones(statement)).await?;
     }
     Ok(())
 }
 
 /// Returns whether a later statement may write in the open transaction. `continues` is whether more statements of an
 /// implicit transaction follow.
-pub(crate) fn may_write_later(access: &Access, continues: bool) -> bool {
-    let txn = access.transaction.open();
+pub(crate) fn may_write_later(context: &StatementContext, continues: bool) -> bool {
+    let txn = context.transaction.open();
     txn.is_some_and(|txn| !txn.stays_read_only() && (continues || !txn.implicit))
 }
 
 /// Gives a REPEATABLE READ or SERIALIZABLE transaction that [may write later](may_write_later) its snapshot, with every
 /// acknowledged write.
 pub(crate) async fn begin_at_latest(
-    access: &mut Access,
+    context: &mut StatementContext,
     continues: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let is_fixed = access.transaction.open().is_some_and(OpenTransaction::is_fixed);
-    if is_fixed && may_write_later(access, continues) {
-        advance_to_latest(access, statement).await?;
+    let is_fixed = context.transaction.open().is_some_and(OpenTransaction::is_fixed);
+    if is_fixed && may_write_later(context, continues) {
+        advance_to_latest(context, statement).await?;
     }
     Ok(())
 }
 
 /// Moves a READ COMMITTED transaction to every acknowledged write, if `commands` more may end the advance of its snapshot.
 pub(crate) async fn advance_before_limit(
-    access: &mut Access,
+    context: &mut StatementContext,
     commands: usize,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    if access.transaction.open().is_some_and(|txn| txn.may_stop_advancing(commands)) {
-        advance_to_latest(access, statement).await?;
+    if context.transaction.open().is_some_and(|txn| txn.may_stop_advancing(commands)) {
+        advance_to_latest(context, statement).await?;
     }
     Ok(())
 }
@@ -98,18 +99,21 @@ pub(crate) async fn advance_before_limit(
 /// Catches up with every acknowledged write after this node's state has refused a row. Returns whether that state may
 /// have been outdated, so that the caller must check the row again.
 pub(crate) async fn advance_after_refusal(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<bool> {
-    let may_be_outdated = may_lag(access);
-    advance_to_latest(access, statement).await?;
+    let may_be_outdated = may_lag(context);
+    advance_to_latest(context, statement).await?;
     Ok(may_be_outdated)
 }
 
-async fn advance_to_latest(access: &mut Access, statement: &running::Statement) -> Result<()> {
-    if may_lag(access) {
-        Box::pin(wait_until_latest(access, statement)).await?;
-        newest_snapshot(access)?;
+async fn advance_to_latest(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if may_lag(context) {
+        Box::pin(wait_until_latest(context, statement)).await?;
+        newest_snapshot(context)?;
     }
     Ok(())
 }
@@ -126,15 +130,15 @@ pub(crate) enum WriteInput {
 }
 
 impl WriteInput {
-    pub(crate) fn new(access: &Access) -> Self {
-        if may_lag(access) { Self::Local } else { Self::Latest }
+    pub(crate) fn new(context: &StatementContext) -> Self {
+        if may_lag(context) { Self::Local } else { Self::Latest }
     }
 
     /// Like [`Self::new`], for an UPDATE or a DELETE. A transaction sends the leaders no command that changed nothing in
     /// the local state, so they could not reject it.
-    pub(crate) fn of_change(access: &Access) -> Self {
-        match Self::new(access) {
-            Self::Local if access.transaction.open().is_some() => Self::Insufficient,
+    pub(crate) fn of_change(context: &StatementContext) -> Self {
+        match Self::new(context) {
+            Self::Local if context.transaction.open().is_some() => Self::Insufficient,
             input => input,
         }
     }
@@ -142,15 +146,15 @@ impl WriteInput {
     /// Waits until an attempt can run `planned`.
     pub(crate) async fn wait(
         &mut self,
-        access: &mut Access,
+        context: &mut StatementContext,
         planned: &Planned,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<()> {
         if *self == Self::Latest || (*self == Self::Local && planned.keys.is_some()) {
-            return wait_until_current(access, statement).await;
+            return wait_until_current(context, statement).await;
         }
         *self = Self::Latest;
-        wait_until_latest(access, statement).await
+        wait_until_latest(context, statement).await
     }
 
     /// Returns whether an attempt must be repeated on newer data. `found` is its number of rows and its context, or
@@ -161,8 +165,8 @@ impl WriteInput {
         found: Option<(usize, &ExecContext)>,
     ) -> Result<bool> {
         let (Self::Local, Some(keys)) = (*self, &planned.keys) else { return Ok(false) };
-        if let Some((rows, context)) = found
-            && rows == keys.count(context)?
+        if let Some((rows, exec)) = found
+            && rows == keys.count(exec)?
         {
             return Ok(false);
         }

@@ -31,45 +31,45 @@ use crate::state::roles::Objects;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The shard number that marks a control message.
 const NO_SHARD: i32 = -1;
 
 /// Starts a replication stream, after checking the session's privilege and certificate.
 pub(crate) fn copy_entries(
-    access: &Access,
+    context: &StatementContext,
     copy: &CopyTo,
     subscribe: &Subscribe,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    if !access.names.may_replicate() {
+    if !context.names.may_replicate() {
         return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied for rotabase.entries")
             .with_hint(
                 "Only superusers and roles with the REPLICATION attribute can subscribe to it.",
             ));
     }
-    if !access.names.may_follow() {
+    if !context.names.may_follow() {
         let message = "rotabase.entries requires a client certificate";
         return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message)
             .with_hint("Set peer_certificate, peer_key and peer_ca on the read replica."));
     }
-    let after = parse_token(access, subscribe.after.as_deref())?.prefix;
+    let after = parse_token(context, subscribe.after.as_deref())?.prefix;
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
-    let mut encoder = Encoder::new(copy.options.clone(), columns, access.settings.shared());
+    let mut encoder = Encoder::new(copy.options.clone(), columns, context.settings.shared());
     let mut begun = CopyRows::default();
     encoder.header(&mut begun)?;
-    let pid = access.settings.shared().backend_pid;
+    let pid = context.settings.shared().backend_pid;
     let source = ReplicationStream {
-        progress: access.database.shared().running.streams.register(pid),
-        subscription: access.database.node().subscribe_rows(&after),
-        database: access.database.clone(),
+        progress: context.database.shared().running.streams.register(pid),
+        subscription: context.database.node().subscribe_rows(&after),
+        database: context.database.clone(),
         encoder,
         begun: Some(begun),
         catalog: None,
         mark: None,
-        proofs: access.database.shared().freshness.changes(),
+        proofs: context.database.shared().freshness.changes(),
         started: Instant::now(),
         mark_at: Instant::now(),
         cut_off: CutOffTimer::default(),
@@ -97,7 +97,7 @@ struct ReplicationStream {
     /// When to sample the next heartbeat.
     mark_at: Instant,
     cut_off: CutOffTimer,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 }
 
 impl ReplicationStream {

@@ -37,7 +37,7 @@ use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execut
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
 use crate::statement::read::exec_context;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum time that a subscriber waits for a row.
 pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
@@ -50,33 +50,33 @@ const ROWS_AT_ONCE: usize = 256;
 
 /// Starts an event subscription, after checking the SELECT privilege on `events`.
 pub(crate) async fn copy_subscription(
-    access: &mut Access,
+    context: &mut StatementContext,
     copy: &CopyTo,
     subscribe: &Subscribe,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    let privilege = RequiredSelect::new(access, "events")?;
+    let privilege = RequiredSelect::new(context, "events")?;
     // Delivery is at least once, so the ranges in a token of the leg feed can be sent again.
-    let after = resume_token(access, subscribe.after.as_deref(), &statement).await?.prefix;
-    let context = exec_context(access, &statement, Vec::new())?;
+    let after = resume_token(context, subscribe.after.as_deref(), &statement).await?.prefix;
+    let exec = exec_context(context, &statement, Vec::new())?;
     // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
-    let context = ExecContext { snapshot: Snapshot::empty(), ..context };
+    let exec = ExecContext { snapshot: Snapshot::empty(), ..exec };
     let (condition, from) = (subscribe.predicate.clone(), after.clone());
-    let rows = blocking(move || EventRows::new(condition.as_ref(), from, &context)).await?;
-    let shared = access.database.shared();
-    let pid = access.settings.shared().backend_pid;
+    let rows = blocking(move || EventRows::new(condition.as_ref(), from, &exec)).await?;
+    let shared = context.database.shared();
+    let pid = context.settings.shared().backend_pid;
     let columns = Arc::clone(&subscribe.columns);
     let (binary, width) = (copy.options.format == CopyFormat::Binary, columns.len());
     let source = EventStream {
-        subscription: access.database.subscribe(&after),
+        subscription: context.database.subscribe(&after),
         waiting: VecDeque::new(),
         from: 0,
         rows: Arc::new(rows),
-        encoder: Some(Encoder::new(copy.options.clone(), columns, access.settings.shared())),
+        encoder: Some(Encoder::new(copy.options.clone(), columns, context.settings.shared())),
         entry: shared.copies.begin(pid, "events", "COPY TO"),
         count: 0,
         clock: Arc::clone(&shared.config.clock),
-        database: access.database.clone(),
+        database: context.database.clone(),
         privilege,
         begun: false,
         heartbeat_at: Instant::now(),
@@ -110,7 +110,7 @@ struct EventStream {
     /// The position of the last heartbeat.
     reported: Option<Positions>,
     cut_off: CutOffTimer,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 }
 
 impl EventStream {

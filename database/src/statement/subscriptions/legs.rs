@@ -22,22 +22,22 @@ use crate::state::session::api::{CopyOut, CopyRows, Execution};
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
 use crate::statement::read::exec_context;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Starts a subscription to the leg feed, after checking the SELECT privilege on `legs`.
 pub(crate) async fn copy_leg_changes(
-    access: &mut Access,
+    context: &mut StatementContext,
     copy: &CopyTo,
     subscribe: &Subscribe,
     with_snapshot: bool,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    let privilege = RequiredSelect::new(access, "legs")?;
-    let database = access.database.clone();
+    let privilege = RequiredSelect::new(context, "legs")?;
+    let database = context.database.clone();
     let wakeups = database.subscribe(&Positions::default());
-    let token = resume_token(access, subscribe.after.as_deref(), &statement).await?;
+    let token = resume_token(context, subscribe.after.as_deref(), &statement).await?;
     // The snapshot and the first heartbeat cover the writes that any reachable node has acknowledged.
-    access.visibility.wait_until_visible(&access.settings, &statement).await?;
+    context.visibility.wait_until_visible(&context.settings, &statement).await?;
     statement.wait(reach_barrier(&database)).await??;
     let start = if with_snapshot {
         LegChangesStart::Snapshot(database.projections().snapshot())
@@ -45,15 +45,15 @@ pub(crate) async fn copy_leg_changes(
         LegChangesStart::After(token)
     };
     // Use an empty snapshot, because a real one would stay pinned for the life of the subscription.
-    let context = exec_context(access, &statement, Vec::new())?;
-    let context = ExecContext { snapshot: Snapshot::empty(), ..context };
+    let exec = exec_context(context, &statement, Vec::new())?;
+    let exec = ExecContext { snapshot: Snapshot::empty(), ..exec };
     let binary = copy.options.format == CopyFormat::Binary;
     let encoding = if binary { LegRowEncoding::Binary } else { LegRowEncoding::Text };
     let (feed, condition) = (database.node().feed(), subscribe.predicate.clone());
     let changes =
-        blocking(move || LegChanges::new(feed, start, condition.as_ref(), encoding, &context));
+        blocking(move || LegChanges::new(feed, start, condition.as_ref(), encoding, &exec));
     let changes = changes.await?;
-    let settings = access.settings.shared();
+    let settings = context.settings.shared();
     let entry = database.shared().copies.begin(settings.backend_pid, "legs", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
     let mut header = CopyRows::default();
@@ -88,7 +88,7 @@ impl LegFeed {
 impl RoundFeed for LegFeed {
     fn check_privileges(
         &mut self,
-        _: &running::Statement,
+        _: &running::StatementGuard,
     ) -> impl Future<Output = Result<()>> + Send {
         std::future::ready(self.privilege.check())
     }
@@ -103,7 +103,7 @@ impl RoundFeed for LegFeed {
     }
 
     /// Computes and encodes the next rows on a worker thread.
-    async fn next_rows(&mut self, statement: &running::Statement) -> Result<CopyRows> {
+    async fn next_rows(&mut self, statement: &running::StatementGuard) -> Result<CopyRows> {
         let mut producer = self.producer.take().ok_or_else(lost)?;
         let snapshot = self.database.projections().snapshot();
         let produced = blocking(move || {

@@ -34,7 +34,7 @@ pub(super) trait RoundFeed: Send {
     /// Fails with 42501 if the role may no longer read the rows.
     fn check_privileges(
         &mut self,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> impl Future<Output = Result<()>> + Send;
 
     /// Begins a round. The projections have applied `horizon`.
@@ -46,7 +46,7 @@ pub(super) trait RoundFeed: Send {
     /// Continues the round, and returns any rows that result.
     fn next_rows(
         &mut self,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> impl Future<Output = Result<CopyRows>> + Send;
 
     /// Encodes a heartbeat.
@@ -83,7 +83,7 @@ pub(super) struct RoundStream<F> {
     cut_off: CutOffTimer,
     entry: Arc<Entry>,
     count: u64,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 }
 
 impl<F: RoundFeed> RoundStream<F> {
@@ -93,7 +93,7 @@ impl<F: RoundFeed> RoundStream<F> {
         database: Database,
         wakeups: Subscription,
         entry: Arc<Entry>,
-        statement: running::Statement,
+        statement: running::StatementGuard,
     ) -> Self {
         Self {
             header: Some(header).filter(|header| !header.ends.is_empty()),

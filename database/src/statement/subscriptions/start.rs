@@ -7,10 +7,10 @@ use rotabase_queries::subscription::PositionToken;
 use crate::state::node::Database;
 use crate::state::roles::Privilege;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Parses the token of an `AFTER` clause. Without a token, a subscription starts at the beginning of the log.
-pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<PositionToken> {
+pub(super) fn parse_token(context: &StatementContext, text: Option<&str>) -> Result<PositionToken> {
     let Some(text) = text else { return Ok(PositionToken::default()) };
     let invalid = |message: String| SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message);
     let token: PositionToken = text.parse().map_err(|error| {
@@ -18,7 +18,7 @@ pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<Positio
             "Use a position that the subscription has returned, such as that of a heartbeat.",
         )
     })?;
-    let shards = access.database.shards_count();
+    let shards = context.database.shards_count();
     let unknown = token.highest().iter().find(|(shard, _)| shard.0 >= shards);
     if let Some((ShardId(shard), _)) = unknown {
         return Err(invalid(format!("invalid position: \"{text}\"")).with_detail(format!(
@@ -31,15 +31,15 @@ pub(super) fn parse_token(access: &Access, text: Option<&str>) -> Result<Positio
 /// Returns the internal positions of an `AFTER` clause, once this node has reached them. Fails with 55000 if they belong
 /// to another history.
 pub(super) async fn resume_token(
-    access: &mut Access,
+    context: &mut StatementContext,
     text: Option<&str>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<PositionToken> {
-    let token = parse_token(access, text)?;
-    let (database, highest) = (access.database.clone(), token.highest());
+    let token = parse_token(context, text)?;
+    let (database, highest) = (context.database.clone(), token.highest());
     if !database.has_entries_at(&highest) {
         statement.wait(database.require_committed(&highest)).await??;
-        access.visibility.wait_for(&highest, statement).await?;
+        context.visibility.wait_for(&highest, statement).await?;
     }
     statement.wait(database.internal_token(token)).await?
 }
@@ -54,8 +54,8 @@ pub(super) struct RequiredSelect {
 
 impl RequiredSelect {
     /// Fails with 42501 unless the session's role may read `table`.
-    pub(super) fn new(access: &Access, table: &'static str) -> Result<Self> {
-        let (database, role) = (access.database.clone(), access.names.user().to_owned());
+    pub(super) fn new(context: &StatementContext, table: &'static str) -> Result<Self> {
+        let (database, role) = (context.database.clone(), context.names.user().to_owned());
         let required = Self { database, role, table };
         required.check().map(|()| required)
     }

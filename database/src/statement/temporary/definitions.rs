@@ -19,7 +19,7 @@ use crate::state::session::api::{Execution, Severity};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::session::temporary::TemporaryRelation;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum number of temporary tables and views in a session.
 const RELATIONS_MAX: usize = 1000;
@@ -30,23 +30,23 @@ const BYTES_PER_DEFAULT_BYTE: usize = 64;
 
 /// Executes a CREATE or a DROP.
 pub(super) async fn define(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let tag = bound.bound.tag();
-    check_not_read_only(access, tag)?;
+    check_not_read_only(context, tag)?;
     match &bound.bound {
         Bound::Temporary(TemporaryStatement::CreateTable(create)) => {
-            return create_table(access, create, bound, statement, parameters)
+            return create_table(context, create, bound, statement, parameters)
                 .await
                 .map(Execution::Done);
         }
-        Bound::Temporary(TemporaryStatement::CreateView(create)) => create_view(access, create)?,
+        Bound::Temporary(TemporaryStatement::CreateView(create)) => create_view(context, create)?,
         Bound::Temporary(TemporaryStatement::Drop { names, notices, .. }) => {
-            access.notices.add_all(notices);
-            access.change_temporary(|schema| schema.remove(names));
+            context.notices.add_all(notices);
+            context.change_temporary(|schema| schema.remove(names));
         }
         _ => return Err(SqlError::internal("statement defines no temporary relation")),
     }
@@ -54,18 +54,18 @@ pub(super) async fn define(
 }
 
 /// Removes all rows of a table.
-pub(crate) fn truncate(access: &mut Access, table: &RelationSchema) -> Result<()> {
-    check_not_read_only(access, "TRUNCATE TABLE")?;
-    access.change_temporary(|schema| schema.rows.set(table.oid, TableRows::default()));
+pub(crate) fn truncate(context: &mut StatementContext, table: &RelationSchema) -> Result<()> {
+    check_not_read_only(context, "TRUNCATE TABLE")?;
+    context.change_temporary(|schema| schema.rows.set(table.oid, TableRows::default()));
     Ok(())
 }
 
 /// Fails with 25006 in a read-only transaction, as PostgreSQL does. A replica is exempt, because it has no other kind.
-fn check_not_read_only(access: &Access, command: &str) -> Result<()> {
-    let open = access.transaction.open();
+fn check_not_read_only(context: &StatementContext, command: &str) -> Result<()> {
+    let open = context.transaction.open();
     let is_read_only =
-        open.map_or_else(|| access.settings.is_read_only(), |txn| txn.modes.read_only);
-    if is_read_only && access.database.replica().is_none() {
+        open.map_or_else(|| context.settings.is_read_only(), |txn| txn.modes.read_only);
+    if is_read_only && context.database.replica().is_none() {
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())
@@ -73,24 +73,24 @@ fn check_not_read_only(access: &Access, command: &str) -> Result<()> {
 
 /// Creates a table, and returns the command tag.
 async fn create_table(
-    access: &mut Access,
+    context: &mut StatementContext,
     create: &CreateTable,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<String> {
     let CreateTable { name, columns, .. } = create;
-    if create.if_not_exists && access.temporary.current().find(name).is_some() {
+    if create.if_not_exists && context.temporary.current().find(name).is_some() {
         let notice = error!(DUPLICATE_TABLE, "relation \"{name}\" already exists, skipping");
-        access.notices.add(Severity::Notice, notice);
+        context.notices.add(Severity::Notice, notice);
         return Ok(create.tag.to_owned());
     }
-    let oid = new_oid(access, name)?;
+    let oid = new_oid(context, name)?;
     let table =
-        TemporaryTable::new(oid, name.clone(), columns.clone(), access.names.user().to_owned());
+        TemporaryTable::new(oid, name.clone(), columns.clone(), context.names.user().to_owned());
     let rows = match &bound.rows {
         Some(planned) => {
-            initial_rows(access, table.schema(), planned, statement, parameters).await?
+            initial_rows(context, table.schema(), planned, statement, parameters).await?
         }
         None => TableRows::default(),
     };
@@ -101,55 +101,55 @@ async fn create_table(
     };
     let defaults: usize = columns.iter().filter_map(|it| it.default.as_deref()).map(str::len).sum();
     let bytes = table.schema().columns.len() * COLUMN_BYTES + defaults * BYTES_PER_DEFAULT_BYTE;
-    let relation = charged(access, Entry::Relation(Arc::new(table)), create.on_commit, bytes)?;
-    access.change_temporary(|schema| {
+    let relation = charged(context, Entry::Relation(Arc::new(table)), create.on_commit, bytes)?;
+    context.change_temporary(|schema| {
         schema.define(relation);
         schema.rows.set(oid, rows);
     });
     Ok(tag)
 }
 
-fn create_view(access: &mut Access, create: &CreateTemporaryView) -> Result<()> {
+fn create_view(context: &mut StatementContext, create: &CreateTemporaryView) -> Result<()> {
     let (view, name) = (&create.view, &create.view.name);
     if create.is_implicit {
         let notice = error!(SUCCESSFUL_COMPLETION, "view \"{name}\" will be a temporary view");
-        access.notices.add(Severity::Notice, notice);
+        context.notices.add(Severity::Notice, notice);
     }
-    let oid = match access.temporary.current().find(name).filter(|_| create.replace) {
+    let oid = match context.temporary.current().find(name).filter(|_| create.replace) {
         Some(Entry::View(replaced)) => replaced.oid,
         Some(Entry::Relation(_)) => bail!(WRONG_OBJECT_TYPE, "\"{name}\" is not a view"),
-        None => new_oid(access, name)?,
+        None => new_oid(context, name)?,
     };
-    let query = offload::run(|| resolved_query(access, &view.query))?;
+    let query = offload::run(|| resolved_query(context, &view.query))?;
     let bytes = view.columns.len() * COLUMN_BYTES + query.len();
     let entry = Entry::View(Arc::new(View { oid, query, ..view.clone() }));
-    let relation = charged(access, entry, OnCommit::PreserveRows, bytes)?;
-    access.change_temporary(|schema| schema.define(relation));
+    let relation = charged(context, entry, OnCommit::PreserveRows, bytes)?;
+    context.change_temporary(|schema| schema.define(relation));
     Ok(())
 }
 
 /// Returns a view's query in a form that keeps its meaning if settings, or the columns of a stored view, change.
-fn resolved_query(access: &mut Access, query: &str) -> Result<String> {
+fn resolved_query(context: &mut StatementContext, query: &str) -> Result<String> {
     let ((catalog, _), settings) =
-        (access.names.catalog_with_temporary(), access.settings.shared());
+        (context.names.catalog_with_temporary(), context.settings.shared());
     let sql::ResolvedQuery { mut text, inputs, warning, .. } =
-        sql::resolve_view_query(&catalog, &settings, query, access.transaction_time())?;
+        sql::resolve_view_query(&catalog, &settings, query, context.transaction_time())?;
     for input in inputs.iter().filter(|input| !input.is_temporary()) {
         let columns = sql::view_columns(&catalog, &settings, input)?;
         let names: Vec<String> = columns.iter().map(|column| column.name.clone()).collect();
         text = sql::pin_columns(&catalog, &text, &input.name, &names)?;
     }
     if let Some(warning) = warning {
-        access.notices.add(Severity::Warning, warning);
+        context.notices.add(Severity::Warning, warning);
     }
     Ok(text)
 }
 
 /// Checks that the session can have a further relation with this name, and returns its OID.
-fn new_oid(access: &mut Access, name: &str) -> Result<u32> {
-    let (names, settings) = (&access.names, access.settings.shared());
+fn new_oid(context: &mut StatementContext, name: &str) -> Result<u32> {
+    let (names, settings) = (&context.names, context.settings.shared());
     names.objects().check_database(names.user(), Privilege::Temporary, &settings.database)?;
-    let schema = access.temporary.current();
+    let schema = context.temporary.current();
     if schema.find(name).is_some() {
         bail!(DUPLICATE_TABLE, "relation \"{name}\" already exists");
     }
@@ -160,17 +160,17 @@ fn new_oid(access: &mut Access, name: &str) -> Result<u32> {
         )
         .with_hint("Drop some of them, or run DISCARD TEMP."));
     }
-    access.temporary.new_oid()
+    context.temporary.new_oid()
 }
 
 /// Draws the memory of a definition from the node's pool, or fails with 53200.
 fn charged(
-    access: &Access,
+    context: &StatementContext,
     entry: Entry,
     on_commit: OnCommit,
     bytes: usize,
 ) -> Result<TemporaryRelation> {
-    let mut memory = PoolShare::new(&access.resources.memory_pool);
+    let mut memory = PoolShare::new(&context.resources.memory_pool);
     memory.grow(bytes)?;
     Ok(TemporaryRelation { entry, on_commit, _memory: memory })
 }

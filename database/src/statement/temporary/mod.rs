@@ -12,17 +12,17 @@ use rotabase_queries::types::Datum;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Executes a CREATE, DROP, INSERT, UPDATE or DELETE of a temporary relation.
 pub(crate) async fn execute(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     match bound.bound {
-        Bound::Temporary(_) => definitions::define(access, bound, statement, parameters).await,
-        _ => rows::write(access, bound, statement, parameters).await,
+        Bound::Temporary(_) => definitions::define(context, bound, statement, parameters).await,
+        _ => rows::write(context, bound, statement, parameters).await,
     }
 }

@@ -16,7 +16,7 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::running;
 use crate::statement::read::{collect, reading};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The effect of each row of a plan.
 enum Action {
@@ -50,9 +50,9 @@ struct ReturnedRows {
 
 /// Executes an INSERT, UPDATE or DELETE.
 pub(super) async fn write(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let (table, action, tag, returning) = match &bound.bound {
@@ -64,16 +64,16 @@ pub(super) async fn write(
         _ => return Err(SqlError::internal("statement changes no rows")),
     };
     let (table, planned) = (table.schema(), bound.rows()?);
-    let context = reading(access, &planned.instants, statement, parameters).await?;
-    let returned = returning.as_ref().map(|it| ReturnedRows::new(it, &context)).transpose()?;
+    let exec = reading(context, &planned.instants, statement, parameters).await?;
+    let returned = returning.as_ref().map(|it| ReturnedRows::new(it, &exec)).transpose()?;
     let change = TableChange {
         action,
-        writer: access.temporary.current().writer(table, &context)?,
+        writer: context.temporary.current().writer(table, &exec)?,
         width: table.declared_columns().len(),
         outcome: ChangeOutcome { count: 0, returned },
     };
-    let (rows, outcome) = change.run(access, planned, context, statement).await?;
-    access.change_temporary(|schema| schema.rows.set(table.oid, rows));
+    let (rows, outcome) = change.run(context, planned, exec, statement).await?;
+    context.change_temporary(|schema| schema.rows.set(table.oid, rows));
     let tag = format!("{tag} {}", outcome.count);
     let (Some(returning), Some(returned)) = (returning, outcome.returned) else {
         return Ok(Execution::Done(tag));
@@ -86,43 +86,43 @@ pub(super) async fn write(
 
 /// Runs the query of `CREATE TEMP TABLE AS`.
 pub(super) async fn initial_rows(
-    access: &mut Access,
+    context: &mut StatementContext,
     table: &Arc<RelationSchema>,
     planned: &Planned,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<TableRows> {
-    let context = reading(access, &planned.instants, statement, parameters).await?;
+    let exec = reading(context, &planned.instants, statement, parameters).await?;
     let change = TableChange {
         action: Action::Insert,
-        writer: TableWriter::new(table, Arc::default(), &context),
+        writer: TableWriter::new(table, Arc::default(), &exec),
         width: table.declared_columns().len(),
         outcome: ChangeOutcome::default(),
     };
-    Ok(change.run(access, planned, context, statement).await?.0)
+    Ok(change.run(context, planned, exec, statement).await?.0)
 }
 
 impl TableChange {
     /// Runs the plan, and returns the table's new rows.
     async fn run(
         mut self,
-        access: &Access,
+        context: &StatementContext,
         planned: &Planned,
-        context: ExecContext,
-        statement: &running::Statement,
+        exec: ExecContext,
+        statement: &running::StatementGuard,
     ) -> Result<(TableRows, ChangeOutcome)> {
-        if planned.inline || access.measuring.is_some() {
-            for mut row in collect(access, planned, context, statement).await?.0 {
+        if planned.inline || context.measuring.is_some() {
+            for mut row in collect(context, planned, exec, statement).await?.0 {
                 self.apply(&mut row).map_err(|error| statement.explain(error))?;
             }
             return Ok((self.writer.finish()?, self.outcome));
         }
-        let permits = &access.database.shared().queries;
+        let permits = &context.database.shared().queries;
         let _permit =
             if planned.needs_permit { Some(permit(permits, statement).await?) } else { None };
         let plan = Arc::clone(&planned.plan);
         let work = move || {
-            let mut cursor = Cursor::open(plan, context)?;
+            let mut cursor = Cursor::open(plan, exec)?;
             while let Some(Batch { width, rows, mut values }) = cursor.next()? {
                 for row in 0..rows {
                     self.apply(&mut values[row * width..(row + 1) * width])?;
@@ -159,11 +159,11 @@ impl TableChange {
 }
 
 impl ReturnedRows {
-    fn new(returning: &Returning, context: &ExecContext) -> Result<Self> {
+    fn new(returning: &Returning, exec: &ExecContext) -> Result<Self> {
         Ok(Self {
-            evaluator: Evaluator::with_ctes(&returning.expressions, &returning.ctes, context)?,
+            evaluator: Evaluator::with_ctes(&returning.expressions, &returning.ctes, exec)?,
             batch: Batch::of_width(returning.columns.len()),
-            memory: PoolShare::new(&context.resources.memory_pool),
+            memory: PoolShare::new(&exec.resources.memory_pool),
         })
     }
 

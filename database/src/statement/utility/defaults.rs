@@ -10,7 +10,7 @@ use crate::state::roles::{Objects, PUBLIC_ROLE, Role};
 use crate::state::session::running;
 use crate::state::session::settings::support::initial_value_warning;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The size up to which a role that is not a superuser can grow a role's stored settings. Every node keeps them in memory,
 /// and a cluster logs them with each change of the role.
@@ -18,34 +18,34 @@ const UNPRIVILEGED_BYTES_MAX: usize = 8 << 10;
 
 /// Changes the session defaults of one role, or of all roles if `role` is `None`.
 pub(super) async fn alter_defaults(
-    access: &mut Access,
+    context: &mut StatementContext,
     role: Option<&RoleName>,
     database: Option<&str>,
     change: &DefaultsChange,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     if let Some(name) = database.filter(|name| !is_database_name(name)) {
         bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
     let name = match role {
         Some(role) => {
-            let name = role_name(access, role);
+            let name = role_name(context, role);
             if name == PUBLIC_ROLE {
-                access.names.require_superuser("alter settings of all roles")?;
+                context.names.require_superuser("alter settings of all roles")?;
             }
             // Every role may change its own defaults.
-            if name != access.names.user() {
-                require_role_admin(access, "alter role", &name)?;
+            if name != context.names.user() {
+                require_role_admin(context, "alter role", &name)?;
             }
             name
         }
         None => {
-            access.names.require_superuser("alter settings of all roles")?;
+            context.names.require_superuser("alter settings of all roles")?;
             PUBLIC_ROLE.to_owned()
         }
     };
-    let change = checked(access, change)?;
-    let is_superuser = access.names.is_superuser();
+    let change = checked(context, change)?;
+    let is_superuser = context.names.is_superuser();
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
@@ -63,7 +63,7 @@ pub(super) async fn alter_defaults(
         }
         Ok(())
     };
-    access.define(statement, change).await
+    context.define(statement, change).await
 }
 
 /// Sets a default. Fails with 54000 if the role's settings become too large.
@@ -92,22 +92,22 @@ enum CheckedChange {
     ResetAll { superuser: bool },
 }
 
-fn checked(access: &mut Access, change: &DefaultsChange) -> Result<CheckedChange> {
+fn checked(context: &mut StatementContext, change: &DefaultsChange) -> Result<CheckedChange> {
     let (name, value) = match change {
         DefaultsChange::Set(name, values) => (name, SessionSettings::joined(name, values)),
-        DefaultsChange::FromCurrent(name) => (name, access.settings.get(name)?.to_owned()),
+        DefaultsChange::FromCurrent(name) => (name, context.settings.get(name)?.to_owned()),
         DefaultsChange::Reset(name) => {
-            access.names.check_may_set(name)?;
+            context.names.check_may_set(name)?;
             return Ok(CheckedChange::Reset(name.clone()));
         }
         DefaultsChange::ResetAll => {
-            return Ok(CheckedChange::ResetAll { superuser: access.names.is_superuser() });
+            return Ok(CheckedChange::ResetAll { superuser: context.names.is_superuser() });
         }
     };
-    access.names.check_may_set(name)?;
-    check_default(name, &value, &access.settings.shared())?;
-    if let Some(warning) = initial_value_warning(name, &value, &access.settings.shared()) {
-        access.notices.warn_once(warning);
+    context.names.check_may_set(name)?;
+    check_default(name, &value, &context.settings.shared())?;
+    if let Some(warning) = initial_value_warning(name, &value, &context.settings.shared()) {
+        context.notices.warn_once(warning);
     }
     Ok(CheckedChange::Set(name.clone(), value))
 }

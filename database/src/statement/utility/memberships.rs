@@ -7,22 +7,22 @@ use super::roles::{is_role_admin, role_name};
 use crate::state::roles::{Objects, no_role};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Grants or revokes role memberships.
 pub(super) async fn grant_role(
-    access: &mut Access,
+    context: &mut StatementContext,
     grant: &GrantRole,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     for of in &grant.granted {
-        check_may_grant(access, of)?;
+        check_may_grant(context, of)?;
     }
     if grant.roles.contains(&RoleName::Public) {
         return Err(no_role("public"));
     }
-    let members: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
-    report_redundant_memberships(access, grant, &members);
+    let members: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
+    report_redundant_memberships(context, grant, &members);
     let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
     let change = move |objects: &mut Objects| {
         for of in &granted {
@@ -36,26 +36,30 @@ pub(super) async fn grant_role(
         }
         Ok(())
     };
-    access.define(statement, change).await
+    context.define(statement, change).await
 }
 
-fn check_may_grant(access: &Access, of: &str) -> Result<()> {
-    let objects = access.names.objects();
+fn check_may_grant(context: &StatementContext, of: &str) -> Result<()> {
+    let objects = context.names.objects();
     if !objects.roles.contains_key(of) || of == "public" {
         return Err(no_role(of));
     }
     if objects.is_superuser(of) {
-        return access.names.require_superuser(&format!("grant role \"{of}\""));
+        return context.names.require_superuser(&format!("grant role \"{of}\""));
     }
-    if is_role_admin(access, of) || objects.may_grant(access.names.user(), of) {
+    if is_role_admin(context, of) || objects.may_grant(context.names.user(), of) {
         return Ok(());
     }
     Err(error!(INSUFFICIENT_PRIVILEGE, "must have admin option on role \"{of}\""))
 }
 
 /// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.
-fn report_redundant_memberships(access: &mut Access, grant: &GrantRole, members: &[String]) {
-    let objects = access.names.objects();
+fn report_redundant_memberships(
+    context: &mut StatementContext,
+    grant: &GrantRole,
+    members: &[String],
+) {
+    let objects = context.names.objects();
     for of in &grant.granted {
         for member in members {
             let before = objects.roles.get(member).and_then(|role| role.member_of.get(of));
@@ -75,7 +79,7 @@ fn report_redundant_memberships(access: &mut Access, grant: &GrantRole, members:
             } else {
                 SqlState::WARNING
             };
-            access.notices.add(severity, SqlError::new(state, message));
+            context.notices.add(severity, SqlError::new(state, message));
         }
     }
 }

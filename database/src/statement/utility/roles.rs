@@ -9,7 +9,7 @@ use crate::state::roles::{Attribute, Objects, Role};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum size of a password that is given as a SCRAM verifier. Every role can store one.
 const VERIFIER_BYTES_MAX: usize = 512;
@@ -24,35 +24,35 @@ const UNMATCHED_VERIFIER: &str = concat!(
 
 /// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
 /// CREATEROLE may unless `name` is a superuser.
-pub(super) fn is_role_admin(access: &Access, name: &str) -> bool {
-    let objects = access.names.objects();
+pub(super) fn is_role_admin(context: &StatementContext, name: &str) -> bool {
+    let objects = context.names.objects();
     let creates = |role: &Role| role.has(Attribute::CreateRole);
-    access.names.is_superuser()
-        || (objects.roles.get(access.names.user()).is_some_and(creates)
+    context.names.is_superuser()
+        || (objects.roles.get(context.names.user()).is_some_and(creates)
             && !objects.is_superuser(name))
 }
 
-pub(super) fn require_role_admin(access: &Access, what: &str, name: &str) -> Result<()> {
-    if is_role_admin(access, name) { Ok(()) } else { access.names.require_superuser(what) }
+pub(super) fn require_role_admin(context: &StatementContext, what: &str, name: &str) -> Result<()> {
+    if is_role_admin(context, name) { Ok(()) } else { context.names.require_superuser(what) }
 }
 
 pub(super) async fn create_role(
-    access: &mut Access,
+    context: &mut StatementContext,
     name: &str,
     options: &RoleOptions,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    require_role_admin(access, "create role", name)?;
+    require_role_admin(context, "create role", name)?;
     for of in &options.in_roles {
-        let of = role_name(access, of);
-        require_role_admin(access, &format!("grant role \"{of}\""), &of)?;
+        let of = role_name(context, of);
+        require_role_admin(context, &format!("grant role \"{of}\""), &of)?;
     }
     let named = |all: &[RoleName]| -> Vec<String> {
-        all.iter().map(|name| role_name(access, name)).collect()
+        all.iter().map(|name| role_name(context, name)).collect()
     };
     let (in_roles, members, admins) =
         (named(&options.in_roles), named(&options.members), named(&options.admins));
-    let (name, options) = (name.to_owned(), given(access, options)?);
+    let (name, options) = (name.to_owned(), given(context, options)?);
     let change = move |objects: &mut Objects| {
         if objects.roles.contains_key(&name) {
             bail!(DUPLICATE_OBJECT, "role \"{name}\" already exists");
@@ -70,28 +70,28 @@ pub(super) async fn create_role(
         }
         Ok(())
     };
-    access.define(statement, change).await
+    context.define(statement, change).await
 }
 
 pub(super) async fn alter_role(
-    access: &mut Access,
+    context: &mut StatementContext,
     role: &RoleName,
     options: &RoleOptions,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let name = role_name(access, role);
+    let name = role_name(context, role);
     // Every role may change its own password, but no other attribute.
     let only_password =
         RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
-    if !(only_password && name == access.names.user()) {
-        require_role_admin(access, "alter role", &name)?;
+    if !(only_password && name == context.names.user()) {
+        require_role_admin(context, "alter role", &name)?;
         // Only a superuser may alter a replication role, because that role's password gives access to the whole log.
-        if access.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
+        if context.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
         {
-            access.names.require_superuser("alter a replication role")?;
+            context.names.require_superuser("alter a replication role")?;
         }
     }
-    let options = given(access, options)?;
+    let options = given(context, options)?;
     let change = move |objects: &mut Objects| {
         objects.keeping_a_superuser(|objects| {
             objects.check_role(&name)?;
@@ -99,48 +99,48 @@ pub(super) async fn alter_role(
             Ok(())
         })
     };
-    access.define(statement, change).await
+    context.define(statement, change).await
 }
 
 pub(super) async fn rename_role(
-    access: &mut Access,
+    context: &mut StatementContext,
     role: &RoleName,
     new: &str,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let (name, new) = (role_name(access, role), new.to_owned());
-    require_role_admin(access, "rename role", &name)?;
-    if name == access.names.session_user() {
+    let (name, new) = (role_name(context, role), new.to_owned());
+    require_role_admin(context, "rename role", &name)?;
+    if name == context.names.session_user() {
         return Err(SqlError::unsupported("session user cannot be renamed"));
     }
-    if name == access.names.user() {
+    if name == context.names.user() {
         return Err(SqlError::unsupported("current user cannot be renamed"));
     }
     if name == roles::BOOTSTRAP_ROLE {
         return Err(SqlError::unsupported("the bootstrap role cannot be renamed"));
     }
-    access.define(statement, move |objects| objects.rename_role(&name, &new)).await
+    context.define(statement, move |objects| objects.rename_role(&name, &new)).await
 }
 
 pub(super) async fn drop_roles(
-    access: &mut Access,
+    context: &mut StatementContext,
     names: &[RoleName],
     if_exists: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let names: Vec<String> = names.iter().map(|name| role_name(access, name)).collect();
+    let names: Vec<String> = names.iter().map(|name| role_name(context, name)).collect();
     for name in &names {
-        require_role_admin(access, "drop role", name)?;
+        require_role_admin(context, "drop role", name)?;
     }
-    let own = [access.names.user(), access.names.session_user(), roles::BOOTSTRAP_ROLE];
+    let own = [context.names.user(), context.names.session_user(), roles::BOOTSTRAP_ROLE];
     if names.iter().any(|name| own.contains(&name.as_str())) {
         bail!(OBJECT_IN_USE, "current user and the bootstrap role cannot be dropped");
     }
-    let known = access.names.objects();
+    let known = context.names.objects();
     let missing: Vec<&String> =
         names.iter().filter(|name| known.check_role(name).is_err()).collect();
     for name in missing.into_iter().filter(|_| if_exists) {
-        access.notices.add(
+        context.notices.add(
             Severity::Notice,
             error!(SUCCESSFUL_COMPLETION, "role \"{name}\" does not exist, skipping"),
         );
@@ -155,7 +155,7 @@ pub(super) async fn drop_roles(
         }
         names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
-    access.define(statement, move |objects| objects.keeping_a_superuser(&change)).await
+    context.define(statement, move |objects| objects.keeping_a_superuser(&change)).await
 }
 
 /// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
@@ -223,13 +223,13 @@ fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
     warnings
 }
 
-fn given(access: &mut Access, options: &RoleOptions) -> Result<GivenOptions> {
+fn given(context: &mut StatementContext, options: &RoleOptions) -> Result<GivenOptions> {
     let for_administrators = [options.superuser, options.replication, options.bypassrls];
     if for_administrators.contains(&Some(true)) {
-        access.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
+        context.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
     }
     for warning in option_warnings(options) {
-        access.notices.add(Severity::Warning, warning);
+        context.notices.add(Severity::Warning, warning);
     }
     let verifier = |password: &String| {
         if password_fault(password).is_some() {
@@ -239,7 +239,7 @@ fn given(access: &mut Access, options: &RoleOptions) -> Result<GivenOptions> {
         if password.parse::<ScramVerifier>().is_ok() {
             return password.clone();
         }
-        let random = &access.database.shared().config.random;
+        let random = &context.database.shared().config.random;
         let mut salt = [0; SALT_BYTES];
         salt[..8].copy_from_slice(&random.next_u64().to_be_bytes());
         salt[8..].copy_from_slice(&random.next_u64().to_be_bytes());
@@ -265,17 +265,17 @@ fn given(access: &mut Access, options: &RoleOptions) -> Result<GivenOptions> {
         login: options.login,
         superuser: options.superuser,
         attributes: attributes.into_iter().filter_map(|(it, has)| Some((it, has?))).collect(),
-        valid_until: options.valid_until.as_deref().map(|it| instant(access, it)).transpose()?,
+        valid_until: options.valid_until.as_deref().map(|it| instant(context, it)).transpose()?,
         connection_limit: options.connection_limit.map(connection_limit).transpose()?,
         password: given.map(|password| NewPassword(password.as_ref().map(verifier))),
     })
 }
 
 /// Parses the timestamp of `VALID UNTIL`, which may be `infinity`.
-fn instant(access: &Access, text: &str) -> Result<i64> {
-    let settings = access.settings.shared();
-    let context = text::ReadContext { settings: &settings, now: access.now() };
-    match text::read(PgType::TimestampTz, text, &context)? {
+fn instant(context: &StatementContext, text: &str) -> Result<i64> {
+    let settings = context.settings.shared();
+    let read_context = text::ReadContext { settings: &settings, now: context.now() };
+    match text::read(PgType::TimestampTz, text, &read_context)? {
         Datum::TimestampTz(at) => Ok(at),
         other => Err(SqlError::internal(format!("{other:?} is not a timestamp"))),
     }
@@ -291,11 +291,11 @@ fn connection_limit(limit: i32) -> Result<Option<u32>> {
         .map_err(|_| error!(INVALID_PARAMETER_VALUE, "invalid connection limit: {limit}"))
 }
 
-pub(super) fn role_name(access: &Access, name: &RoleName) -> String {
+pub(super) fn role_name(context: &StatementContext, name: &RoleName) -> String {
     match name {
         RoleName::Name(name) => name.clone(),
-        RoleName::CurrentUser => access.names.user().to_owned(),
-        RoleName::SessionUser => access.names.session_user().to_owned(),
+        RoleName::CurrentUser => context.names.user().to_owned(),
+        RoleName::SessionUser => context.names.session_user().to_owned(),
         RoleName::Public => "public".to_owned(),
     }
 }

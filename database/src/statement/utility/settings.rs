@@ -17,79 +17,90 @@ use crate::state::session::settings::support::{
     applies_within_statement, ignored_setting, is_transaction_mode, value_warning,
 };
 use crate::state::session::settings::{IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::{follow_defaults, set_mode};
 
 /// Executes SET.
-pub(crate) fn set(access: &mut Access, Set { name, values, local }: &Set) -> Result<()> {
-    if *local && !access.settings.in_transaction() && !is_transaction_mode(name) {
-        access.notices.warn(
+pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &Set) -> Result<()> {
+    if *local && !context.settings.in_transaction() && !is_transaction_mode(name) {
+        context.notices.warn(
             SqlState::NO_ACTIVE_SQL_TRANSACTION,
             "SET LOCAL can only be used in transaction blocks",
         );
         return Ok(());
     }
-    access.names.check_may_set(name)?;
+    context.names.check_may_set(name)?;
     let value = values.as_ref().map(|values| SessionSettings::joined(name, values));
-    change(access, name, value.as_deref(), *local)
+    change(context, name, value.as_deref(), *local)
 }
 
 /// Applies a call of `set_config` after its statement.
-pub(crate) fn set_config(access: &mut Access, requested: RequestedSetting) -> Result<()> {
+pub(crate) fn set_config(
+    context: &mut StatementContext,
+    requested: RequestedSetting,
+) -> Result<()> {
     let RequestedSetting { name, value, local } = requested;
-    if !local || access.settings.in_transaction() {
-        access.names.check_may_set(&name)?;
-        return change(access, &name, value.as_deref(), local);
+    if !local || context.settings.in_transaction() {
+        context.names.check_may_set(&name)?;
+        return change(context, &name, value.as_deref(), local);
     }
     if name == IDEMPOTENCY_KEY && value.as_ref().is_some_and(|key| !key.is_empty()) {
-        warn_if_unused(access);
+        warn_if_unused(context);
     } else if !applies_within_statement(&name)
-        && access.settings.get(&name).ok() != value.as_deref()
+        && context.settings.get(&name).ok() != value.as_deref()
     {
         let reason =
             "The value applies from the next statement, but the transaction ends with this one.";
         let warning = no_effect(&format!("local set_config of \"{name}\""), reason);
-        access.notices.warn_once(warning.with_hint("Run BEGIN first."));
+        context.notices.warn_once(warning.with_hint("Run BEGIN first."));
     }
     Ok(())
 }
 
 /// Changes a setting, or resets it if `value` is `None`. Warns if the new value has no effect.
 pub(crate) fn change(
-    access: &mut Access,
+    context: &mut StatementContext,
     name: &str,
     value: Option<&str>,
     local: bool,
 ) -> Result<()> {
     match value {
-        _ if is_transaction_mode(name) => return set_mode(access, name, value),
-        None if local => access.settings.reset_local(name)?,
-        None => access.settings.reset(name)?,
+        _ if is_transaction_mode(name) => return set_mode(context, name, value),
+        None if local => context.settings.reset_local(name)?,
+        None => context.settings.reset(name)?,
         Some(value) if is_fixed(name) => {
             // Only the built-in default is valid, which can differ from this server's value.
-            if normalised(name, value, &access.settings.shared())? != access.settings.get(name)? {
-                access.notices.warn_once(ignored_setting(name, value, "The setting is read-only."));
+            if normalised(name, value, &context.settings.shared())? != context.settings.get(name)? {
+                context.notices.warn_once(ignored_setting(
+                    name,
+                    value,
+                    "The setting is read-only.",
+                ));
             }
         }
-        Some(value) => assign(access, name, value, local)?,
+        Some(value) => assign(context, name, value, local)?,
     }
-    follow_defaults(access);
+    follow_defaults(context);
     Ok(())
 }
 
-fn assign(access: &mut Access, name: &str, value: &str, local: bool) -> Result<()> {
-    access.names.check_identity(name, value)?;
+fn assign(context: &mut StatementContext, name: &str, value: &str, local: bool) -> Result<()> {
+    context.names.check_identity(name, value)?;
     if local {
-        access.settings.set_local(name, value)?;
+        context.settings.set_local(name, value)?;
     } else {
-        access.settings.set_for_session(name, value)?;
+        context.settings.set_for_session(name, value)?;
     }
-    let value = access.settings.get(name)?;
+    let value = context.settings.get(name)?;
     if name == "log_connections" {
-        access.notices.warn_once(ignored_setting(name, value, "The session is already connected."));
+        context.notices.warn_once(ignored_setting(
+            name,
+            value,
+            "The session is already connected.",
+        ));
     } else if let Some(warning) = value_warning(name, value) {
-        access.notices.warn_once(warning);
+        context.notices.warn_once(warning);
     }
     Ok(())
 }
@@ -97,45 +108,45 @@ fn assign(access: &mut Access, name: &str, value: &str, local: bool) -> Result<(
 /// Returns the log positions that cover every write acknowledged by any node. Read replicas wait for them in strong
 /// reads.
 pub(crate) async fn show_barrier(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
-    let positions = statement.wait(access.database.read_barrier()).await??;
-    Ok(shown(BARRIER, access.database.public_positions(&positions).to_string()))
+    let positions = statement.wait(context.database.read_barrier()).await??;
+    Ok(shown(BARRIER, context.database.public_positions(&positions).to_string()))
 }
 
 /// Like [`show_barrier`], but covers every change with a timestamp up to now, even if it is not acknowledged yet.
 pub(crate) async fn show_instant_barrier(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let now = Timestamp(u64::MAX);
-    let positions = statement.wait(access.database.instant_barrier(now)).await??;
-    Ok(shown(INSTANT_BARRIER, access.database.public_positions(&positions).to_string()))
+    let positions = statement.wait(context.database.instant_barrier(now)).await??;
+    Ok(shown(INSTANT_BARRIER, context.database.public_positions(&positions).to_string()))
 }
 
 /// Like [`show_barrier`], but returns a revision of the roles and views.
 pub(crate) async fn show_catalog_barrier(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
-    statement.wait(access.database.catalog_barrier()).await??;
-    Ok(shown(CATALOG_BARRIER, access.database.catalog_revision().to_string()))
+    statement.wait(context.database.catalog_barrier()).await??;
+    Ok(shown(CATALOG_BARRIER, context.database.catalog_revision().to_string()))
 }
 
-pub(crate) fn show(access: &mut Access, name: &str) -> Result<Execution> {
+pub(crate) fn show(context: &mut StatementContext, name: &str) -> Result<Execution> {
     if name.eq_ignore_ascii_case("rotabase.position") {
-        access.refresh_position();
+        context.refresh_position();
     }
-    let value = access.settings.get(name)?.to_owned();
+    let value = context.settings.get(name)?.to_owned();
     Ok(shown(SessionSettings::column_name(name), value))
 }
 
-pub(crate) fn show_all(access: &mut Access) -> Result<Execution> {
-    access.refresh_position();
+pub(crate) fn show_all(context: &mut StatementContext) -> Result<Execution> {
+    context.refresh_position();
     let columns =
         Utility::ShowAll.columns().ok_or_else(|| SqlError::internal("SHOW ALL has columns"))?;
-    let rows = access.settings.rows();
+    let rows = context.settings.rows();
     let batch = Batch {
         width: 3,
         rows: rows.len(),
@@ -152,11 +163,11 @@ fn shown(column: impl Into<String>, value: String) -> Execution {
 }
 
 /// Records that a backup has completed, for monitoring the age of the last backup. Returns the recorded time.
-pub(crate) fn note_backup(access: &Access) -> Result<Execution> {
-    if !access.names.may_replicate() {
+pub(crate) fn note_backup(context: &StatementContext) -> Result<Execution> {
+    if !context.names.may_replicate() {
         bail!(INSUFFICIENT_PRIVILEGE, "permission denied to record a backup");
     }
-    let shared = access.database.shared();
+    let shared = context.database.shared();
     let now = shared.config.clock.now_microseconds();
     shared.backed_up.store(now, Ordering::Relaxed);
     Ok(shown(BACKED_UP, now.to_string()))

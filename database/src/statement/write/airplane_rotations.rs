@@ -15,7 +15,7 @@ use super::insert::insert_changes;
 use super::rows::StatementCommands;
 use crate::state::session::cause::Cause;
 use crate::state::sqlstate;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::assignments::prepare_assignments;
 use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
@@ -26,18 +26,18 @@ pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations 
 /// Builds the commands that assign rotations to airplanes. An existing assignment is omitted if `skips` is set, and is
 /// an error otherwise.
 pub(super) fn assignment_changes(
-    access: &mut Access,
+    context: &mut StatementContext,
     mut rows: Vec<Vec<Option<Datum>>>,
     skips: bool,
 ) -> Result<StatementCommands> {
-    if access.database.is_write_node() {
+    if context.database.is_write_node() {
         prepare_assignments(&mut rows)?;
-        return insert_changes(access, Target::AirplaneRotations, &rows, true);
+        return insert_changes(context, Target::AirplaneRotations, &rows, true);
     }
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
-    let is_restoring = dump::is_restoring(&access.settings.shared());
-    let snapshot = newest_snapshot(access)?;
-    let reads = access.transaction.open().and_then(OpenTransaction::reads);
+    let is_restoring = dump::is_restoring(&context.settings.shared());
+    let snapshot = newest_snapshot(context)?;
+    let reads = context.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
     for mut row in rows {
         name_rotation(&mut row, &snapshot)?;
@@ -47,7 +47,7 @@ pub(super) fn assignment_changes(
             let id = AggregateId::Rotation(rotation);
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }
-        let missing = |id| access.cause.refused_row(&Refusal::Missing(id), "airplane_rotations");
+        let missing = |id| context.cause.refused_row(&Refusal::Missing(id), "airplane_rotations");
         if snapshot.airplane(registration)?.is_none() {
             return Err(missing(AggregateId::Airplane(registration)));
         }
@@ -64,15 +64,15 @@ pub(super) fn assignment_changes(
             let (table, key) =
                 (Target::AirplaneRotations.table(), format!("{registration}, {rotation}"));
             let error = sqlstate::rotation_already_assigned(registration, rotation);
-            return Err(access.cause.record(error, Cause::DuplicateKey { table, key }));
+            return Err(context.cause.record(error, Cause::DuplicateKey { table, key }));
         }
         if let Some(reads) = &reads {
             let id = AggregateId::Airplane(registration);
             reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(rotation.0)))]);
         }
     }
-    let mut changes = insert_changes(access, Target::AirplaneRotations, &new, true)?;
-    guard(access, &snapshot, &mut changes)?;
+    let mut changes = insert_changes(context, Target::AirplaneRotations, &new, true)?;
+    guard(context, &snapshot, &mut changes)?;
     if is_restoring {
         keep_revisions(&snapshot, &mut changes)?;
     }
@@ -95,8 +95,12 @@ fn keep_revisions(snapshot: &Snapshot, changes: &mut StatementCommands) -> Resul
 
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
 /// succeeds.
-fn guard(access: &Access, snapshot: &Snapshot, changes: &mut StatementCommands) -> Result<()> {
-    let is_autocommit = access.transaction.open().is_none();
+fn guard(
+    context: &StatementContext,
+    snapshot: &Snapshot,
+    changes: &mut StatementCommands,
+) -> Result<()> {
+    let is_autocommit = context.transaction.open().is_none();
     changes.computed = is_autocommit;
     let mut given = BTreeSet::new();
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
@@ -104,13 +108,13 @@ fn guard(access: &Access, snapshot: &Snapshot, changes: &mut StatementCommands) 
         if is_autocommit {
             request.expected_version = Some(snapshot.version(&request.id)?);
         }
-        if access.cluster_supports_planning() {
+        if context.cluster_supports_planning() {
             continue;
         }
         // Nodes of the previous release accept only an airplane's first rotation, and only as `AssignRotation`.
         let has_others = !snapshot.rotations_of_airplane(registration)?.is_empty();
         if has_others || !given.insert(registration) {
-            access.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
+            context.require_planning(SEVERAL_ROTATIONS_FEATURE)?;
         }
         if let Command::AddRotation(rotation) = request.command {
             request.command = Command::AssignRotation(rotation);

@@ -9,27 +9,27 @@ use rustc_hash::FxHashSet;
 
 use super::rows::StatementCommands;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::read_newest;
 
 /// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.
 pub(super) async fn drop_existing_keys(
-    access: &mut Access,
+    context: &mut StatementContext,
     changes: &mut StatementCommands,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     // A write node has no rows, and no snapshot shows the earlier parts of a statement. Both leave existing keys to the
     // aggregates.
-    let is_readable = !access.database.is_write_node()
-        && !access.parts.are_open()
-        && access.parts.snapshot().is_none();
-    if is_readable && access.transaction.open().is_none() {
-        read_newest(access, statement).await?;
+    let is_readable = !context.database.is_write_node()
+        && !context.parts.are_open()
+        && context.parts.snapshot().is_none();
+    if is_readable && context.transaction.open().is_none() {
+        read_newest(context, statement).await?;
     }
-    let snapshot = is_readable.then(|| newest_snapshot(access)).transpose()?;
-    let reads = access.transaction.open().and_then(OpenTransaction::reads);
+    let snapshot = is_readable.then(|| newest_snapshot(context)).transpose()?;
+    let reads = context.transaction.open().and_then(OpenTransaction::reads);
     let (mut given, mut kept) = (FxHashSet::default(), Vec::new());
     for row in changes.rows.drain(..) {
         let Some(first) = row.change.requests.first() else { continue };

@@ -34,16 +34,16 @@ use crate::statement::read::{
     exec_context, exec_context_on, legs_snapshot, load_past_snapshots, lock_written, locks_written,
     read_snapshot, require_latest, wait_until_current, wait_until_readable,
 };
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::{preview_versions, unique_keys};
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
-    access: &mut Access,
+    context: &mut StatementContext,
     insert: &Insert,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let target = target_of(&insert.table)?;
@@ -51,47 +51,47 @@ pub(crate) async fn insert(
     let upserts =
         insert.on_conflict.as_ref().filter(|it| matches!(it.action, ConflictAction::Update { .. }));
     if needs_time_zones(target, insert) || (target == Target::Legs && upserts.is_some()) {
-        access.visibility.wait_for_time_zones(statement).await?;
+        context.visibility.wait_for_time_zones(statement).await?;
     }
-    let requirement = Requirement::of(access, target, insert, planned);
-    let mut context = match requirement.wait(access, statement).await? {
-        Some(snapshot) => exec_context_on(access, snapshot, statement, parameters),
-        None => exec_context(access, statement, parameters)?,
+    let requirement = Requirement::of(context, target, insert, planned);
+    let mut exec = match requirement.wait(context, statement).await? {
+        Some(snapshot) => exec_context_on(context, snapshot, statement, parameters),
+        None => exec_context(context, statement, parameters)?,
     };
-    load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
-    let (values, context) = collect(access, planned, context, statement).await?;
-    let rows = insert_rows(target, insert, values, &context)?;
+    load_past_snapshots(context, &planned.instants, &mut exec, statement).await?;
+    let (values, exec) = collect(context, planned, exec, statement).await?;
+    let rows = insert_rows(target, insert, values, &exec)?;
     if requirement == Requirement::LegIds {
-        Box::pin(wait_unless_ids_are_free(access, &rows, statement)).await?;
+        Box::pin(wait_unless_ids_are_free(context, &rows, statement)).await?;
     }
     if let Some(conflict) = upserts {
-        let upserting = upsert(access, target, insert, conflict, rows, statement, &context);
+        let upserting = upsert(context, target, insert, conflict, rows, statement, &exec);
         return Box::pin(upserting).await;
     }
     let skips = insert.on_conflict.is_some();
     let mut changes = if target == Target::AirplaneRotations {
-        assignment_changes(access, rows, skips)?
+        assignment_changes(context, rows, skips)?
     } else {
-        let mut changes = new_rows(access, target, insert, &rows, &context);
+        let mut changes = new_rows(context, target, insert, &rows, &exec);
         if changes.as_ref().is_err_and(|error| error.state == SqlState::UNIQUE_VIOLATION)
-            && Box::pin(advance_after_refusal(access, statement)).await?
+            && Box::pin(advance_after_refusal(context, statement)).await?
         {
-            changes = new_rows(access, target, insert, &rows, &context);
+            changes = new_rows(context, target, insert, &rows, &exec);
         }
         changes?
     };
     let mut decided =
-        submit_inserts(access, target, &mut changes, skips, statement, &context.parameters).await?;
-    if access.transaction.open().is_some_and(|txn| !txn.deferred().is_empty())
+        submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await?;
+    if context.transaction.open().is_some_and(|txn| !txn.deferred().is_empty())
         && let (Some(returning), Some(version)) = (&insert.returning, target.version_column())
         && returning.reads_column(version)
     {
         let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
-        decided = Box::pin(preview_versions(access, commands, statement)).await?;
+        decided = Box::pin(preview_versions(context, commands, statement)).await?;
     }
-    warn_of_suspicious_values(access, target, &changes);
-    note_maintenance_airports(access, target, &changes, &context.snapshot);
-    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+    warn_of_suspicious_values(context, target, &changes);
+    note_maintenance_airports(context, target, &changes, &exec.snapshot);
+    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
 }
 
 /// The stored data that an INSERT must see before it computes its rows.
@@ -110,8 +110,8 @@ enum Requirement {
 }
 
 impl Requirement {
-    fn of(access: &Access, target: Target, insert: &Insert, planned: &Planned) -> Self {
-        let in_transaction = access.transaction.open().is_some();
+    fn of(context: &StatementContext, target: Target, insert: &Insert, planned: &Planned) -> Self {
+        let in_transaction = context.transaction.open().is_some();
         let returns_only = |is_plain: fn(&Expr) -> bool| {
             insert.returning.iter().flat_map(|it| &it.expressions).all(is_plain)
         };
@@ -132,7 +132,7 @@ impl Requirement {
             }
             None if names_legs(target, insert) => {
                 let checks_late =
-                    access.database.node().is_sole_voter() && returns_only(is_quick_expression);
+                    context.database.node().is_sole_voter() && returns_only(is_quick_expression);
                 if checks_late { Self::LegIds } else { Self::Session }
             }
             None if target == Target::MaintenancePeriods => Self::Session,
@@ -143,23 +143,23 @@ impl Requirement {
     /// Waits for the data. Returns a snapshot if the statement can use it in place of the transaction's view.
     async fn wait(
         self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<Option<Snapshot>> {
         if self == Self::Airports
-            && let Some(snapshot) = airports_snapshot(access, statement).await?
+            && let Some(snapshot) = airports_snapshot(context, statement).await?
         {
             return Ok(Some(snapshot));
         }
         if self == Self::Latest {
-            require_latest(access, statement).await?;
+            require_latest(context, statement).await?;
         }
         match self {
-            Self::Nothing | Self::LegIds => access.visibility.wait_if_ahead(statement).await?,
-            _ if access.transaction.open().is_some() => {
-                wait_until_current(access, statement).await?;
+            Self::Nothing | Self::LegIds => context.visibility.wait_if_ahead(statement).await?,
+            _ if context.transaction.open().is_some() => {
+                wait_until_current(context, statement).await?;
             }
-            _ => wait_until_readable(access, statement).await?,
+            _ => wait_until_readable(context, statement).await?,
         }
         Ok(None)
     }
@@ -168,11 +168,11 @@ impl Requirement {
 /// Waits until the projections show every acknowledged leg that has the id of one of the rows. A single node can usually
 /// rule out such legs without waiting.
 async fn wait_unless_ids_are_free(
-    access: &mut Access,
+    context: &mut StatementContext,
     rows: &[Vec<Option<Datum>>],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let database = &access.database;
+    let database = &context.database;
     if rows.len() <= unique_keys::INLINE_IDS_MAX {
         let ids = rows.iter().filter_map(|row| match row[legs::ID] {
             Some(Datum::Uuid(id)) => Some(LegId(id)),
@@ -184,39 +184,39 @@ async fn wait_unless_ids_are_free(
             return Ok(());
         }
     }
-    wait_until_readable(access, statement).await
+    wait_until_readable(context, statement).await
 }
 
 /// Builds the commands for new rows, and handles keys that are already known to exist.
 fn new_rows(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     insert: &Insert,
     rows: &[Vec<Option<Datum>>],
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<StatementCommands> {
     let is_looked_at = insert.returning.is_some() || names_legs(target, insert);
-    let mut changes = insert_changes(access, target, rows, is_looked_at)?;
+    let mut changes = insert_changes(context, target, rows, is_looked_at)?;
     let skips = insert.on_conflict.is_some();
     if names_legs(target, insert) {
         changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
-        drop_known_ids(access, &mut changes, skips)?;
+        drop_known_ids(context, &mut changes, skips)?;
     }
-    if skips && access.parts.are_open() {
-        drop_known_keys(access, target, &mut changes, context)?;
+    if skips && context.parts.are_open() {
+        drop_known_keys(context, target, &mut changes, exec)?;
     }
     Ok(changes)
 }
 
 /// Executes INSERT … ON CONFLICT DO UPDATE, which updates existing rows and inserts the others.
 async fn upsert(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     insert: &Insert,
     conflict: &OnConflict,
     rows: Vec<Vec<Option<Datum>>>,
-    statement: &running::Statement,
-    context: &ExecContext,
+    statement: &running::StatementGuard,
+    exec: &ExecContext,
 ) -> Result<Execution> {
     if target == Target::AirplaneRotations {
         let message = "ON CONFLICT DO UPDATE is not supported for \"airplane_rotations\"";
@@ -225,90 +225,90 @@ async fn upsert(
             .with_hint("Use ON CONFLICT DO NOTHING."));
     }
     refuse_repeated_keys(target, &rows)?;
-    let (mut context, mut locked) = (context.clone(), LockedRows::new());
+    let (mut exec, mut locked) = (exec.clone(), LockedRows::new());
     let mut may_be_outdated = true;
     let mut changes = loop {
-        let changes = upserted_rows(access, target, &conflict.action, &rows, &context);
+        let changes = upserted_rows(context, target, &conflict.action, &rows, &exec);
         if changes.is_err()
             && std::mem::take(&mut may_be_outdated)
-            && advance_after_refusal(access, statement).await?
+            && advance_after_refusal(context, statement).await?
         {
-            context.snapshot = read_snapshot(access)?;
+            exec.snapshot = read_snapshot(context)?;
             continue;
         }
         let changes = changes?;
-        let again = locks_written(access)
-            && lock_written(access, changes.locks(), &mut locked, &context.snapshot, statement)
+        let again = locks_written(context)
+            && lock_written(context, changes.locks(), &mut locked, &exec.snapshot, statement)
                 .await?;
         if !again {
             break changes;
         }
-        context.snapshot = read_snapshot(access)?;
+        exec.snapshot = read_snapshot(context)?;
     };
     if names_legs(target, insert) {
         changes.leg_ids = LegIdSource::FoundFree;
     }
-    let decided = submit(access, target, &changes, statement, &context.parameters).await?;
-    warn_of_suspicious_values(access, target, &changes);
-    note_maintenance_airports(access, target, &changes, &context.snapshot);
-    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &context)
+    let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+    warn_of_suspicious_values(context, target, &changes);
+    note_maintenance_airports(context, target, &changes, &exec.snapshot);
+    changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
 }
 
 /// Builds the commands of an upsert: an update for each existing row and an insert for each other row.
 fn upserted_rows(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     action: &ConflictAction,
     rows: &[Vec<Option<Datum>>],
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<StatementCommands> {
     let ConflictAction::Update { assignments, defaulted, condition } = action else {
         return Err(SqlError::internal("ON CONFLICT DO UPDATE has no assignments"));
     };
     if assignments.iter().any(|(column, _)| is_time_zone(target, *column)) {
-        access.visibility.note_time_zones();
+        context.visibility.note_time_zones();
     }
-    let time_zones = context.snapshot.time_zones()?;
-    let decided_legs = access.parts.decided_legs();
+    let time_zones = exec.snapshot.time_zones()?;
+    let decided_legs = context.parts.decided_legs();
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     for row in rows {
         let inserted =
-            insert_changes(access, target, std::slice::from_ref(row), true)?.rows.remove(0);
+            insert_changes(context, target, std::slice::from_ref(row), true)?.rows.remove(0);
         let key = &inserted.change.row[0];
         if let (Target::Legs, Datum::Uuid(id)) = (target, key)
             && decided_legs.get(&LegId(*id)) == Some(&true)
         {
             return Err(changed_twice(target));
         }
-        let Some(old) = find_row(access, target, &inserted.change.row, context)? else {
+        let Some(old) = find_row(context, target, &inserted.change.row, exec)? else {
             changes.rows.push(inserted);
             continue;
         };
-        if access.parts.is_changed_already(|| row_key(target, &old)) {
+        if context.parts.is_changed_already(|| row_key(target, &old)) {
             return Err(changed_twice(target));
         }
         let both: Vec<Datum> = old.iter().chain(&inserted.change.row).cloned().collect();
         if let Some(condition) = condition
-            && !matches!(evaluate(condition, &both, context)?, Datum::Bool(true))
+            && !matches!(evaluate(condition, &both, exec)?, Datum::Bool(true))
         {
-            if let (Some(reads), Some(first)) = (&context.reads, inserted.change.requests.first()) {
-                let version = read_version(target, &old, &context.snapshot)?;
+            if let (Some(reads), Some(first)) = (&exec.reads, inserted.change.requests.first()) {
+                let version = read_version(target, &old, &exec.snapshot)?;
                 reads.note([(first.id, version, Part::Itself)]);
             }
             continue;
         }
         let mut new = old.clone();
         for (column, value) in assignments {
-            new[*column] = evaluate(value, &both, context)?;
+            new[*column] = evaluate(value, &both, exec)?;
         }
         follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
         // Require no aggregate version for a leg. Its command carries the leg as it was read, whereas a version check
         // would also fail if another leg of the aggregate changed.
-        let is_versioned = access.transaction.open().is_none() && target != Target::Legs;
-        let version = read_version(target, &old, &context.snapshot)?;
+        let is_versioned = context.transaction.open().is_none() && target != Target::Legs;
+        let version = read_version(target, &old, &exec.snapshot)?;
         let version = is_versioned.then_some(version);
         if target == Target::Airplanes {
-            keep_existing_assignment(&old, &mut new, &context.snapshot)?;
+            keep_existing_assignment(&old, &mut new, &exec.snapshot)?;
         }
         let change = command::update(target, &old, &new, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
@@ -319,12 +319,12 @@ fn upserted_rows(
 /// Builds the commands that insert `rows`. `is_looked_at` specifies whether the caller needs the resulting rows, for
 /// example for RETURNING.
 pub(super) fn insert_changes(
-    access: &Access,
+    context: &StatementContext,
     target: Target,
     rows: &[Vec<Option<Datum>>],
     is_looked_at: bool,
 ) -> Result<StatementCommands> {
-    let config = &access.database.shared().config;
+    let config = &context.database.shared().config;
     let now = config.clock.now_microseconds();
     let mut new_id = || config.random.uuid_v7(now);
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), false);
@@ -337,7 +337,11 @@ pub(super) fn insert_changes(
 
 /// Rejects the legs whose ids exist or occur earlier in the statement, or with `skips` leaves them out. Concurrent writes are
 /// checked later ([`crate::state::node::leg_ids`]).
-fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: bool) -> Result<()> {
+fn drop_known_ids(
+    context: &mut StatementContext,
+    changes: &mut StatementCommands,
+    skips: bool,
+) -> Result<()> {
     let mut ids = Vec::with_capacity(changes.rows.len());
     for row in &changes.rows {
         let Datum::Uuid(id) = row.change.row[legs::ID] else {
@@ -345,10 +349,10 @@ fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: b
         };
         ids.push(LegId(id));
     }
-    let snapshot = legs_snapshot(access, &ids)?;
+    let snapshot = legs_snapshot(context, &ids)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
-    let reads = access.transaction.open().and_then(OpenTransaction::reads);
-    let mut is_present = access.parts.decided_legs();
+    let reads = context.transaction.open().and_then(OpenTransaction::reads);
+    let mut is_present = context.parts.decided_legs();
     for (row, id) in changes.rows.drain(..).zip(ids) {
         let in_statement = is_present.insert(id, true);
         let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
@@ -368,17 +372,17 @@ fn drop_known_ids(access: &mut Access, changes: &mut StatementCommands, skips: b
 /// Omits rows whose key already exists. Their refusal would abort the open write, which holds the reservations of the
 /// statement's other parts.
 fn drop_known_keys(
-    access: &Access,
+    context: &StatementContext,
     target: Target,
     changes: &mut StatementCommands,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<()> {
     if target == Target::Legs {
         return Ok(());
     }
     let mut kept = Vec::with_capacity(changes.rows.len());
     for row in changes.rows.drain(..) {
-        if find_row(access, target, &row.change.row, context)?.is_none() {
+        if find_row(context, target, &row.change.row, exec)?.is_none() {
             kept.push(row);
         }
     }
@@ -389,20 +393,20 @@ fn drop_known_keys(
 /// Submits the commands of an INSERT. With `skips` (ON CONFLICT DO NOTHING), drops each row whose key exists and
 /// retries.
 pub(super) async fn submit_inserts(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     changes: &mut StatementCommands,
     skips: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
     let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
-    advance_before_limit(access, commands, statement).await?;
+    advance_before_limit(context, commands, statement).await?;
     // A transaction decides its commands against this node's state, so no leader confirms a refusal.
-    let mut may_be_outdated = access.transaction.open().is_some();
+    let mut may_be_outdated = context.transaction.open().is_some();
     loop {
-        match try_submit(access, changes, statement).await {
+        match try_submit(context, changes, statement).await {
             Ok(decided) => return Ok(decided),
             Err(SubmitError::Write(WriteError::Refused {
                 request,
@@ -413,20 +417,20 @@ pub(super) async fn submit_inserts(
                 changes.rows.remove(row);
                 if changes.leg_ids.needs_check() {
                     // A concurrent statement may have inserted many of the ids. Drop them all in one pass.
-                    drop_known_ids(access, changes, skips)?;
+                    drop_known_ids(context, changes, skips)?;
                 } else if has_own_keys && changes.rows.len() > 1 {
-                    Box::pin(drop_existing_keys(access, changes, statement)).await?;
+                    Box::pin(drop_existing_keys(context, changes, statement)).await?;
                 }
-                access.visibility.note_concurrent_write();
+                context.visibility.note_concurrent_write();
             }
             Err(error) => {
                 if matches!(error, SubmitError::Write(WriteError::Refused { .. }))
                     && std::mem::take(&mut may_be_outdated)
-                    && Box::pin(advance_after_refusal(access, statement)).await?
+                    && Box::pin(advance_after_refusal(context, statement)).await?
                 {
                     continue;
                 }
-                return Err(not_written(access, error, changes, target, statement, parameters));
+                return Err(not_written(context, error, changes, target, statement, parameters));
             }
         }
     }

@@ -22,8 +22,8 @@ use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{collect, exec_context};
-use crate::transaction::Access;
 use crate::transaction::Pipeline;
+use crate::transaction::StatementContext;
 
 /// Returns whether a statement's executions may be pipelined. The session must not be in a transaction.
 pub(crate) fn can_pipeline(bound: &BoundStatement) -> bool {
@@ -42,10 +42,10 @@ pub(crate) fn can_pipeline(bound: &BoundStatement) -> bool {
 /// Removes and executes parameter sets from the front of `runs` for as long as each writes to a single aggregate, and
 /// always at least one. Calls `begin` with the start time of each.
 pub(crate) async fn insert_pipelined(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
     runs: &mut VecDeque<Vec<Datum>>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     begin: impl Fn(i64),
 ) -> Vec<Result<Execution>> {
     let Bound::Insert(insert) = &bound.bound else { return Vec::new() };
@@ -53,16 +53,16 @@ pub(crate) async fn insert_pipelined(
         Ok(target) => target,
         Err(error) => return first_failed(runs, error),
     };
-    if let Err(error) = wait_to_insert(access, target, insert, statement).await {
+    if let Err(error) = wait_to_insert(context, target, insert, statement).await {
         return first_failed(runs, error);
     }
     let (mut pipeline, mut rows) = (Pipeline::default(), Vec::new());
     while let Some(parameters) = runs.front() {
-        let now = access.now();
-        access.settings.begin(now);
+        let now = context.now();
+        context.settings.begin(now);
         begin(now);
         let parameters = parameters.clone();
-        let changes = changes_of_run(access, insert, target, bound, statement, parameters).await;
+        let changes = changes_of_run(context, insert, target, bound, statement, parameters).await;
         let changes = match changes {
             Ok(changes) => changes,
             Err(error) if rows.is_empty() => return first_failed(runs, error),
@@ -73,65 +73,65 @@ pub(crate) async fn insert_pipelined(
         if only_aggregate(&changes).is_none() {
             if rows.is_empty() {
                 runs.pop_front();
-                return vec![insert_unpipelined(access, target, changes, statement).await];
+                return vec![insert_unpipelined(context, target, changes, statement).await];
             }
             break;
         }
-        match pipeline.push(access, changes.requests()) {
+        match pipeline.push(context, changes.requests()) {
             Ok(()) => drop(runs.pop_front()),
             Err(error) if rows.is_empty() => return first_failed(runs, error),
             Err(_) => break,
         }
-        warn_of_suspicious_values(access, target, &changes);
+        warn_of_suspicious_values(context, target, &changes);
         rows.push(changes.rows.len());
     }
-    let results = pipeline.submit(access).await.into_iter().zip(rows);
+    let results = pipeline.submit(context).await.into_iter().zip(rows);
     let results = results.map(|(result, rows)| match result {
         Ok(()) => Ok(Execution::Done(format!("INSERT 0 {rows}"))),
-        Err(error) => Err(row_error(access, error, target, statement)),
+        Err(error) => Err(row_error(context, error, target, statement)),
     });
     results.collect()
 }
 
 /// Applies write throttling, and waits for time zone changes if the INSERT depends on them.
 async fn wait_to_insert(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     insert: &Insert,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    access.visibility.wait_if_ahead(statement).await?;
+    context.visibility.wait_if_ahead(statement).await?;
     if needs_time_zones(target, insert) {
-        access.visibility.wait_for_time_zones(statement).await?;
+        context.visibility.wait_for_time_zones(statement).await?;
     }
     Ok(())
 }
 
 /// Builds the commands of one execution.
 async fn changes_of_run(
-    access: &mut Access,
+    context: &mut StatementContext,
     insert: &Insert,
     target: Target,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<StatementCommands> {
-    let context = exec_context(access, statement, parameters)?;
-    let (values, context) = collect(access, bound.rows()?, context, statement).await?;
-    let rows = insert_rows(target, insert, values, &context)?;
-    insert_changes(access, target, &rows, false)
+    let exec = exec_context(context, statement, parameters)?;
+    let (values, exec) = collect(context, bound.rows()?, exec, statement).await?;
+    let rows = insert_rows(target, insert, values, &exec)?;
+    insert_changes(context, target, &rows, false)
 }
 
 /// Executes one parameter set that does not write to exactly one aggregate, without pipelining.
 async fn insert_unpipelined(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     mut changes: StatementCommands,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let none = Arc::from([]);
-    submit_inserts(access, target, &mut changes, false, statement, &none).await?;
-    warn_of_suspicious_values(access, target, &changes);
+    submit_inserts(context, target, &mut changes, false, statement, &none).await?;
+    warn_of_suspicious_values(context, target, &changes);
     Ok(Execution::Done(format!("INSERT 0 {}", changes.rows.len())))
 }
 

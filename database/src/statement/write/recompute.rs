@@ -14,42 +14,42 @@ use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open_write::{self, Attempt, AttemptResult};
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.
 pub(crate) async fn in_one_write(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
     parameters: Vec<Datum>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let attempt = WriteStatement { bound, parameters: &parameters };
-    let written = open_write::in_one_write(access, statement, attempt).await;
+    let written = open_write::in_one_write(context, statement, attempt).await;
     written.map_err(|error| error.into_sql_error(statement))
 }
 
 /// Recomputes a statement if it lost a race with a concurrent write. Otherwise returns its result `written`.
 pub(crate) async fn recompute_if_stale(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     written: Result<Execution>,
 ) -> Result<Execution> {
-    let Some(Recomputation { subjects, parameters }) = access.parts.take_recomputation() else {
+    let Some(Recomputation { subjects, parameters }) = context.parts.take_recomputation() else {
         return written;
     };
     // The result may reveal the concurrent write, for example by reporting that no row matched.
-    access.visibility.note_concurrent_write();
+    context.visibility.note_concurrent_write();
     let attempt = WriteStatement { bound, parameters: &parameters };
-    let written = Box::pin(open_write::recompute(access, statement, attempt, subjects)).await;
+    let written = Box::pin(open_write::recompute(context, statement, attempt, subjects)).await;
     written.map_err(|error| error.into_sql_error(statement))
 }
 
 /// Returns whether an attempt has waited in vain for entries although the leaders are reachable, as with a full disk.
 /// Another attempt would only wait again.
-fn has_waited_for_stalled_log(access: &Access, began: Instant) -> bool {
-    let node = access.database.shared();
+fn has_waited_for_stalled_log(context: &StatementContext, began: Instant) -> bool {
+    let node = context.database.shared();
     began.elapsed() >= CUT_OFF_MAX
         && !node.is_disconnected()
         && node.log_state() == LogState::Stalled
@@ -65,17 +65,17 @@ impl Attempt for WriteStatement<'_> {
 
     async fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> AttemptResult<Execution> {
         let began = Instant::now();
-        let execution = run_all_parts(access, self.bound, self.parameters, statement).await;
-        match (access.parts.take_recomputation(), execution) {
+        let execution = run_all_parts(context, self.bound, self.parameters, statement).await;
+        match (context.parts.take_recomputation(), execution) {
             (Some(late), _) => Err(AttemptError::Late(late.subjects)),
             // There was no leader, so nothing was stored.
             (None, Err(error))
                 if error.state == SqlState::CANNOT_CONNECT_NOW
-                    && !has_waited_for_stalled_log(access, began) =>
+                    && !has_waited_for_stalled_log(context, began) =>
             {
                 Err(AttemptError::Moved(error.into()))
             }

@@ -21,7 +21,7 @@ use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::submit_error::SubmitError;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
@@ -106,16 +106,16 @@ impl StatementCommands {
         command: &str,
         decided: &Decided,
         returning: Option<&Returning>,
-        context: &ExecContext,
+        exec: &ExecContext,
     ) -> Result<Execution> {
         let tag = [command, " ", &self.rows.len().to_string()].concat();
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
-        let mut context = context.clone();
+        let mut exec = exec.clone();
         if !is_computed(returning) {
             // The rows may already be stored, so a cancellation must no longer fail the statement.
-            context.eval.cancel = Cancel::default();
+            exec.eval.cancel = Cancel::default();
         }
-        let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, &context)?;
+        let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, &exec)?;
         let width = returning.columns.len();
         let mut batch =
             Batch { width, rows: 0, values: Vec::with_capacity(self.rows.len() * width) };
@@ -222,10 +222,10 @@ pub(super) enum WantedVersion {
 /// Evaluates the version condition of a WHERE clause.
 pub(super) fn wanted_version(
     expression: Option<&Expr>,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<WantedVersion> {
     let Some(expression) = expression else { return Ok(WantedVersion::Any) };
-    let value = match evaluate(expression, &[], context)? {
+    let value = match evaluate(expression, &[], exec)? {
         Datum::Int8(value) => Some(value),
         Datum::Int4(value) => Some(i64::from(value)),
         Datum::Int2(value) => Some(i64::from(value)),
@@ -266,10 +266,9 @@ pub(super) fn insert_rows(
     target: Target,
     insert: &Insert,
     values: Vec<Vec<Datum>>,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<Vec<Vec<Option<Datum>>>> {
-    let rows =
-        values.into_iter().map(|values| insert_row(target, &insert.columns, values, context));
+    let rows = values.into_iter().map(|values| insert_row(target, &insert.columns, values, exec));
     let mut rows = rows.collect::<Result<Vec<_>>>()?;
     for (row, column) in &insert.defaulted {
         if let Some(row) = rows.get_mut(*row) {
@@ -277,7 +276,7 @@ pub(super) fn insert_rows(
         }
     }
     if needs_time_zones(target, insert) {
-        let time_zones = context.snapshot.time_zones()?;
+        let time_zones = exec.snapshot.time_zones()?;
         for row in &mut rows {
             fill_in_offsets(target, row, &time_zones)?;
         }
@@ -290,12 +289,12 @@ fn insert_row(
     target: Target,
     columns: &[usize],
     values: Vec<Datum>,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<Vec<Option<Datum>>> {
     let mut row = vec![None; target.columns().len()];
     for (column, value) in columns.iter().zip(values) {
         if !target.insertable(*column) {
-            if target.begins_with(*column, &value) || dump::is_restoring(&context.eval.settings) {
+            if target.begins_with(*column, &value) || dump::is_restoring(&exec.eval.settings) {
                 continue;
             }
             let name = target.columns()[*column];
@@ -337,13 +336,13 @@ pub(super) fn changed_twice(target: Target) -> SqlError {
 
 /// Looks up the stored row with the primary key of `row`.
 pub(super) fn find_row(
-    access: &Access,
+    context: &StatementContext,
     target: Target,
     row: &[Datum],
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<Option<Vec<Datum>>> {
     let key = &row[..target.key_columns()];
-    let table = access.database.shared().relation(target.table())?;
+    let table = context.database.shared().relation(target.table())?;
     let columns: Vec<usize> = (0..target.columns().len()).collect();
     let by_key = relation::AccessPath::Index {
         index: 0,
@@ -353,12 +352,12 @@ pub(super) fn find_row(
         backward: false,
     };
     let mut row = Vec::new();
-    table.scan(context, &by_key, &columns)?.next(1, &mut row)?;
+    table.scan(exec, &by_key, &columns)?.next(1, &mut row)?;
     if row.is_empty() {
         return Ok(None);
     }
-    if let Some(reads) = access.transaction.open().and_then(OpenTransaction::serializable_reads) {
-        note_found(&reads, target, key, &context.snapshot)?;
+    if let Some(reads) = context.transaction.open().and_then(OpenTransaction::serializable_reads) {
+        note_found(&reads, target, key, &exec.snapshot)?;
     }
     Ok(Some(row))
 }

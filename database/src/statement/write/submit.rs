@@ -15,72 +15,72 @@ use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs, ground_times_given};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::{self, Commands};
 
 /// Submits the commands of a statement and converts a failure into a SQL error.
 pub(super) async fn submit(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     changes: &StatementCommands,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> Result<Decided> {
-    match try_submit(access, changes, statement).await {
+    match try_submit(context, changes, statement).await {
         Ok(decided) => Ok(decided),
-        Err(error) => Err(not_written(access, error, changes, target, statement, parameters)),
+        Err(error) => Err(not_written(context, error, changes, target, statement, parameters)),
     }
 }
 
 /// Converts a failed submission into a SQL error. If a concurrent write caused it, also marks the statement for
 /// recomputation.
 pub(super) fn not_written(
-    access: &mut Access,
+    context: &mut StatementContext,
     error: SubmitError,
     changes: &StatementCommands,
     target: Target,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> SqlError {
-    if access.transaction.open().is_none() && changes.are_stale(&error) {
-        return request_recomputation(access, changes, parameters);
+    if context.transaction.open().is_none() && changes.are_stale(&error) {
+        return request_recomputation(context, changes, parameters);
     }
-    row_error(access, error, target, statement)
+    row_error(context, error, target, statement)
 }
 
 /// Marks the statement for recomputation, and returns the serialization failure to report if it is not recomputed.
 pub(super) fn request_recomputation(
-    access: &mut Access,
+    context: &mut StatementContext,
     changes: &StatementCommands,
     parameters: &Arc<[Datum]>,
 ) -> SqlError {
     let parameters = Arc::clone(parameters);
-    access.parts.note_recomputation(Recomputation { subjects: changes.subjects(), parameters });
+    context.parts.note_recomputation(Recomputation { subjects: changes.subjects(), parameters });
     sqlstate::conflict()
 }
 
 /// Like [`submit`], but returns the raw error so that the caller can handle refusals.
 pub(super) async fn try_submit(
-    access: &mut Access,
+    context: &mut StatementContext,
     changes: &StatementCommands,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
     let StatementCommands { computed, leg_ids, ref source, .. } = *changes;
     let commands =
         Commands { requests: changes.requests(), computed, leg_ids, source: source.as_ref() };
-    transaction::submit(access, commands, statement).await
+    transaction::submit(context, commands, statement).await
 }
 
 /// Converts a failed submission into a SQL error that names the target table.
 pub(super) fn row_error(
-    access: &Access,
+    context: &StatementContext,
     error: SubmitError,
     target: Target,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> SqlError {
     match error {
         SubmitError::Write(WriteError::Refused { refusal, .. }) => {
-            access.cause.refused_row(&refusal, target.table())
+            context.cause.refused_row(&refusal, target.table())
         }
         error => error.into_sql_error(statement),
     }
@@ -88,12 +88,12 @@ pub(super) fn row_error(
 
 /// Raises a notice about the maintenance airports that the statement's snapshot lacks. A write node has no airports.
 pub(super) fn note_maintenance_airports(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     changes: &StatementCommands,
     snapshot: &Snapshot,
 ) {
-    if target != Target::MaintenancePeriods || access.database.is_write_node() {
+    if target != Target::MaintenancePeriods || context.database.is_write_node() {
         return;
     }
     let mut airports = MaintenanceAirports::default();
@@ -102,33 +102,33 @@ pub(super) fn note_maintenance_airports(
     }
     // The rows are already stored, so a failed lookup must not fail the statement.
     match airports.notice(snapshot) {
-        Ok(Some(notice)) => access.notices.add(notice.severity, notice.error),
+        Ok(Some(notice)) => context.notices.add(notice.severity, notice.error),
         Ok(None) => {}
-        Err(error) => access.notices.add(Severity::Warning, error),
+        Err(error) => context.notices.add(Severity::Warning, error),
     }
 }
 
 /// Warns about minimum ground times that were probably given in the wrong unit, and about days of origin that are far
 /// from their departures.
 pub(super) fn warn_of_suspicious_values(
-    access: &mut Access,
+    context: &mut StatementContext,
     target: Target,
     changes: &StatementCommands,
 ) {
     if matches!(target, Target::Airports | Target::Airplanes | Target::GroundTimeRules) {
         let requests = changes.rows.iter().flat_map(|row| &row.change.requests);
         if let Some(notice) = ground_times_given(requests.map(|it| &it.command)) {
-            access.notices.add(notice.severity, notice.error);
+            context.notices.add(notice.severity, notice.error);
         }
     } else if target == Target::Legs {
         let mut suspicious = SuspiciousLegs::default();
-        suspicious.ignores_seconds = access.has_written_seconds;
+        suspicious.ignores_seconds = context.has_written_seconds;
         for row in &changes.rows {
             suspicious.note(&row.change.requests);
         }
-        access.has_written_seconds |= suspicious.has_seconds;
+        context.has_written_seconds |= suspicious.has_seconds;
         for warning in suspicious.warnings() {
-            access.notices.add(Severity::Warning, warning);
+            context.notices.add(Severity::Warning, warning);
         }
     }
 }

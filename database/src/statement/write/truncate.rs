@@ -25,34 +25,34 @@ use crate::statement::bind::plan_part;
 use crate::statement::read::{locks_written, wait_until_latest};
 use crate::statement::temporary;
 use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
-use crate::transaction::{Access, Commands, newest_snapshot, submit};
+use crate::transaction::{Commands, StatementContext, newest_snapshot, submit};
 
 /// Executes a TRUNCATE.
 pub(crate) async fn truncate(
-    access: &mut Access,
+    context: &mut StatementContext,
     truncate: &Truncate,
     bound: &Arc<BoundStatement>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
-    access.notices.add_all(&truncate.notices);
+    context.notices.add_all(&truncate.notices);
     for delete in &truncate.deletes {
         if delete.table.schema().is_temporary() {
-            temporary::truncate(access, delete.table.schema())?;
+            temporary::truncate(context, delete.table.schema())?;
             continue;
         }
-        let table = plan_part(access, bound, statement, Bound::Delete(delete.clone())).await?;
+        let table = plan_part(context, bound, statement, Bound::Delete(delete.clone())).await?;
         if delete.table.schema().name == Target::Legs.table() {
-            wait_until_latest(access, statement).await?;
-            let truncated = Box::pin(TruncateLegs(&table).store(access, statement)).await;
+            wait_until_latest(context, statement).await?;
+            let truncated = Box::pin(TruncateLegs(&table).store(context, statement)).await;
             truncated.map_err(|error| error.into_sql_error(statement))?;
             continue;
         }
-        if needs_open_write(&table.bound) && access.transaction.open().is_none() {
-            in_one_write(access, &table, Vec::new(), statement).await?;
+        if needs_open_write(&table.bound) && context.transaction.open().is_none() {
+            in_one_write(context, &table, Vec::new(), statement).await?;
             continue;
         }
-        let deleted = update_or_delete(access, &table, statement, Vec::new()).await;
-        recompute_if_stale(access, &table, statement, deleted).await?;
+        let deleted = update_or_delete(context, &table, statement, Vec::new()).await;
+        recompute_if_stale(context, &table, statement, deleted).await?;
     }
     Ok(Execution::Done("TRUNCATE TABLE".to_owned()))
 }
@@ -65,24 +65,24 @@ impl TruncateLegs<'_> {
     /// Stores both as one change, or adds them to the open transaction.
     async fn store(
         self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<(), SubmitError> {
-        if access.transaction.open().is_none() {
-            return open_write::in_one_write(access, statement, self).await;
+        if context.transaction.open().is_none() {
+            return open_write::in_one_write(context, statement, self).await;
         }
-        if locks_written(access) {
+        if locks_written(context) {
             // Waiting for row locks advances the snapshot. The DELETE below finds only the legs added meanwhile.
-            update_or_delete(access, self.0, statement, Vec::new()).await?;
+            update_or_delete(context, self.0, statement, Vec::new()).await?;
         }
-        let snapshot = newest_snapshot(access)?;
-        access.parts.begin(snapshot.clone());
-        let deleted = update_or_delete(access, self.0, statement, Vec::new()).await;
-        access.parts.end();
+        let snapshot = newest_snapshot(context)?;
+        context.parts.begin(snapshot.clone());
+        let deleted = update_or_delete(context, self.0, statement, Vec::new()).await;
+        context.parts.end();
         deleted?;
         let requests = clear_filings(snapshot, statement).await?;
         let commands = Commands { requests, computed: true, ..Commands::default() };
-        submit(access, commands, statement).await.map(drop)
+        submit(context, commands, statement).await.map(drop)
     }
 }
 
@@ -91,19 +91,19 @@ impl Attempt for TruncateLegs<'_> {
 
     async fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> AttemptResult<()> {
-        let snapshot = newest_snapshot(access).map_err(failed)?;
-        access.parts.begin(snapshot.clone());
+        let snapshot = newest_snapshot(context).map_err(failed)?;
+        context.parts.begin(snapshot.clone());
         let deleted =
-            WriteStatement { bound: self.0, parameters: &[] }.run(access, statement).await;
-        access.parts.end();
+            WriteStatement { bound: self.0, parameters: &[] }.run(context, statement).await;
+        context.parts.end();
         deleted?;
         let requests = clear_filings(snapshot, statement).await.map_err(failed)?;
         let subjects = requests.iter().map(Request::subject).collect();
         let commands = Commands { requests, computed: true, ..Commands::default() };
-        match submit(access, commands, statement).await {
+        match submit(context, commands, statement).await {
             Ok(_) => Ok(()),
             // A flight refuses the command only if its filing has changed.
             Err(SubmitError::Write(WriteError::Refused { .. })) => {
@@ -117,7 +117,7 @@ impl Attempt for TruncateLegs<'_> {
 /// Returns the requests that clear the filings in `snapshot`.
 async fn clear_filings(
     snapshot: Snapshot,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Vec<Request<Schedule>>> {
     let collect = move || {
         let mut requests = Vec::new();

@@ -30,7 +30,7 @@ use crate::statement::read::{
     LockedRows, WriteInput, collect, exec_context, leg_lookup_context, load_past_snapshots,
     lock_written, locks_written,
 };
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// An UPDATE or a DELETE.
 #[derive(Clone, Copy)]
@@ -88,7 +88,7 @@ impl UpdateOrDelete<'_> {
         target: Target,
         row: &[Datum],
         expected: Option<Version>,
-        (context, time_zones): (&ExecContext, &TimeZones),
+        (exec, time_zones): (&ExecContext, &TimeZones),
     ) -> Result<ChangedRow> {
         let (old, rest) = row.split_at(target.columns().len());
         match self {
@@ -100,13 +100,13 @@ impl UpdateOrDelete<'_> {
                 }
                 follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
                 if target == Target::Airplanes {
-                    keep_existing_assignment(old, &mut new, &context.snapshot)?;
+                    keep_existing_assignment(old, &mut new, &exec.snapshot)?;
                 }
                 let change = command::update(target, old, &new, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
             }
             Self::Delete(_) => {
-                let (legs, airplanes) = held_by(target, old, context)?;
+                let (legs, airplanes) = held_by(target, old, exec)?;
                 let change = command::delete(target, old, expected, &legs, &airplanes)?;
                 Ok(ChangedRow { change, beside: rest.to_vec() })
             }
@@ -116,9 +116,9 @@ impl UpdateOrDelete<'_> {
 
 /// Executes an UPDATE or a DELETE.
 pub(crate) async fn update_or_delete(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &BoundStatement,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let work = match &bound.bound {
@@ -134,57 +134,56 @@ pub(crate) async fn update_or_delete(
         offload::rest().await;
     }
     if matches!((work, target), (UpdateOrDelete::Update(_), Target::Legs)) {
-        access.visibility.wait_for_time_zones(statement).await?;
+        context.visibility.wait_for_time_zones(statement).await?;
     }
     if work.writes_time_zones(target) {
-        access.visibility.note_time_zones();
+        context.visibility.note_time_zones();
     }
     let planned = bound.rows()?;
     let (mut parameters, mut locked) = (parameters, LockedRows::new());
-    let mut input = WriteInput::of_change(access);
-    let (changes, context) = loop {
-        input.wait(access, planned, statement).await?;
-        let mut context = match &planned.keys {
+    let mut input = WriteInput::of_change(context);
+    let (changes, exec) = loop {
+        input.wait(context, planned, statement).await?;
+        let mut exec = match &planned.keys {
             Some(keys) if target == Target::Legs && work.returns_only_columns() => {
-                leg_lookup_context(access, keys, statement, parameters)?
+                leg_lookup_context(context, keys, statement, parameters)?
             }
-            _ => exec_context(access, statement, parameters)?,
+            _ => exec_context(context, statement, parameters)?,
         };
-        load_past_snapshots(access, &planned.instants, &mut context, statement).await?;
-        let given = Arc::clone(&context.parameters);
-        let selected =
-            collect(access, planned, context, statement).await.and_then(|(rows, context)| {
-                Ok((changed_rows(access, work, target, rows, &context)?, context))
-            });
+        load_past_snapshots(context, &planned.instants, &mut exec, statement).await?;
+        let given = Arc::clone(&exec.parameters);
+        let selected = collect(context, planned, exec, statement)
+            .await
+            .and_then(|(rows, exec)| Ok((changed_rows(context, work, target, rows, &exec)?, exec)));
         let found = selected.as_ref().ok().map(|((changes, _), it)| (changes.rows.len(), it));
         if input.must_repeat(planned, found)? {
             parameters = given.to_vec();
             continue;
         }
-        let ((changes, is_behind), context) = selected.map_err(|error| statement.explain(error))?;
+        let ((changes, is_behind), exec) = selected.map_err(|error| statement.explain(error))?;
         if is_behind {
-            return Err(request_recomputation(access, &changes, &context.parameters));
+            return Err(request_recomputation(context, &changes, &exec.parameters));
         }
-        if !locks_written(access) {
-            break (changes, context);
+        if !locks_written(context) {
+            break (changes, exec);
         }
-        let (locks, read) = (changes.locks(), &context.snapshot);
-        if !Box::pin(lock_written(access, locks, &mut locked, read, statement)).await? {
-            break (changes, context);
+        let (locks, read) = (changes.locks(), &exec.snapshot);
+        if !Box::pin(lock_written(context, locks, &mut locked, read, statement)).await? {
+            break (changes, exec);
         }
-        parameters = context.parameters.to_vec();
+        parameters = exec.parameters.to_vec();
     };
-    let decided = submit(access, target, &changes, statement, &context.parameters).await?;
-    warn_of_suspicious_values(access, target, &changes);
-    note_maintenance_airports(access, target, &changes, &context.snapshot);
+    let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+    warn_of_suspicious_values(context, target, &changes);
+    note_maintenance_airports(context, target, &changes, &exec.snapshot);
     if deletes_rotations {
-        report_open_legs(access, &changes);
+        report_open_legs(context, &changes);
     }
-    changes.into_execution(target, work.tag(), &decided, work.returning(), &context)
+    changes.into_execution(target, work.tag(), &decided, work.returning(), &exec)
 }
 
 /// Raises a notice with the number of legs that became open because their rotation was deleted.
-fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
+fn report_open_legs(context: &mut StatementContext, changes: &StatementCommands) {
     let commands = changes.rows.iter().flat_map(|row| &row.change.requests);
     let opened = commands.filter(|it| matches!(it.command, Command::ScheduleOpenLeg(_))).count();
     let message = match opened {
@@ -192,32 +191,32 @@ fn report_open_legs(access: &mut Access, changes: &StatementCommands) {
         1 => "1 leg is now open".to_owned(),
         legs => format!("{legs} legs are now open"),
     };
-    access.notices.add_all(&[SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)]);
+    context.notices.add_all(&[SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)]);
 }
 
 /// Builds the commands for the rows of the statement's plan. Also returns whether the statement requires a newer
 /// version of some row than the snapshot has, in which case it must be recomputed.
 fn changed_rows(
-    access: &mut Access,
+    context: &mut StatementContext,
     work: UpdateOrDelete<'_>,
     target: Target,
     rows: Vec<Vec<Datum>>,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<(StatementCommands, bool)> {
-    let wanted = wanted_version(work.expected_version(), context)?;
+    let wanted = wanted_version(work.expected_version(), exec)?;
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
-    changes.source = Some(context.snapshot.clone());
-    let time_zones = context.snapshot.time_zones()?;
+    changes.source = Some(exec.snapshot.clone());
+    let time_zones = exec.snapshot.time_zones()?;
     let mut is_behind = false;
     for row in rows {
-        context.eval.cancel.check()?;
-        let read = read_version(target, &row, &context.snapshot)?;
-        let Some(expected) = expected_version(access, target, wanted, read) else { continue };
-        if access.parts.is_changed_already(|| row_key(target, &row)) {
+        exec.eval.cancel.check()?;
+        let read = read_version(target, &row, &exec.snapshot)?;
+        let Some(expected) = expected_version(context, target, wanted, read) else { continue };
+        if context.parts.is_changed_already(|| row_key(target, &row)) {
             continue;
         }
         is_behind |= expected.is_some_and(|expected| expected > read);
-        let mut changed = work.row(target, &row, expected, (context, &time_zones))?;
+        let mut changed = work.row(target, &row, expected, (exec, &time_zones))?;
         if work.returning().is_none() {
             // Only RETURNING reads the resulting row, which is larger than its commands.
             changed.change.row = Vec::new();
@@ -238,19 +237,19 @@ fn changed_rows(
     reason = "the outer option is the match, the inner one the expected version"
 )]
 fn expected_version(
-    access: &Access,
+    context: &StatementContext,
     target: Target,
     wanted: WantedVersion,
     read: Version,
 ) -> Option<Option<Version>> {
     // A transaction is validated at commit, and reserved aggregates cannot change. In both cases the version read
     // counts as the latest.
-    let is_newest = access.transaction.open().is_some() || access.parts.hold();
+    let is_newest = context.transaction.open().is_some() || context.parts.hold();
     match wanted {
         WantedVersion::Never => None,
         WantedVersion::Version(version) if version < read || (version > read && is_newest) => None,
         WantedVersion::Version(version) => Some(Some(version)),
-        WantedVersion::Any if access.transaction.open().is_some() => Some(None),
+        WantedVersion::Any if context.transaction.open().is_some() => Some(None),
         // The command carries the leg as it was read, so other legs of the aggregate may change freely.
         WantedVersion::Any if target == Target::Legs => Some(None),
         WantedVersion::Any => Some(Some(read)),
@@ -261,15 +260,14 @@ fn expected_version(
 fn held_by(
     target: Target,
     row: &[Datum],
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<(Vec<Leg>, Vec<Registration>)> {
     let (Target::Rotations, Datum::Uuid(id)) = (target, &row[rotations::ID]) else {
         return Ok((Vec::new(), Vec::new()));
     };
     let rotation = RotationId(*id);
-    let legs =
-        context.snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
-    let airplanes = context
+    let legs = exec.snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
+    let airplanes = exec
         .snapshot
         .airplanes_of_rotation(rotation)?
         .into_iter()

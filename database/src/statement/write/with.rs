@@ -21,7 +21,7 @@ use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::statement::read::{query, read_snapshot, wait_until_latest, wait_until_readable};
 use crate::statement::temporary;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::cascade::cascade_in_transaction;
 use crate::transaction::open::OpenTransaction;
 
@@ -50,48 +50,48 @@ fn returning(bound: &Bound) -> Option<&Returning> {
 
 /// Executes all parts of a write statement.
 pub(crate) async fn run_all_parts(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
     parameters: &[Datum],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let Bound::With(with) = &bound.bound else {
-        return run_part(access, bound, parameters.to_vec(), statement).await;
+        return run_part(context, bound, parameters.to_vec(), statement).await;
     };
     if bound.bound.writes() {
-        wait_until_latest(access, statement).await?;
+        wait_until_latest(context, statement).await?;
     } else {
-        wait_until_readable(access, statement).await?;
+        wait_until_readable(context, statement).await?;
     }
-    access.begin_temporary_parts();
-    let snapshot = read_snapshot(access)?;
-    access.parts.begin(snapshot);
-    let events = access.transaction.open().map_or(0, OpenTransaction::events);
-    let execution = run_parts(access, with, bound, parameters, statement).await;
-    access.parts.end();
+    context.begin_temporary_parts();
+    let snapshot = read_snapshot(context)?;
+    context.parts.begin(snapshot);
+    let events = context.transaction.open().map_or(0, OpenTransaction::events);
+    let execution = run_parts(context, with, bound, parameters, statement).await;
+    context.parts.end();
     let execution = execution?;
-    cascade_in_transaction(access, events)?;
+    cascade_in_transaction(context, events)?;
     Ok(execution)
 }
 
 async fn run_parts(
-    access: &mut Access,
+    context: &mut StatementContext,
     with: &WritingWith,
     bound: &Arc<BoundStatement>,
     parameters: &[Datum],
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let mut known: Vec<MaterializedCte> = Vec::with_capacity(with.writes.len());
     for write in &with.writes {
         let part =
-            plan_part(access, bound, statement, with_known_rows(&write.statement, &known)).await?;
-        let execution = run_part(access, &part, parameters.to_vec(), statement).await?;
+            plan_part(context, bound, statement, with_known_rows(&write.statement, &known)).await?;
+        let execution = run_part(context, &part, parameters.to_vec(), statement).await?;
         if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
             known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
         }
     }
-    let body = plan_part(access, bound, statement, with_known_rows(&with.body, &known)).await?;
-    let execution = run_part(access, &body, parameters.to_vec(), statement).await?;
+    let body = plan_part(context, bound, statement, with_known_rows(&with.body, &known)).await?;
+    let execution = run_part(context, &body, parameters.to_vec(), statement).await?;
     let Execution::Rows(mut rows) = execution else { return Ok(execution) };
     // Collect all rows first, because any of them can fail and nothing may be committed before that.
     let mut all = rotabase_queries::exec::Batch {
@@ -110,19 +110,19 @@ async fn run_parts(
 }
 
 async fn run_part(
-    access: &mut Access,
+    context: &mut StatementContext,
     bound: &Arc<BoundStatement>,
     parameters: Vec<Datum>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     match &bound.bound {
-        Bound::Query(_) => query(access, bound, statement.begin_part(), parameters).await,
+        Bound::Query(_) => query(context, bound, statement.begin_part(), parameters).await,
         part if matches!(part, Bound::Temporary(_)) || part.temporary_target().is_some() => {
-            Box::pin(temporary::execute(access, bound, statement, parameters)).await
+            Box::pin(temporary::execute(context, bound, statement, parameters)).await
         }
-        Bound::Insert(of_part) => insert(access, of_part, bound, statement, parameters).await,
+        Bound::Insert(of_part) => insert(context, of_part, bound, statement, parameters).await,
         Bound::Update(_) | Bound::Delete(_) => {
-            update_or_delete(access, bound, statement, parameters).await
+            update_or_delete(context, bound, statement, parameters).await
         }
         _ => Err(SqlError::internal("data-modifying WITH query has an unexpected statement type")),
     }

@@ -19,11 +19,11 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::access::{Access, RunningWrite};
+use crate::transaction::context::{RunningWrite, StatementContext};
 use crate::transaction::unique_keys;
 
 /// Records the start of a statement. Fails a write early if this node knows that its key is used.
-pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
+pub(crate) fn begin(context: &mut StatementContext, bound: &Bound) -> Result<()> {
     match bound {
         _ if !bound.writes() => Ok(()),
         Bound::Insert(_)
@@ -31,12 +31,12 @@ pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
         | Bound::Delete(_)
         | Bound::With(_)
         | Bound::Truncate(_)
-        | Bound::Call(_) => begin_write(access),
+        | Bound::Call(_) => begin_write(context),
         // A COPY starts to write after its input has arrived. If it failed earlier, psql would run the input as SQL.
         Bound::CopyFrom(_) | Bound::Explain(_) => Ok(()),
         _ => {
-            if access.in_transaction() {
-                access.key.running = Some(RunningWrite::Catalog);
+            if context.in_transaction() {
+                context.key.running = Some(RunningWrite::Catalog);
             }
             Ok(())
         }
@@ -44,82 +44,87 @@ pub(crate) fn begin(access: &mut Access, bound: &Bound) -> Result<()> {
 }
 
 /// Like [`begin`], for a statement that may write events.
-pub(crate) fn begin_write(access: &mut Access) -> Result<()> {
-    access.key.is_spent = false;
-    access.key.transaction_writes |= access.transaction.open().is_some();
-    access.key.running = Some(RunningWrite::Events);
-    check_known_uses(access)
+pub(crate) fn begin_write(context: &mut StatementContext) -> Result<()> {
+    context.key.is_spent = false;
+    context.key.transaction_writes |= context.transaction.open().is_some();
+    context.key.running = Some(RunningWrite::Events);
+    check_known_uses(context)
 }
 
 /// Returns whether the statement that has just run needs [`finish`].
-pub(crate) fn end_statement(access: &mut Access, has_succeeded: bool) -> bool {
-    let is_affected = match access.key.running.take() {
-        Some(RunningWrite::Events) => !(has_succeeded && access.key.is_spent),
+pub(crate) fn end_statement(context: &mut StatementContext, has_succeeded: bool) -> bool {
+    let is_affected = match context.key.running.take() {
+        Some(RunningWrite::Events) => !(has_succeeded && context.key.is_spent),
         Some(RunningWrite::Catalog) => !has_succeeded,
         None => false,
     };
-    is_affected && access.settings.idempotency_key().is_some()
+    is_affected && context.settings.idempotency_key().is_some()
 }
 
 /// Completes a write that stored nothing: records its key, or replaces its result with the duplicate error.
 pub(crate) async fn finish<T>(
-    access: &mut Access,
+    context: &mut StatementContext,
     result: Result<T>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<T> {
     match result {
-        Err(error) => Err(explain_failure(access, error, statement).await),
+        Err(error) => Err(explain_failure(context, error, statement).await),
         // The statement saw only changes that this node has applied. COMMIT finds all others.
-        Ok(done) if access.transaction.open().is_some() => check_known_uses(access).map(|()| done),
-        Ok(done) => record_key(access, statement).await.map(|()| done),
+        Ok(done) if context.transaction.open().is_some() => {
+            check_known_uses(context).map(|()| done)
+        }
+        Ok(done) => record_key(context, statement).await.map(|()| done),
     }
 }
 
 /// Stores the session's key for a write that has changed nothing. Fails if the key is used.
-pub(crate) async fn record_key(access: &mut Access, statement: &running::Statement) -> Result<()> {
-    let Some(key) = session_key(access)? else { return Ok(()) };
-    let database = &access.database;
+pub(crate) async fn record_key(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let Some(key) = session_key(context)? else { return Ok(()) };
+    let database = &context.database;
     if !database.node().supports(Feature::RecordedKeys) {
-        confirm_unused(access, statement).await?;
+        confirm_unused(context, statement).await?;
         let message = "the idempotency key was not recorded, because for a write that changes nothing this requires a newer version on all nodes of the cluster";
-        access.notices.warn(SqlState::WARNING, message);
+        context.notices.warn(SqlState::WARNING, message);
         return Ok(());
     }
     let id = AggregateId::IdempotencyKey(Uuid::from_u128(key.lock_hash()));
     let requests = (vec![Request::new(id, Command::RecordKey)], LegIdSource::Generated);
     let timeouts = running::write_timeouts(statement.timeout());
-    let metadata = access.metadata();
+    let metadata = context.metadata();
     crate::transaction::text_limits::check_metadata(&metadata)?;
     match unique_keys::execute(database, requests, metadata, timeouts, false).await {
         Ok(outcome) => {
-            access.visibility.note_written(&outcome.positions);
-            access.key.is_spent = true;
+            context.visibility.note_written(&outcome.positions);
+            context.key.is_spent = true;
             Ok(())
         }
-        Err(error) => Err(lookup_failed(access, error, statement).await),
+        Err(error) => Err(lookup_failed(context, error, statement).await),
     }
 }
 
 /// Warns that a local key ends with a statement or an implicit transaction that has not written.
-pub(crate) fn warn_if_unused(access: &mut Access) {
-    if !access.key.is_spent && !access.key.transaction_writes {
+pub(crate) fn warn_if_unused(context: &mut StatementContext) {
+    if !context.key.is_spent && !context.key.transaction_writes {
         let message =
             "the idempotency key was not used, because a local setting ends with its transaction";
         let warning = SqlError::new(SqlState::NO_ACTIVE_SQL_TRANSACTION, message)
             .with_hint("Run BEGIN first, and then SET LOCAL rotabase.idempotency_key.");
-        access.notices.add(Severity::Warning, warning);
+        context.notices.add(Severity::Warning, warning);
     }
 }
 
 /// Returns the duplicate error if the key is used, and otherwise `error`. If the lookup fails, returns that failure,
 /// because `error` would suggest that the change was never applied.
 pub(crate) async fn explain_failure(
-    access: &mut Access,
+    context: &mut StatementContext,
     error: SqlError,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> SqlError {
     if sqlstate::is_used_key(&error) {
-        note_duplicate(access, statement).await;
+        note_duplicate(context, statement).await;
         return error;
     }
     let is_interrupted = matches!(
@@ -132,16 +137,16 @@ pub(crate) async fn explain_failure(
     if is_interrupted {
         return error;
     }
-    confirm_unused(access, statement).await.err().unwrap_or(error)
+    confirm_unused(context, statement).await.err().unwrap_or(error)
 }
 
 /// Fails if any node has committed a change with the session's key. Waits for an attempt that is still in doubt.
 pub(crate) async fn confirm_unused(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let Some(key) = session_key(access)? else { return Ok(()) };
-    let database = &access.database;
+    let Some(key) = session_key(context)? else { return Ok(()) };
+    let database = &context.database;
     let checking = tokio::time::timeout(COMMAND_DEADLINE, async {
         let positions = unique_keys::settle(database.node(), &key).await?;
         check_unused(database, &key, &positions).await
@@ -149,38 +154,38 @@ pub(crate) async fn confirm_unused(
     let Err(error) = statement.wait(checking).await?.unwrap_or(Err(WriteError::Deadline)) else {
         return Ok(());
     };
-    Err(lookup_failed(access, error, statement).await)
+    Err(lookup_failed(context, error, statement).await)
 }
 
 /// Converts the error of a lookup, and records if it found a duplicate.
 async fn lookup_failed(
-    access: &mut Access,
+    context: &mut StatementContext,
     error: WriteError<Schedule>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> SqlError {
     if is_used(&error) {
-        note_duplicate(access, statement).await;
+        note_duplicate(context, statement).await;
     }
     sqlstate::write_error(error)
 }
 
 /// Fails if this node has applied a change with the session's key.
-fn check_known_uses(access: &mut Access) -> Result<()> {
-    let Some(key) = session_key(access)? else { return Ok(()) };
-    let Err(error) = check_locally(&access.database, &key) else { return Ok(()) };
+fn check_known_uses(context: &mut StatementContext) -> Result<()> {
+    let Some(key) = session_key(context)? else { return Ok(()) };
+    let Err(error) = check_locally(&context.database, &key) else { return Ok(()) };
     if is_used(&error) {
-        note_applied_duplicate(access);
+        note_applied_duplicate(context);
     }
     Err(sqlstate::write_error(error))
 }
 
 /// Returns the session's key, if it is set. Fails during a rolling upgrade while some node cannot read keys.
-fn session_key(access: &Access) -> Result<Option<IdempotencyKey>> {
-    let Some(key) = access.settings.idempotency_key() else { return Ok(None) };
-    if !access.database.node().supports_idempotency_keys() {
+fn session_key(context: &StatementContext) -> Result<Option<IdempotencyKey>> {
+    let Some(key) = context.settings.idempotency_key() else { return Ok(None) };
+    if !context.database.node().supports_idempotency_keys() {
         return Err(sqlstate::write_error(WriteError::Key(KeyError::Unsupported)));
     }
-    Ok(Some(IdempotencyKey { role: access.names.user().to_owned(), key }))
+    Ok(Some(IdempotencyKey { role: context.names.user().to_owned(), key }))
 }
 
 fn is_used(error: &WriteError<Schedule>) -> bool {
@@ -189,29 +194,29 @@ fn is_used(error: &WriteError<Schedule>) -> bool {
 
 /// Records that the key is used. The first attempt then counts as the session's own write, so that `rotabase.position`
 /// covers it.
-async fn note_duplicate(access: &mut Access, statement: &running::Statement) {
-    if !access.database.is_write_node() {
-        return note_applied_duplicate(access);
+async fn note_duplicate(context: &mut StatementContext, statement: &running::StatementGuard) {
+    if !context.database.is_write_node() {
+        return note_applied_duplicate(context);
     }
-    access.key.is_spent = true;
-    if let Ok(Ok(positions)) = statement.wait(access.database.read_barrier()).await {
-        access.visibility.note_written(&positions);
+    context.key.is_spent = true;
+    if let Ok(Ok(positions)) = statement.wait(context.database.read_barrier()).await {
+        context.visibility.note_written(&positions);
     }
 }
 
 /// Like [`note_duplicate`], for a first attempt that this node's projections contain.
-fn note_applied_duplicate(access: &mut Access) {
-    access.key.is_spent = true;
-    let snapshot = access.database.projections().snapshot();
-    access.visibility.note_written(snapshot.positions());
+fn note_applied_duplicate(context: &mut StatementContext) {
+    context.key.is_spent = true;
+    let snapshot = context.database.projections().snapshot();
+    context.visibility.note_written(snapshot.positions());
 }
 
 /// Clears the setting if a transaction has committed the key or failed as a duplicate, and has ended.
 ///
 /// An open transaction keeps a used key. It could otherwise roll back to a savepoint and commit without the key.
-pub(crate) fn clear_if_spent(access: &mut Access) {
-    if access.key.is_spent && !access.in_transaction() {
-        access.key.is_spent = false;
-        access.settings.clear_idempotency_key();
+pub(crate) fn clear_if_spent(context: &mut StatementContext) {
+    if context.key.is_spent && !context.in_transaction() {
+        context.key.is_spent = false;
+        context.settings.clear_idempotency_key();
     }
 }

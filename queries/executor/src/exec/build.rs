@@ -6,7 +6,7 @@ use rotabase_values::error::Result;
 
 use super::builder::Builder;
 use super::columnar::columnar_operator;
-use super::environment::Statement;
+use super::environment::ExecState;
 use super::explain::Analysis;
 use super::operators::{
     BoxOperator, aggregate, cte, distinct, filter, function_scan, join, limit, project,
@@ -16,7 +16,7 @@ use crate::plan::{Plan, PlanNode};
 
 /// Returns the operator builder for a statement.
 pub(crate) fn builder<'b>(
-    statement: &Arc<Statement>,
+    statement: &Arc<ExecState>,
     analysis: Option<&'b mut Analysis>,
 ) -> Builder<'b> {
     Builder::new(statement, operator, analysis)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rotabase_values::error::{Result, SqlError};
 
-use crate::exec::environment::Statement;
+use crate::exec::environment::ExecState;
 use crate::exec::explain::{Analysis, Counters};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, subquery, too_complex};
 use crate::exec::key::Direction;
@@ -24,7 +24,7 @@ pub(crate) type Build = for<'b> fn(&mut Builder<'b>, &Plan) -> Result<BoxOperato
 
 /// Builds operators and expressions for one statement.
 pub(crate) struct Builder<'b> {
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
     build: Build,
     analysis: Option<&'b mut Analysis>,
     ctes: Vec<VisibleCte>,
@@ -41,7 +41,7 @@ pub(crate) struct Builder<'b> {
 
 /// Creates builders while the statement runs, for plans that refer to no CTE and no outer row.
 pub(crate) struct DeferredBuilder {
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
     build: Build,
 }
 
@@ -62,7 +62,7 @@ struct VisibleCte {
 impl<'b> Builder<'b> {
     /// Creates a builder for the outermost query.
     pub(crate) fn new(
-        statement: &Arc<Statement>,
+        statement: &Arc<ExecState>,
         build: Build,
         analysis: Option<&'b mut Analysis>,
     ) -> Self {
@@ -80,7 +80,7 @@ impl<'b> Builder<'b> {
         }
     }
 
-    pub(crate) fn statement(&self) -> &Arc<Statement> {
+    pub(crate) fn statement(&self) -> &Arc<ExecState> {
         &self.statement
     }
 
@@ -239,7 +239,7 @@ impl<'b> Builder<'b> {
 }
 
 impl Host for Builder<'_> {
-    fn statement(&self) -> Option<&Statement> {
+    fn statement(&self) -> Option<&ExecState> {
         Some(&self.statement)
     }
 

@@ -7,7 +7,7 @@ use rotabase_projection::readers::without_readers;
 use rotabase_values::error::Result;
 
 use super::build::builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::explain::Analysis;
 use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
@@ -20,7 +20,7 @@ const BRIEF_DEPTH_MAX: usize = 48;
 
 /// A running query. It only advances when [`Cursor::next`] is called.
 pub struct Cursor {
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
     root: BoxOperator,
     plan: Arc<Plan>,
     finished: bool,
@@ -29,7 +29,7 @@ pub struct Cursor {
 impl Cursor {
     /// Builds the operators for an optimised plan ([`crate::optimize::optimize`]), without reading any rows.
     pub fn open(plan: Arc<Plan>, context: ExecContext) -> Result<Self> {
-        Self::open_with(plan, Statement::new(context), None)
+        Self::open_with(plan, ExecState::new(context), None)
     }
 
     /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
@@ -57,7 +57,7 @@ impl Cursor {
         read: impl FnOnce(&mut Self) -> Result<T>,
     ) -> Option<Result<T>> {
         let cancel = context.eval.cancel.clone();
-        let mut statement = Statement::unshared(context);
+        let mut statement = ExecState::unshared(context);
         statement.large_values = LargeValues::brief();
         let statement = Arc::new(statement);
         let run = || read(&mut Self::open_with(plan, Arc::clone(&statement), None)?);
@@ -71,12 +71,12 @@ impl Cursor {
         context: ExecContext,
         analysis: &mut Analysis,
     ) -> Result<Self> {
-        Self::open_with(plan, Statement::new(context), Some(analysis))
+        Self::open_with(plan, ExecState::new(context), Some(analysis))
     }
 
     fn open_with(
         plan: Arc<Plan>,
-        statement: Arc<Statement>,
+        statement: Arc<ExecState>,
         analysis: Option<&mut Analysis>,
     ) -> Result<Self> {
         let root = builder(&statement, analysis).operator(&plan)?;

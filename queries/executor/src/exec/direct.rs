@@ -10,7 +10,7 @@ use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::size::heap_bytes;
 use smallvec::SmallVec;
 
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, Host, SubqueryValue, compile, eval_all};
 use crate::exec::large_values::LargeValues;
 use crate::exec::operators::limit::count;
@@ -114,7 +114,7 @@ pub fn direct(plan: &Plan) -> Option<DirectPlan> {
 struct DirectHost;
 
 impl Host for DirectHost {
-    fn statement(&self) -> Option<&Statement> {
+    fn statement(&self) -> Option<&ExecState> {
         None
     }
 
@@ -156,7 +156,7 @@ impl DirectPlan {
     /// Returns `false` with an empty batch if the plan bailed out, for example on a long range. The caller must then
     /// open a cursor.
     pub fn run(&self, context: ExecContext, batch: &mut Batch) -> Result<(bool, ExecContext)> {
-        let mut statement = Statement::unshared(context);
+        let mut statement = ExecState::unshared(context);
         statement.large_values = LargeValues::brief();
         let done = match self.run_in(&Env::new(&statement), batch) {
             Err(_) if statement.large_values.is_outgrown() => {

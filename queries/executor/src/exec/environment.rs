@@ -13,7 +13,7 @@ use crate::exec::{BATCH_ROWS, ExecContext};
 
 /// The state shared by all operators of a running statement.
 #[derive(Debug)]
-pub(crate) struct Statement {
+pub(crate) struct ExecState {
     /// The settings, snapshot and parameters.
     pub(crate) context: ExecContext,
     /// The memory budget. It is created lazily, because most statements look up one row and reserve nothing.
@@ -27,7 +27,7 @@ pub(crate) struct Statement {
     pub(crate) round: AtomicU64,
 }
 
-impl Statement {
+impl ExecState {
     /// Creates the shared state for a new statement.
     pub(crate) fn new(context: ExecContext) -> Arc<Self> {
         Arc::new(Self::unshared(context))
@@ -87,7 +87,7 @@ pub(crate) trait Operands: std::fmt::Debug + Sync {
 /// The environment passed to each call of an operator or expression.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Env<'a> {
-    pub(crate) statement: &'a Statement,
+    pub(crate) statement: &'a ExecState,
     /// The outer rows, innermost first.
     pub(crate) outers: Option<&'a Outer<'a>>,
     /// A hint for the number of rows that the caller needs, from 1 to [`BATCH_ROWS`]. An operator may return more rows,
@@ -99,7 +99,7 @@ pub(crate) struct Env<'a> {
 
 impl<'a> Env<'a> {
     /// Creates the environment of the outermost query.
-    pub(crate) fn new(statement: &'a Statement) -> Self {
+    pub(crate) fn new(statement: &'a ExecState) -> Self {
         Self { statement, outers: None, rows: BATCH_ROWS, operands: None }
     }
 

@@ -7,14 +7,14 @@ use rotabase_values::error::Result;
 
 use crate::exec::ExecContext;
 use crate::exec::build::builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::plan::{Expr, Plan, is_quick_expression};
 
 /// A list of expressions, compiled once and evaluated for many rows. It can be used on any thread.
 #[derive(Debug)]
 pub struct Evaluator {
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
     expressions: Vec<Compiled>,
     is_quick: bool,
 }
@@ -31,7 +31,7 @@ impl Evaluator {
         ctes: &[(usize, Arc<Plan>)],
         context: &ExecContext,
     ) -> Result<Self> {
-        let statement = Statement::new(context.clone());
+        let statement = ExecState::new(context.clone());
         let mut builder = builder(&statement, None);
         crate::exec::operators::cte::bring_into_scope(&mut builder, ctes)?;
         let is_quick = expressions.iter().all(is_quick_expression);

@@ -9,7 +9,7 @@ use rotabase_values::Datum;
 use rotabase_values::error::{Result, error};
 use rotabase_values::size::bytes_of;
 
-use crate::exec::environment::Statement;
+use crate::exec::environment::ExecState;
 use crate::exec::key::{equal, hash_row};
 
 /// The table's overhead per row, in bytes.
@@ -29,7 +29,7 @@ pub(crate) struct RowTable {
 
 impl RowTable {
     /// Creates an empty table that charges the statement's memory budget.
-    pub(crate) fn new(width: usize, statement: &Statement) -> Self {
+    pub(crate) fn new(width: usize, statement: &ExecState) -> Self {
         Self {
             width,
             values: Vec::new(),

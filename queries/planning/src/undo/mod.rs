@@ -67,7 +67,7 @@ pub struct UndoPlan {
 
 /// A kind of SQL write statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Statement {
+pub enum WriteKind {
     /// INSERT.
     Insert,
     /// UPDATE.

@@ -11,7 +11,7 @@ use uuid::Uuid;
 use super::fields::difference;
 use super::state::State;
 use super::subject_change::subject_changes;
-use super::{Limits, Statement};
+use super::{Limits, WriteKind};
 
 /// Returns the tables and statement kinds that would reverse the changes `ids`, ignoring conflicts with later changes.
 /// Unknown ids are ignored.
@@ -19,7 +19,7 @@ pub fn reversing_statements(
     snapshot: &Snapshot,
     ids: &[Uuid],
     limits: &Limits,
-) -> Result<BTreeSet<(Target, Statement)>> {
+) -> Result<BTreeSet<(Target, WriteKind)>> {
     let mut statements = BTreeSet::new();
     for id in ids {
         let Some(change) = snapshot.change(*id)? else { continue };
@@ -40,7 +40,7 @@ pub fn reversing_statements(
 }
 
 /// The table and the kind of statement that turn one state of a subject into another.
-fn statement_between(subject: Subject, from: &State, to: &State) -> (Target, Statement) {
+fn statement_between(subject: Subject, from: &State, to: &State) -> (Target, WriteKind) {
     if let Some((from, to)) = from.owner().zip(to.owner())
         && from.has_columns_of(to)
         && from.rotations() != to.rotations()
@@ -59,10 +59,10 @@ fn statement_between(subject: Subject, from: &State, to: &State) -> (Target, Sta
     (target, statement(exists(from), exists(to)))
 }
 
-fn statement(existed: bool, exists: bool) -> Statement {
+fn statement(existed: bool, exists: bool) -> WriteKind {
     match (existed, exists) {
-        (false, _) => Statement::Insert,
-        (true, true) => Statement::Update,
-        (true, false) => Statement::Delete,
+        (false, _) => WriteKind::Insert,
+        (true, true) => WriteKind::Update,
+        (true, false) => WriteKind::Delete,
     }
 }

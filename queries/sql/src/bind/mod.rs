@@ -1,4 +1,4 @@
-//! The binder, which turns a parsed [`Statement`] into a [`Bound`] by resolving names, types and functions.
+//! The binder, which turns a parsed [`ParsedStatement`] into a [`Bound`] by resolving names, types and functions.
 //!
 //! This file has the entry points and dispatches on the kind of statement. Submodules bind expressions, queries and
 //! writes.
@@ -57,7 +57,7 @@ use super::bound::{
 };
 use super::parse::parse_within;
 use super::shape::Shape;
-use super::statement::{DeclareNode, Node, Source, Statement, ViewNode};
+use super::statement::{DeclareNode, Node, ParsedStatement, Source, ViewNode};
 use super::utility::Utility;
 use crate::catalog::{Catalog, PUBLIC, TEMPORARY, View, ViewComments};
 
@@ -67,7 +67,7 @@ use crate::catalog::{Catalog, PUBLIC, TEMPORARY, View, ViewComments};
 pub fn bind(
     catalog: &Catalog,
     settings: &Settings,
-    statement: &Statement,
+    statement: &ParsedStatement,
     declared: &[PgType],
 ) -> Result<Bound> {
     let budget = PlanningBudget::default();
@@ -79,7 +79,7 @@ pub fn bind(
 pub fn bind_with_privileges(
     catalog: &Catalog,
     settings: &Settings,
-    statement: &Statement,
+    statement: &ParsedStatement,
     declared: &[PgType],
     budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges)> {
@@ -91,7 +91,7 @@ pub fn bind_with_privileges(
 pub fn bind_with_remarks(
     catalog: &Catalog,
     settings: &Settings,
-    statement: &Statement,
+    statement: &ParsedStatement,
     declared: &[PgType],
     budget: &PlanningBudget,
 ) -> Result<(Bound, RequiredPrivileges, Option<Arc<Remarks>>)> {
@@ -115,7 +115,7 @@ pub fn bind_with_remarks(
 pub(super) fn bind_with_slots(
     catalog: &Catalog,
     settings: &Settings,
-    statement: &Statement,
+    statement: &ParsedStatement,
     shape: &Shape,
     budget: &PlanningBudget,
 ) -> Option<((Bound, RequiredPrivileges), Slots)> {

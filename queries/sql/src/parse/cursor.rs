@@ -8,7 +8,7 @@ use sqlparser::tokenizer::Token;
 
 use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_query, parse_statement, parse_type};
-use crate::statement::{Arguments, DeclareNode, Node, Source, Statement};
+use crate::statement::{Arguments, DeclareNode, Node, ParsedStatement, Source};
 use crate::utility::{Fetch, FetchDirection, Utility};
 
 /// Parses `DECLARE name [BINARY] [INSENSITIVE] [[NO] SCROLL] CURSOR [WITH|WITHOUT HOLD] FOR query`.
@@ -160,7 +160,7 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     Ok(Node::Prepare {
         name,
         types,
-        statement: Arc::new(Statement { node, source, database_qualified: Vec::new() }),
+        statement: Arc::new(ParsedStatement { node, source, database_qualified: Vec::new() }),
     })
 }
 

@@ -48,7 +48,7 @@ use sqlparser::parser::{Parser, ParserError};
 use sqlparser::tokenizer::{Token, TokenWithSpan};
 use token_cursor::{TokenCursor, syntax_error_at, syntax_error_at_end};
 
-use super::statement::{Node, Source, Statement};
+use super::statement::{Node, ParsedStatement, Source};
 use crate::utility::Utility;
 
 /// The recursion limit of `sqlparser`. One level of parentheses takes one to three recursion steps.
@@ -63,12 +63,12 @@ const SPARE_STEPS: usize = 50_000;
 /// Parses a text into statements. As in PostgreSQL, a syntax error in any statement fails the whole text.
 ///
 /// Empty statements are omitted. A text without any statement yields one empty statement.
-pub fn parse(text: &str) -> Result<Vec<Statement>> {
+pub fn parse(text: &str) -> Result<Vec<ParsedStatement>> {
     parse_within(text, &PlanningBudget::default())
 }
 
 /// Like [`parse_within`], for a client's text. Its statements keep the budget's memory for as long as they exist.
-pub fn parse_retained(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement>> {
+pub fn parse_retained(text: &str, budget: &PlanningBudget) -> Result<Vec<ParsedStatement>> {
     let mut statements = parse_within(text, budget)?;
     let memory = budget.take_memory().map(Arc::new);
     for statement in &mut statements {
@@ -78,7 +78,7 @@ pub fn parse_retained(text: &str, budget: &PlanningBudget) -> Result<Vec<Stateme
 }
 
 /// Like [`parse`], with the caller's budget.
-pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement>> {
+pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<ParsedStatement>> {
     check_length(text, budget)?;
     let text: Arc<str> = Arc::from(text);
     let lexed = lex(&text, budget)?;
@@ -105,11 +105,15 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<Statement
             ) => cursor.three_part_names(),
             _ => Vec::new(),
         };
-        statements.push(Statement { node, source, database_qualified });
+        statements.push(ParsedStatement { node, source, database_qualified });
     }
     if statements.is_empty() {
         let source = Source { text, range: 0..0, positions: lexed.positions, memory: None };
-        statements.push(Statement { node: Node::Empty, source, database_qualified: Vec::new() });
+        statements.push(ParsedStatement {
+            node: Node::Empty,
+            source,
+            database_qualified: Vec::new(),
+        });
     }
     Ok(statements)
 }

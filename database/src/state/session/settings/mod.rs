@@ -546,8 +546,8 @@ impl SessionSettings {
             self.as_of = None;
             return Ok(String::new());
         }
-        let context = text::ReadContext { settings: &self.shared, now: self.now };
-        let instant = text::read(PgType::TimestampTz, value, &context)?;
+        let read_context = text::ReadContext { settings: &self.shared, now: self.now };
+        let instant = text::read(PgType::TimestampTz, value, &read_context)?;
         if let Datum::TimestampTz(microseconds) = instant {
             self.as_of = Some(last_timestamp(microseconds));
         }

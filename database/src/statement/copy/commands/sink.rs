@@ -20,7 +20,7 @@ use crate::state::session::api::{Notice, Severity};
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::Outcome;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The maximum number of bad records listed in an error.
 const BAD_RECORDS_SHOWN: usize = 20;
@@ -66,7 +66,7 @@ pub(crate) struct Skipped {
 }
 
 impl CommandSink {
-    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, access: &Access) -> Self {
+    pub(crate) fn new(chunks: mpsc::Sender<Chunk>, context: &StatementContext) -> Self {
         Self {
             chunks,
             chunk: Chunk::default(),
@@ -79,9 +79,9 @@ impl CommandSink {
             notices: Vec::new(),
             airports: Airports::default(),
             leg_ids: LegIdSource::Generated,
-            effects: access.names.effects(),
-            cause: access.cause.clone(),
-            trace: access.import_traces.is_some().then(ImportTrace::default),
+            effects: context.names.effects(),
+            cause: context.cause.clone(),
+            trace: context.import_traces.is_some().then(ImportTrace::default),
         }
     }
 

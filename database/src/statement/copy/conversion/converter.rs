@@ -26,7 +26,7 @@ use crate::statement::copy::commands::warnings::{SuspiciousValues, is_ambiguous_
 use crate::statement::copy::formats::record::Record;
 use crate::statement::read::exec_context;
 use crate::statement::write::SEVERAL_ROTATIONS_FEATURE;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
 /// The result of reading a COPY's input.
@@ -63,41 +63,41 @@ pub(crate) struct CopyConverter {
 impl CopyConverter {
     /// Creates a converter with the session's settings and current snapshot.
     pub(crate) fn new(
-        access: &mut Access,
+        context: &mut StatementContext,
         copy: &CopyFrom,
         chunks: mpsc::Sender<Chunk>,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<Self> {
         let filter = match &copy.filter {
             Some(filter) => {
-                let context = exec_context(access, statement, Vec::new())?;
+                let exec = exec_context(context, statement, Vec::new())?;
                 let mut defaults = Vec::with_capacity(filter.defaults.len());
-                Evaluator::new(&filter.defaults, &context)?.evaluate(&[], &mut defaults)?;
+                Evaluator::new(&filter.defaults, &exec)?.evaluate(&[], &mut defaults)?;
                 let predicate = std::slice::from_ref(&filter.predicate);
-                Some((Evaluator::new(predicate, &context)?, defaults))
+                Some((Evaluator::new(predicate, &exec)?, defaults))
             }
             None => None,
         };
         let existing = match copy.options.on_conflict {
             CopyConflict::Refuse => None,
             CopyConflict::Update | CopyConflict::Ignore => {
-                Some(exec_context(access, statement, Vec::new())?)
+                Some(exec_context(context, statement, Vec::new())?)
             }
         };
-        let snapshot = newest_snapshot(access)?;
-        let shared = access.database.shared();
+        let snapshot = newest_snapshot(context)?;
+        let shared = context.database.shared();
         Ok(Self {
             copy: copy.clone(),
-            output: CommandSink::new(chunks, access),
-            settings: access.settings.shared(),
-            now: access.now(),
+            output: CommandSink::new(chunks, context),
+            settings: context.settings.shared(),
+            now: context.now(),
             snapshot,
             clock: Arc::clone(&shared.config.clock),
             random: Arc::clone(&shared.config.random),
             filter,
-            existing: existing.map(|context| (context, access.transaction.open().is_some())),
-            several_rotations: access.require_planning(SEVERAL_ROTATIONS_FEATURE),
-            ad_hoc_layer: access.require(rotabase_raft::Feature::AdHocFilings, "applying an ASM"),
+            existing: existing.map(|exec| (exec, context.transaction.open().is_some())),
+            several_rotations: context.require_planning(SEVERAL_ROTATIONS_FEATURE),
+            ad_hoc_layer: context.require(rotabase_raft::Feature::AdHocFilings, "applying an ASM"),
             dates: RefCell::default(),
             cancel: statement.cancel(),
         })

@@ -23,7 +23,7 @@ const STALE_ROWS_LISTED: u64 = 10;
 pub(super) struct ExistingRows {
     table: Arc<dyn Relation>,
     target: Target,
-    context: ExecContext,
+    exec: ExecContext,
     in_transaction: bool,
     action: CopyConflict,
     /// The keys seen in the input so far, each with its line.
@@ -40,13 +40,13 @@ impl ExistingRows {
     pub(super) fn new(
         table: Arc<dyn Relation>,
         target: Target,
-        (context, in_transaction): (ExecContext, bool),
+        (exec, in_transaction): (ExecContext, bool),
         action: CopyConflict,
     ) -> Self {
         Self {
             table,
             target,
-            context,
+            exec,
             in_transaction,
             action,
             lines: FxHashMap::default(),
@@ -87,7 +87,7 @@ impl ExistingRows {
         }
         self.lines.insert(text, line);
         let (columns, mut old) = (0..self.target.columns().len(), Vec::new());
-        if !self.table.find(&self.context, 0, &key, &columns.collect::<Vec<_>>(), &mut old)? {
+        if !self.table.find(&self.exec, 0, &key, &columns.collect::<Vec<_>>(), &mut old)? {
             return Ok(Some(inserted));
         }
         if self.action == CopyConflict::Ignore {
@@ -107,7 +107,7 @@ impl ExistingRows {
             new[revision] = old[revision].clone();
         }
         if self.target == Target::Airplanes {
-            keep_existing_assignment(&old, &mut new, &self.context.snapshot)?;
+            keep_existing_assignment(&old, &mut new, &self.exec.snapshot)?;
         }
         // A derived leg sequence applies only to a new leg.
         let names = self.target.columns();
@@ -118,12 +118,12 @@ impl ExistingRows {
                 new[*offset] = value.clone();
             }
         }
-        let time_zones = self.context.snapshot.time_zones()?;
+        let time_zones = self.exec.snapshot.time_zones()?;
         follow_clocks(self.target, &old, &mut new, &[], &time_zones)?;
         // The commands also write the columns that the input lacks, so the row must not change meanwhile. A leg's command
         // carries the leg as it was read, and COMMIT checks the rows of a transaction.
         let is_versioned = !self.in_transaction && self.target != Target::Legs;
-        let version = is_versioned.then(|| read_version(self.target, &old, &self.context.snapshot));
+        let version = is_versioned.then(|| read_version(self.target, &old, &self.exec.snapshot));
         let change = command::update(self.target, &old, &new, version.transpose()?)?;
         let is_changed = new.iter().zip(&old).any(|(new, old)| !compare::any(new, old).is_eq());
         *if is_changed { &mut self.changed } else { &mut self.kept } += 1;
@@ -141,8 +141,8 @@ impl ExistingRows {
         let staleness = if stored > read {
             Staleness::Stale
         } else {
-            let (snapshot, old, given) = (&self.context.snapshot, (old, *stored), (given, *read));
-            export_staleness(snapshot, self.target, old, given, &self.context.eval.cancel)?
+            let (snapshot, old, given) = (&self.exec.snapshot, (old, *stored), (given, *read));
+            export_staleness(snapshot, self.target, old, given, &self.exec.eval.cancel)?
         };
         if staleness == Staleness::Current {
             return Ok(());

@@ -25,7 +25,7 @@ use crate::state::session::cause::LastCause;
 use crate::state::session::running;
 use crate::statement::read::{reading, snapshot_as_of, wait_until_current};
 use crate::statement::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
 const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -35,15 +35,15 @@ const LINES_TOGETHER: usize = 4096;
 
 /// Starts an export of the changes to the legs that match `filter`.
 pub(super) async fn copy_messages_out(
-    access: &mut Access,
+    context: &mut StatementContext,
     filter: Option<&Expr>,
     options: &MessageCopy,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
     use AggregateKind::{Airport, Flight, Rotation};
-    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
-    let settings = access.settings.shared();
-    let read = text::ReadContext { settings: &settings, now: access.now() };
+    context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    let settings = context.settings.shared();
+    let read = text::ReadContext { settings: &settings, now: context.now() };
     let parse = |ty, option: &Option<String>| {
         option.as_deref().map(|it| text::read(ty, it, &read)).transpose()
     };
@@ -66,39 +66,42 @@ pub(super) async fn copy_messages_out(
         bail!(INVALID_PARAMETER_VALUE, "UNTIL is before SINCE");
     }
     let since = last_timestamp(since);
-    access.transaction.note_unconditional_reads(&[Airport, Rotation, Flight]);
+    context.transaction.note_unconditional_reads(&[Airport, Rotation, Flight]);
     // The past snapshot is taken first, so that the current one contains all of its changes.
-    wait_until_current(access, &statement).await?;
+    wait_until_current(context, &statement).await?;
     let end = match until {
-        Some(until) => Some(final_snapshot(access, until, &statement).await?),
+        Some(until) => Some(final_snapshot(context, until, &statement).await?),
         None => None,
     };
-    let past = snapshot_as_of(access, since, &statement).await?;
-    let context = reading(access, &[], &statement, Vec::new()).await?;
-    let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &context));
+    let past = snapshot_as_of(context, since, &statement).await?;
+    let exec = reading(context, &[], &statement, Vec::new()).await?;
+    let filter = filter.map(|filter| Evaluator::new(std::slice::from_ref(filter), &exec));
     let export = MessageExport {
         filter: filter.transpose()?,
-        end: end.unwrap_or_else(|| context.snapshot.clone()),
-        context,
+        end: end.unwrap_or_else(|| exec.snapshot.clone()),
+        exec,
         past,
         since,
         asm_until,
         utc: options.utc != Some(false),
-        cause: access.cause.clone(),
+        cause: context.cause.clone(),
     };
-    let entry =
-        access.database.shared().copies.begin(settings.backend_pid, "schedule_messages", "COPY TO");
-    Ok(stream(access, statement, move |pieces| export.write(pieces, &entry)))
+    let entry = context.database.shared().copies.begin(
+        settings.backend_pid,
+        "schedule_messages",
+        "COPY TO",
+    );
+    Ok(stream(context, statement, move |pieces| export.write(pieces, &entry)))
 }
 
 /// Returns the schedule at `until`, once no change can get a timestamp up to that time. An export that starts there then
 /// misses nothing.
 async fn final_snapshot(
-    access: &mut Access,
+    context: &mut StatementContext,
     until: i64,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Snapshot> {
-    let ahead = until.saturating_sub(access.database.shared().config.clock.now_microseconds());
+    let ahead = until.saturating_sub(context.database.shared().config.clock.now_microseconds());
     if let Ok(ahead) = u64::try_from(ahead).map(Duration::from_micros) {
         if ahead > UNTIL_WAIT_MAX {
             return Err(error!(INVALID_PARAMETER_VALUE, "UNTIL is in the future")
@@ -110,15 +113,15 @@ async fn final_snapshot(
         statement.wait(tokio::time::sleep(ahead)).await?;
     }
     let until = last_timestamp(until);
-    let positions = statement.wait(access.database.instant_barrier(until)).await??;
-    access.visibility.wait_for(&positions, statement).await?;
-    snapshot_as_of(access, until, statement).await
+    let positions = statement.wait(context.database.instant_barrier(until)).await??;
+    context.visibility.wait_for(&positions, statement).await?;
+    snapshot_as_of(context, until, statement).await
 }
 
 /// The inputs of one export.
 struct MessageExport {
     filter: Option<Evaluator>,
-    context: ExecContext,
+    exec: ExecContext,
     /// The schedule at `since`.
     past: Snapshot,
     since: Timestamp,
@@ -131,14 +134,14 @@ struct MessageExport {
 
 impl MessageExport {
     fn write(&self, pieces: &Pieces, entry: &Entry) -> Result<Written> {
-        let (now, cancel) = (&self.end, &self.context.eval.cancel);
+        let (now, cancel) = (&self.end, &self.exec.eval.cancel);
         let flights =
             now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
         cancel.check()?;
         let (mut filed_then, mut filed_now) =
             (FiledAttributes::new(&self.past), FiledAttributes::new(now));
         let written = with_offsets(
-            &self.context.snapshot,
+            &self.exec.snapshot,
             |offsets| {
                 let mut writer = MessageWriter::new(self.utc, offsets);
                 for flight in flights {

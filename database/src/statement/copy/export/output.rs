@@ -22,52 +22,52 @@ use crate::statement::subscriptions::entries::copy_entries;
 use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
 use crate::statement::subscriptions::view::copy_view_changes;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Starts a COPY TO STDOUT for a query, an SSIM export, schedule messages or a subscription.
 pub(crate) async fn copy_to(
-    access: &mut Access,
+    context: &mut StatementContext,
     copy: &CopyTo,
     bound: &Arc<BoundStatement>,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    let pid = access.settings.shared().backend_pid;
+    let pid = context.settings.shared().backend_pid;
     match &copy.source {
         sql::CopySource::Ssim(selection) => {
             let plan = bound.rows.as_ref().map(|rows| Arc::clone(&rows.plan));
             let utc = copy.options.messages.utc == Some(true);
             let condition = selection.as_ref().map(|(_, condition)| condition);
-            return copy_ssim_out(access, plan, condition, utc, statement).await;
+            return copy_ssim_out(context, plan, condition, utc, statement).await;
         }
         sql::CopySource::Messages(filter) => {
             let options = &copy.options.messages;
-            return Box::pin(copy_messages_out(access, filter.as_ref(), options, statement)).await;
+            return Box::pin(copy_messages_out(context, filter.as_ref(), options, statement)).await;
         }
         sql::CopySource::Subscribe(subscribe) => {
             return match &subscribe.followed {
-                Followed::Events => copy_subscription(access, copy, subscribe, statement).await,
+                Followed::Events => copy_subscription(context, copy, subscribe, statement).await,
                 Followed::LegChanges { with_snapshot } => {
                     let start =
-                        copy_leg_changes(access, copy, subscribe, *with_snapshot, statement);
+                        copy_leg_changes(context, copy, subscribe, *with_snapshot, statement);
                     Box::pin(start).await
                 }
                 Followed::View(view) => {
-                    Box::pin(copy_view_changes(access, copy, subscribe, view, statement)).await
+                    Box::pin(copy_view_changes(context, copy, subscribe, view, statement)).await
                 }
-                Followed::Entries => copy_entries(access, copy, subscribe, statement),
+                Followed::Entries => copy_entries(context, copy, subscribe, statement),
             };
         }
         sql::CopySource::Plan(_) => {}
     }
     let rows = bound.rows()?;
-    let context = reading(access, &rows.instants, &statement, Vec::new()).await?;
+    let exec = reading(context, &rows.instants, &statement, Vec::new()).await?;
     let columns = Arc::clone(&rows.plan.columns);
-    let permits = Arc::clone(&access.database.shared().queries);
-    let stream = Stream::open(rows, context, statement, permits).await?;
+    let permits = Arc::clone(&context.database.shared().queries);
+    let stream = Stream::open(rows, exec, statement, permits).await?;
     let rows = stream.into_rows(Arc::clone(&columns), RowsTag::Counted("COPY"));
     let encoder =
-        Encoder::new(copy.options.clone(), Arc::clone(&columns), access.settings.shared());
-    let entry = access.database.shared().copies.begin(pid, "", "COPY TO");
+        Encoder::new(copy.options.clone(), Arc::clone(&columns), context.settings.shared());
+    let entry = context.database.shared().copies.begin(pid, "", "COPY TO");
     let (binary, columns) = (copy.options.format == CopyFormat::Binary, columns.len());
     let source =
         EncodedRows { rows, encoder, entry, count: 0, section: Section::Header, rest: None };

@@ -27,7 +27,7 @@ use crate::state::session::notices::MessageLevel;
 use crate::state::session::running;
 use crate::statement::read::reading;
 use crate::statement::ssim_merge::FiledAttributes;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// The number of legs scanned at a time.
 const SCAN_ROWS: usize = 4096;
@@ -37,28 +37,28 @@ const PIECES_WAITING_MAX: usize = 4;
 
 /// Starts an SSIM export of the legs that the plan `selection` returns for `condition`, or of all legs.
 pub(crate) async fn copy_ssim_out(
-    access: &mut Access,
+    context: &mut StatementContext,
     selection: Option<Arc<Plan>>,
     condition: Option<&Expr>,
     utc: bool,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    access.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
-    access.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
-    let context = reading(access, &[], &statement, Vec::new()).await?;
-    let legs = access.database.shared().relation("legs")?;
-    let entry = access.database.shared().copies.begin(
-        access.settings.shared().backend_pid,
+    context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    context.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
+    let exec = reading(context, &[], &statement, Vec::new()).await?;
+    let legs = context.database.shared().relation("legs")?;
+    let entry = context.database.shared().copies.begin(
+        context.settings.shared().backend_pid,
         "ssim",
         "COPY TO",
     );
-    let created = UtcTime(access.now());
+    let created = UtcTime(context.now());
     let condition = condition.cloned();
-    Ok(stream(access, statement, move |pieces| {
+    Ok(stream(context, statement, move |pieces| {
         let writer = SsimWriter::new(created);
         let mut writer = if utc { writer.in_utc() } else { writer };
-        cover_cancelled(&mut writer, condition.as_ref(), &context)?;
-        write(&legs, selection, &context, writer, pieces, &entry)
+        cover_cancelled(&mut writer, condition.as_ref(), &exec)?;
+        write(&legs, selection, &exec, writer, pieces, &entry)
     }))
 }
 
@@ -67,15 +67,15 @@ pub(crate) async fn copy_ssim_out(
 fn cover_cancelled(
     writer: &mut SsimWriter,
     condition: Option<&Expr>,
-    context: &ExecContext,
+    exec: &ExecContext,
 ) -> Result<()> {
     if condition.is_some_and(|it| !selects_schedule(it)) {
         return Ok(());
     }
     let condition =
-        condition.map(|it| Evaluator::new(std::slice::from_ref(it), context)).transpose()?;
-    let stopped = || context.eval.cancel.check().is_err();
-    context.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
+        condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
+    let stopped = || exec.eval.cancel.check().is_err();
+    exec.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
         let mut result = Vec::new();
         if let Some(condition) = &condition {
             condition.evaluate(&legs::leg_row(leg, None), &mut result)?;
@@ -85,7 +85,7 @@ fn cover_cancelled(
         }
         Ok(())
     })?;
-    context.eval.cancel.check()
+    exec.eval.cancel.check()
 }
 
 /// The number of legs written, and the warnings about omitted legs and fields.
@@ -98,11 +98,11 @@ type BatchRows<'b, 'r> = &'b mut dyn Iterator<Item = &'r [Datum]>;
 fn each_batch(
     legs: &Arc<dyn Relation>,
     selection: Option<Arc<Plan>>,
-    context: &ExecContext,
+    exec: &ExecContext,
     visit: &mut dyn FnMut(BatchRows<'_, '_>) -> Result<()>,
 ) -> Result<()> {
     if let Some(plan) = selection {
-        let mut cursor = Cursor::open(plan, context.clone())?;
+        let mut cursor = Cursor::open(plan, exec.clone())?;
         while let Some(batch) = cursor.next()? {
             visit(&mut batch.iter())?;
         }
@@ -112,7 +112,7 @@ fn each_batch(
     let index =
         schema.indexes.iter().position(|index| index.columns.first() == Some(&legs::CARRIER));
     let index = index.ok_or_else(|| SqlError::internal("legs have an index by designator"))?;
-    let access = relation::AccessPath::Index {
+    let access_path = relation::AccessPath::Index {
         index,
         prefix: Vec::new(),
         lower: Bound::Open,
@@ -122,10 +122,10 @@ fn each_batch(
     // Scan all columns in table order, except the version, which costs a lookup and is not part of SSIM.
     let mut columns: Vec<usize> = (0..schema.columns.len()).collect();
     columns[legs::VERSION] = legs::ID;
-    let mut scan = legs.scan(context, &access, &columns)?;
+    let mut scan = legs.scan(exec, &access_path, &columns)?;
     let (mut rows, mut more) = (Vec::new(), true);
     while more {
-        context.eval.cancel.check()?;
+        exec.eval.cancel.check()?;
         rows.clear();
         more = scan.next(SCAN_ROWS, &mut rows)?;
         visit(&mut rows.chunks_exact(columns.len()))?;
@@ -137,14 +137,14 @@ fn each_batch(
 fn write(
     legs: &Arc<dyn Relation>,
     selection: Option<Arc<Plan>>,
-    context: &ExecContext,
+    exec: &ExecContext,
     mut writer: SsimWriter,
     pieces: &Pieces,
     entry: &Entry,
 ) -> Result<Written> {
     let (mut out, mut count) = (Vec::new(), 0);
-    let mut filed = FiledAttributes::new(&context.snapshot);
-    each_batch(legs, selection, context, &mut |rows| {
+    let mut filed = FiledAttributes::new(&exec.snapshot);
+    each_batch(legs, selection, exec, &mut |rows| {
         for row in rows {
             let (leg, _) = legs::read_leg(row)?;
             writer.leg_with(&leg, filed.of(&leg)?, &mut out);
@@ -187,13 +187,13 @@ impl Pieces {
 
 /// Runs `write` on a blocking thread, and streams its lines to the client.
 pub(super) fn stream(
-    access: &Access,
-    statement: running::Statement,
+    context: &StatementContext,
+    statement: running::StatementGuard,
     write: impl FnOnce(&Pieces) -> Result<Written> + Send + 'static,
 ) -> Execution {
     let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
     let writing = tokio::spawn(blocking(move || write(&Pieces(pieces))));
-    let level = access.settings.message_level();
+    let level = context.settings.message_level();
     let source =
         SsimExport { waiting, writing: Some(writing), notices: Vec::new(), level, statement };
     Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) })
@@ -205,7 +205,7 @@ struct SsimExport {
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,
     notices: Vec<Notice>,
     level: MessageLevel,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 }
 
 impl SsimExport {

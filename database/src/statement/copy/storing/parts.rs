@@ -12,7 +12,7 @@ use crate::state::roles::Privilege;
 use crate::statement::copy::conversion::sheets::sheet::SheetInput;
 use crate::statement::copy::formats::spool::Spooled;
 use crate::statement::write::target_of;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// A COPY whose input has arrived. It can be stored more than once.
 pub(crate) struct CompleteCopy {
@@ -40,8 +40,8 @@ impl CompleteCopy {
     }
 }
 
-pub(crate) fn check_privileges(access: &Access, copy: &CopyFrom) -> Result<()> {
-    let names = &access.names;
+pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> Result<()> {
+    let names = &context.names;
     match &copy.target {
         // A dump's rows for this relation are only spooled and skipped.
         CopyTarget::Table { table, .. } if dump::is_read_only(table.schema()) => {

@@ -14,7 +14,7 @@ use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::copy::commands::chunk::{Chunk, with_line};
 use crate::statement::copy::conversion::converter::ReadRows;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open_write::{
     Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
 };
@@ -22,22 +22,22 @@ use crate::transaction::{Commands, submit};
 
 /// Stores the commands of a source. In a transaction they are kept for COMMIT, like those of any statement.
 pub(crate) async fn store(
-    access: &mut Access,
+    context: &mut StatementContext,
     source: &CommandSource<'_>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<ReadRows> {
-    if access.transaction.open().is_some() {
+    if context.transaction.open().is_some() {
         // A second pass would see the chunks that the first has added to the transaction.
-        let finds_refusals = source.lists_refusals(access);
-        let input = CommandStream::read(access, source, finds_refusals, statement).await?;
-        let decided = decide_in_transaction(access, input, statement).await;
+        let finds_refusals = source.lists_refusals(context);
+        let input = CommandStream::read(context, source, finds_refusals, statement).await?;
+        let decided = decide_in_transaction(context, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
-    let error = match in_one_write(access, statement, Load(source)).await {
+    let error = match in_one_write(context, statement, Load(source)).await {
         Ok(rows) => return Ok(rows),
         Err(SubmitError::Write(error)) => sqlstate::write_error(error),
-        Err(SubmitError::Sql(error)) if names_record(&error) && source.lists_refusals(access) => {
-            let listed = Box::pin(find_bad_records(access, source, statement)).await;
+        Err(SubmitError::Sql(error)) if names_record(&error) && source.lists_refusals(context) => {
+            let listed = Box::pin(find_bad_records(context, source, statement)).await;
             listed.err().filter(names_record).unwrap_or(error)
         }
         Err(SubmitError::Sql(error)) => error,
@@ -53,11 +53,11 @@ fn names_record(error: &SqlError) -> bool {
 /// Reads the source of a failed load again, and fails with all its bad records, including the refused ones. A load that
 /// succeeds does not pay for this check.
 async fn find_bad_records(
-    access: &mut Access,
+    context: &mut StatementContext,
     source: &CommandSource<'_>,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let mut input = CommandStream::read(access, source, true, statement).await?;
+    let mut input = CommandStream::read(context, source, true, statement).await?;
     while statement.wait(input.waiting.recv()).await?.is_some() {}
     input.ended().await.map(drop)
 }
@@ -75,12 +75,12 @@ impl Attempt for Load<'_> {
 
     async fn run(
         &mut self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> AttemptResult<ReadRows> {
         let mut input =
-            CommandStream::read(access, self.0, false, statement).await.map_err(failed)?;
-        match decide(access, &mut input, statement).await {
+            CommandStream::read(context, self.0, false, statement).await.map_err(failed)?;
+        match decide(context, &mut input, statement).await {
             Ok(()) => input.ended().await.map_err(failed),
             Err(moved @ AttemptError::Moved(_)) => {
                 // Wait for the reading thread to end, because the next attempt reads the same source again.
@@ -88,7 +88,7 @@ impl Attempt for Load<'_> {
                 Err(moved)
             }
             Err(mut failure) => {
-                drop(access.parts.close());
+                drop(context.parts.close());
                 // After a conflict, the next attempt also reserves the aggregates of the remaining input.
                 while let Some(chunk) =
                     statement.wait(input.waiting.recv()).await.map_err(failed)?
@@ -108,18 +108,18 @@ impl Attempt for Load<'_> {
 
 /// Submits the chunks as they arrive, up to the first failure.
 async fn decide(
-    access: &mut Access,
+    context: &mut StatementContext,
     input: &mut CommandStream,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> AttemptResult<()> {
     while let Some(chunk) = statement.wait(input.waiting.recv()).await.map_err(failed)? {
         let Chunk { requests, lines, leg_ids } = chunk;
         let subjects: Vec<_> = requests.iter().map(Request::subject).collect();
         let commands = Commands { requests, leg_ids, ..Commands::default() };
-        match submit(access, commands, statement).await {
+        match submit(context, commands, statement).await {
             Ok(_) => {}
             Err(SubmitError::Write(error @ WriteError::Refused { request, .. })) => {
-                let is_stale = has_changed(access, &subjects[request], &input.basis, statement);
+                let is_stale = has_changed(context, &subjects[request], &input.basis, statement);
                 if is_stale.await.map_err(failed)? {
                     return Err(AttemptError::Late(subjects));
                 }
@@ -128,7 +128,7 @@ async fn decide(
                     input.table,
                     input.line_noun,
                     &lines,
-                    &access.cause,
+                    &context.cause,
                 )));
             }
             Err(error) => return Err(classify(error, || subjects)),
@@ -138,9 +138,9 @@ async fn decide(
 }
 
 async fn decide_in_transaction(
-    access: &mut Access,
+    context: &mut StatementContext,
     mut input: CommandStream,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<ReadRows> {
     let mut refused = None;
     while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
@@ -149,10 +149,10 @@ async fn decide_in_transaction(
         }
         let Chunk { requests, lines, leg_ids } = chunk;
         let commands = Commands { requests, leg_ids, ..Commands::default() };
-        refused = match submit(access, commands, statement).await {
+        refused = match submit(context, commands, statement).await {
             Ok(_) => None,
             Err(SubmitError::Write(error)) => {
-                Some(with_line(error, input.table, input.line_noun, &lines, &access.cause))
+                Some(with_line(error, input.table, input.line_noun, &lines, &context.cause))
             }
             Err(SubmitError::Sql(error)) => Some(error),
         };

@@ -18,7 +18,7 @@ use crate::state::session::running;
 use crate::statement::copy::commands::chunk::Chunk;
 use crate::statement::copy::conversion::converter::{CopyConverter, ReadRows};
 use crate::statement::read::wait_until_latest;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
 /// The maximum number of chunks queued between the reading thread and the session.
@@ -33,10 +33,10 @@ pub(crate) struct CommandSource<'s> {
 impl CommandSource<'_> {
     /// Returns whether an error may list all records that the aggregates refuse. The list names stored rows, so it requires
     /// the SELECT privilege. An SSIM import resolves overlaps itself.
-    pub(super) fn lists_refusals(&self, access: &Access) -> bool {
+    pub(super) fn lists_refusals(&self, context: &StatementContext) -> bool {
         let copy = &self.part.copy;
         matches!(copy.target, CopyTarget::Table { .. } | CopyTarget::LegRotations(_))
-            && access
+            && context
                 .names
                 .check_privilege(Privilege::Select, PUBLIC, table_of(&copy.target))
                 .is_ok()
@@ -59,18 +59,18 @@ impl CommandStream {
     /// Starts converting `source` into commands against the current snapshot. With `finds_refusals`, a record that an
     /// aggregate would refuse is a bad record.
     pub(super) async fn read(
-        access: &mut Access,
+        context: &mut StatementContext,
         source: &CommandSource<'_>,
         finds_refusals: bool,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<Self> {
-        wait_until_latest(access, statement).await?;
-        let basis = newest_snapshot(access)?;
+        wait_until_latest(context, statement).await?;
+        let basis = newest_snapshot(context)?;
         let (chunks, waiting) = mpsc::channel(CHUNKS_WAITING_MAX);
         let CommandSource { part: CopyPart { copy, input }, entry } = source;
         let table = table_of(&copy.target);
-        access.transaction.note_unconditional_reads(kinds_read(copy));
-        let mut converter = CopyConverter::new(access, copy, chunks, statement)?;
+        context.transaction.note_unconditional_reads(kinds_read(copy));
+        let mut converter = CopyConverter::new(context, copy, chunks, statement)?;
         // With `ON_ERROR ignore`, a refused row is skipped, but a refused leg stays open instead.
         let skips = copy.options.messages.skips_errors == Some(true)
             && matches!(input, PartInput::Sheet(_));

@@ -25,7 +25,7 @@ use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
 use crate::statement::copy::formats::spool::{Spooled, disk_error};
 use crate::statement::read::exec_context_on;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 const READ_BYTES: usize = 256 << 10;
 
@@ -40,27 +40,27 @@ impl TemporaryInput {
     /// Appends the rows to the table, and returns the command tag.
     pub(crate) async fn store(
         self,
-        access: &mut Access,
-        statement: &running::Statement,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Result<String> {
         let CopyTarget::Table { table, columns } = self.bound.copy.target.clone() else {
             return Err(SqlError::internal("the target of COPY is not a table"));
         };
         // Defaults and the condition have no subqueries, so any snapshot will do.
-        let context = exec_context_on(
-            access,
-            access.database.projections().snapshot(),
+        let exec = exec_context_on(
+            context,
+            context.database.projections().snapshot(),
             statement,
             Vec::new(),
         );
         let (schema, oid) = (Arc::clone(table.schema()), table.schema().oid);
-        let mut writer = access.temporary.current().writer(&schema, &context)?;
+        let mut writer = context.temporary.current().writer(&schema, &exec)?;
         let load = move || {
-            let count = self.load(&schema, &columns, &context, &mut writer)?;
+            let count = self.load(&schema, &columns, &exec, &mut writer)?;
             Ok((count, writer.finish()?))
         };
         let (count, rows) = blocking_for(statement, load).await?;
-        access.change_temporary(|schema| schema.rows.set(oid, rows));
+        context.change_temporary(|schema| schema.rows.set(oid, rows));
         Ok(format!("COPY {count}"))
     }
 
@@ -69,7 +69,7 @@ impl TemporaryInput {
         &self,
         table: &RelationSchema,
         columns: &[usize],
-        context: &ExecContext,
+        exec: &ExecContext,
         writer: &mut TableWriter,
     ) -> Result<u64> {
         let TemporaryCopy { copy, row } = &*self.bound;
@@ -80,14 +80,14 @@ impl TemporaryInput {
             copy,
             InputHead::default(),
         )?;
-        let complete = Evaluator::new(row, context)?;
+        let complete = Evaluator::new(row, exec)?;
         let filter = copy.filter.as_ref().map(|it| std::slice::from_ref(&it.predicate));
-        let filter = filter.map(|it| Evaluator::new(it, context)).transpose()?;
+        let filter = filter.map(|it| Evaluator::new(it, exec)).transpose()?;
         let reading =
-            ReadContext { settings: &context.eval.settings, now: context.eval.transaction_time };
+            ReadContext { settings: &exec.eval.settings, now: exec.eval.transaction_time };
         let mut is_header = copy.options.header == CopyHeader::Match;
         let (mut fields, mut row, mut count) = (Vec::new(), Vec::new(), 0);
-        self.each_record(&table.name, context, &mut |record| {
+        self.each_record(&table.name, exec, &mut |record| {
             if std::mem::take(&mut is_header) {
                 return shape.check_header(record, 0);
             }
@@ -121,19 +121,19 @@ impl TemporaryInput {
     fn each_record(
         &self,
         table: &str,
-        context: &ExecContext,
+        exec: &ExecContext,
         take: &mut dyn FnMut(&Record) -> Result<()>,
     ) -> Result<()> {
         let options = &self.bound.copy.options;
         let mut reader: Box<dyn std::io::Read + Send> = self.spooled.reader()?;
         if options.format != CopyFormat::Binary {
-            reader = utf8(reader, options.encoding.unwrap_or(context.eval.settings.encoding))?;
+            reader = utf8(reader, options.encoding.unwrap_or(exec.eval.settings.encoding))?;
         }
         let (mut parser, mut buffer) = (RecordParser::new(options), vec![0; READ_BYTES]);
         let mut take =
             |record: &Record| take(record).map_err(|error| located(error, table, record.line));
         loop {
-            context.eval.cancel.check()?;
+            exec.eval.cancel.check()?;
             let read = reader.read(&mut buffer).map_err(|error| disk_error(&error))?;
             let parsed = if read == 0 {
                 parser.finish(&mut take)
@@ -157,10 +157,10 @@ fn field(
     at: usize,
     ty: PgType,
     options: &CopyOptions,
-    context: &ReadContext<'_>,
+    read_context: &ReadContext<'_>,
 ) -> Result<Datum> {
     if options.format == CopyFormat::Binary {
-        let read = |bytes| recode::read(ty, bytes, context.settings.encoding);
+        let read = |bytes| recode::read(ty, bytes, read_context.settings.encoding);
         return record.field(at).map_or(Ok(Datum::Null), read);
     }
     let is_in = |columns: &CopyColumns| match columns {
@@ -169,9 +169,9 @@ fn field(
         CopyColumns::Some(positions) => positions.contains(&at),
     };
     match record.text(at)? {
-        None if is_in(&options.force_not_null) => text::read(ty, &options.null, context),
+        None if is_in(&options.force_not_null) => text::read(ty, &options.null, read_context),
         None => Ok(Datum::Null),
         Some(value) if is_in(&options.force_null) && value == options.null => Ok(Datum::Null),
-        Some(value) => text::read(ty, value, context),
+        Some(value) => text::read(ty, value, read_context),
     }
 }

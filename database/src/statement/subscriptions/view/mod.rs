@@ -29,31 +29,31 @@ use crate::state::session::api::{CopyOut, CopyRows, Execution};
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
 use crate::statement::read::permit_if;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
 
 /// Starts a subscription to a view. The first run precedes the response, so the client misses no later change.
 pub(crate) async fn copy_view_changes(
-    access: &mut Access,
+    context: &mut StatementContext,
     copy: &CopyTo,
     subscribe: &Subscribe,
     view: &FollowedView,
-    statement: running::Statement,
+    statement: running::StatementGuard,
 ) -> Result<Execution> {
-    check_session(access)?;
-    let database = access.database.clone();
+    check_session(context)?;
+    let database = context.database.clone();
     let wakeups = database.subscribe(&Positions::default());
     // The first run covers the writes that any reachable node has acknowledged.
-    access.visibility.wait_until_visible(&access.settings, &statement).await?;
+    context.visibility.wait_until_visible(&context.settings, &statement).await?;
     statement.wait(reach_barrier(&database)).await??;
-    let (settings, columns) = (access.settings.shared(), subscribe.columns.len());
+    let (settings, columns) = (context.settings.shared(), subscribe.columns.len());
     let entry = database.shared().copies.begin(settings.backend_pid, "", "COPY TO");
     let mut encoder = Encoder::new(copy.options.clone(), Arc::clone(&subscribe.columns), settings);
     let mut header = CopyRows::default();
     encoder.header(&mut header)?;
     let mut feed = ViewFeed {
-        query: ViewQuery::new(access, view, &subscribe.columns[1..], &statement),
-        rows: Some(ViewRows::new(encoder, columns - 1, &access.resources.memory_pool)?),
+        query: ViewQuery::new(context, view, &subscribe.columns[1..], &statement),
+        rows: Some(ViewRows::new(encoder, columns - 1, &context.resources.memory_pool)?),
         database: database.clone(),
         covered: Positions::default(),
         is_run_due: false,
@@ -69,14 +69,14 @@ pub(crate) async fn copy_view_changes(
 }
 
 /// Fails if the session reads the past or has uncommitted changes, neither of which a subscription would show.
-fn check_session(access: &Access) -> Result<()> {
-    if access.settings.as_of().is_some() {
+fn check_session(context: &StatementContext) -> Result<()> {
+    if context.settings.as_of().is_some() {
         return Err(SqlError::unsupported("cannot subscribe to a view as of a point in time")
             .with_detail("A subscription follows the current rows.")
             .with_hint("Run RESET rotabase.as_of first."));
     }
-    if access.names.are_changed()
-        || access.transaction.open().is_some_and(OpenTransaction::has_written)
+    if context.names.are_changed()
+        || context.transaction.open().is_some_and(OpenTransaction::has_written)
     {
         return Err(error!(
             ACTIVE_SQL_TRANSACTION,
@@ -103,19 +103,23 @@ struct ViewFeed {
 
 impl ViewFeed {
     /// Runs the query on the latest snapshot, and queues the rows to send. Returns the duration of the work.
-    async fn run(&mut self, report: Report, statement: &running::Statement) -> Result<Duration> {
+    async fn run(
+        &mut self,
+        report: Report,
+        statement: &running::StatementGuard,
+    ) -> Result<Duration> {
         let started = Instant::now();
         let bound = self.query.current(statement).await?;
         let planned = bound.rows()?;
-        let context = self.query.context(planned, statement).await?;
-        self.covered.merge(context.snapshot.positions());
+        let exec = self.query.context(planned, statement).await?;
+        self.covered.merge(exec.snapshot.positions());
         let preparation = started.elapsed();
         let permit =
             permit_if(planned.needs_permit, &self.database.shared().queries, statement).await?;
         let (plan, mut rows) = (Arc::clone(&planned.plan), self.rows.take().ok_or_else(lost)?);
         let compared = blocking_for(statement, move || {
             let (_permit, started) = (permit, Instant::now());
-            rows.replace(Cursor::open(plan, context)?, report)?;
+            rows.replace(Cursor::open(plan, exec)?, report)?;
             Ok((rows, started.elapsed()))
         });
         let (rows, execution) = compared.await?;
@@ -130,7 +134,7 @@ impl ViewFeed {
 }
 
 impl RoundFeed for ViewFeed {
-    async fn check_privileges(&mut self, statement: &running::Statement) -> Result<()> {
+    async fn check_privileges(&mut self, statement: &running::StatementGuard) -> Result<()> {
         if !self.query.is_permitted() {
             // The requirements may be those of a view that has been replaced or dropped.
             self.query.current(statement).await?;
@@ -149,7 +153,7 @@ impl RoundFeed for ViewFeed {
         !self.is_run_due && !self.rows.as_ref().is_some_and(ViewRows::has_queued)
     }
 
-    async fn next_rows(&mut self, statement: &running::Statement) -> Result<CopyRows> {
+    async fn next_rows(&mut self, statement: &running::StatementGuard) -> Result<CopyRows> {
         if self.rows()?.has_queued() {
             let started = Instant::now();
             let rows = self.rows()?.take_queued();

@@ -16,7 +16,7 @@ use crate::state::session::catalog::SessionCatalog;
 use crate::state::session::running;
 use crate::state::session::visibility::Visibility;
 use crate::statement::read::{PastReader, exec_context_on, snapshots_at};
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// A view with a condition, and the state of the session that its query needs.
 pub(super) struct ViewQuery {
@@ -27,26 +27,26 @@ pub(super) struct ViewQuery {
     names: SessionCatalog,
     consistency: Consistency,
     /// Its snapshot is empty, because a real one would stay pinned for the life of the subscription.
-    context: ExecContext,
+    exec: ExecContext,
     /// The latest plan and the generation of its catalog. `None` before the first run.
     bound: Option<(Arc<BoundStatement>, u64)>,
 }
 
 impl ViewQuery {
     pub(super) fn new(
-        access: &Access,
+        context: &StatementContext,
         view: &FollowedView,
         columns: &[OutputColumn],
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Self {
-        let context = exec_context_on(access, Snapshot::empty(), statement, Vec::new());
+        let exec = exec_context_on(context, Snapshot::empty(), statement, Vec::new());
         Self {
             view: view.clone(),
             columns: columns.to_vec(),
-            database: access.database.clone(),
-            names: access.names.for_stream(),
-            consistency: access.settings.consistency(),
-            context: ExecContext { reads: None, ..context },
+            database: context.database.clone(),
+            names: context.names.for_stream(),
+            consistency: context.settings.consistency(),
+            exec: ExecContext { reads: None, ..exec },
             bound: None,
         }
     }
@@ -66,9 +66,9 @@ impl ViewQuery {
     /// Returns the plan for the current catalog. Fails if the view is gone, has other columns or may not be read.
     pub(super) async fn current(
         &mut self,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<Arc<BoundStatement>> {
-        let settings = &self.context.eval.settings;
+        let settings = &self.exec.eval.settings;
         let (bound, generation) = match self.bound.take() {
             Some(latest) if latest.0.is_current(settings, self.names.generation()) => latest,
             _ => self.bind(statement).await?,
@@ -78,11 +78,14 @@ impl ViewQuery {
         Ok(bound)
     }
 
-    async fn bind(&self, statement: &running::Statement) -> Result<(Arc<BoundStatement>, u64)> {
+    async fn bind(
+        &self,
+        statement: &running::StatementGuard,
+    ) -> Result<(Arc<BoundStatement>, u64)> {
         let (catalog, generation) = self.names.catalog_with_temporary();
-        let (view, settings) = (self.view.clone(), Arc::clone(&self.context.eval.settings));
-        let clock = Arc::clone(&self.context.resources.clock);
-        let budget = PlanningBudget::full(statement.cancel(), &self.context.resources.memory_pool);
+        let (view, settings) = (self.view.clone(), Arc::clone(&self.exec.eval.settings));
+        let clock = Arc::clone(&self.exec.resources.clock);
+        let budget = PlanningBudget::full(statement.cancel(), &self.exec.resources.memory_pool);
         let bound = blocking_for(statement, move || {
             let bound = view.bind_query(&catalog, &settings, &budget)?;
             let now = || clock.now_microseconds();
@@ -107,19 +110,19 @@ impl ViewQuery {
     pub(super) async fn context(
         &self,
         planned: &Planned,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
     ) -> Result<ExecContext> {
-        let (database, mut context) = (&self.database, self.context.clone());
+        let (database, mut exec) = (&self.database, self.exec.clone());
         database.projections().note_reader();
-        context.snapshot = database.projections().snapshot();
-        let now = context.resources.clock.now_microseconds();
-        (context.eval.transaction_time, context.eval.statement_time) = (now, now);
+        exec.snapshot = database.projections().snapshot();
+        let now = exec.resources.clock.now_microseconds();
+        (exec.eval.transaction_time, exec.eval.statement_time) = (now, now);
         if !planned.instants.is_empty() {
             let visibility = &Visibility::new(database.clone());
             let reader = PastReader { database, visibility, consistency: self.consistency };
-            context.past = snapshots_at(&reader, &planned.instants, &context, statement).await?;
+            exec.past = snapshots_at(&reader, &planned.instants, &exec, statement).await?;
         }
-        Ok(context)
+        Ok(exec)
     }
 }
 

@@ -14,26 +14,26 @@ use rotabase_queries::sql::{Grant, GrantObjects};
 use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Executes GRANT or REVOKE.
 pub(super) async fn grant(
-    access: &mut Access,
+    context: &mut StatementContext,
     grant: &Grant,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
-    let (change, mut warnings) = resolve::resolve(access, grant)?;
-    let before = access.names.objects();
+    let (change, mut warnings) = resolve::resolve(context, grant)?;
+    let before = context.names.objects();
     warnings.extend(
         change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
     );
     let stored = change.clone();
-    access.define(statement, move |objects| stored.apply(objects)).await?;
+    context.define(statement, move |objects| stored.apply(objects)).await?;
     if matches!(change.action, Action::Revoke { only_option: false, .. }) {
-        warnings.extend(remaining_privileges(access, grant, &change));
+        warnings.extend(remaining_privileges(context, grant, &change));
     }
     for warning in warnings {
-        access.notices.add(Severity::Warning, warning);
+        context.notices.add(Severity::Warning, warning);
     }
     Ok(())
 }
@@ -56,12 +56,16 @@ fn missing_options(
 }
 
 /// Returns at most one warning per grantee of a REVOKE, about a privilege that the role unexpectedly keeps.
-fn remaining_privileges(access: &Access, grant: &Grant, change: &GrantChange) -> Vec<SqlError> {
-    let objects = access.names.objects();
+fn remaining_privileges(
+    context: &StatementContext,
+    grant: &Grant,
+    change: &GrantChange,
+) -> Vec<SqlError> {
+    let objects = context.names.objects();
     let of_role = |role: &String| {
         change.targets.iter().find_map(|target| {
             change.privileges.iter().find_map(|&privilege| {
-                let reason = reason_to_remain(access, grant, role, privilege, target)?;
+                let reason = reason_to_remain(context, grant, role, privilege, target)?;
                 let (privilege, name) = (privilege.keyword(), object_name(target));
                 let message = format!("{privilege} remains allowed, because {reason}");
                 let detail = format!("Role \"{role}\" keeps {privilege} on \"{name}\".");
@@ -73,15 +77,15 @@ fn remaining_privileges(access: &Access, grant: &Grant, change: &GrantChange) ->
 }
 
 fn reason_to_remain(
-    access: &Access,
+    context: &StatementContext,
     grant: &Grant,
     role: &str,
     privilege: Privilege,
     target: &AclObject,
 ) -> Option<String> {
-    let objects = access.names.objects();
+    let objects = context.names.objects();
     let follows_legs = |name: &str| {
-        let relation = access.database.shared().relation(name);
+        let relation = context.database.shared().relation(name);
         is_read_with_legs(name) || relation.is_ok_and(|it| it.schema().read_as == Some("legs"))
     };
     let entries = objects.roles.get(role)?.acl.iter();

@@ -14,20 +14,23 @@ use crate::state::roles::Privilege::{
 };
 use crate::state::roles::{AclObject, PUBLIC_ROLE, Privilege};
 use crate::statement::utility::roles::role_name;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Returns the change that a statement makes, and its warnings.
-pub(super) fn resolve(access: &Access, grant: &Grant) -> Result<(GrantChange, Vec<SqlError>)> {
-    let mut resolver = Resolver { access, grant, warnings: Vec::new() };
+pub(super) fn resolve(
+    context: &StatementContext,
+    grant: &Grant,
+) -> Result<(GrantChange, Vec<SqlError>)> {
+    let mut resolver = Resolver { context, grant, warnings: Vec::new() };
     let (targets, privileges) = (resolver.targets()?, resolver.privileges());
     if grant.grant && privileges.contains(&Truncate) {
-        access.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
+        context.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
     }
-    let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(access, name)).collect();
-    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if access.database.shared().relation(name).is_ok());
+    let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
+    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if context.database.shared().relation(name).is_ok());
     let change = GrantChange {
         action: resolver.action(&grantees),
-        user: access.names.user().to_owned(),
+        user: context.names.user().to_owned(),
         built_in: targets.iter().filter(is_built_in).cloned().collect(),
         targets,
         privileges,
@@ -37,7 +40,7 @@ pub(super) fn resolve(access: &Access, grant: &Grant) -> Result<(GrantChange, Ve
 }
 
 struct Resolver<'a> {
-    access: &'a Access,
+    context: &'a StatementContext,
     grant: &'a Grant,
     warnings: Vec<SqlError>,
 }
@@ -62,7 +65,7 @@ impl Resolver<'_> {
     /// Returns whether all nodes can store `part`, and warns otherwise.
     fn is_storable(&mut self, part: &str) -> bool {
         let required =
-            self.access.require(Feature::AccessLists, &format!("{} {part}", self.verb()));
+            self.context.require(Feature::AccessLists, &format!("{} {part}", self.verb()));
         required.map_err(|error| self.skip(error)).is_ok()
     }
 
@@ -126,7 +129,7 @@ impl Resolver<'_> {
                 }
             }
             GrantObjects::AllTablesInSchemas(schemas) => {
-                let (catalog, _) = self.access.names.catalog();
+                let (catalog, _) = self.context.names.catalog();
                 for schema in schemas {
                     self.is_public_schema(schema, "on the system relations of");
                     targets.extend(catalog.entries(schema).filter_map(restricted));
@@ -151,8 +154,8 @@ impl Resolver<'_> {
     }
 
     fn relation(&mut self, schema: Option<&str>, name: &str) -> Result<Option<AclObject>> {
-        let (catalog, _) = self.access.names.catalog_with_temporary();
-        let settings = self.access.settings.shared();
+        let (catalog, _) = self.context.names.catalog_with_temporary();
+        let settings = self.context.settings.shared();
         let entry = catalog.find(schema, name, &settings.search_path).ok_or_else(|| SqlError {
             hint: pgbench_hint(name),
             ..error!(UNDEFINED_TABLE, "relation \"{name}\" does not exist")
@@ -174,7 +177,7 @@ impl Resolver<'_> {
 
     /// Returns whether `name` is the only schema that has grants, and warns otherwise.
     fn is_public_schema(&mut self, name: &str, preposition: &str) -> bool {
-        if !self.access.names.catalog().0.has_schema(name) {
+        if !self.context.names.catalog().0.has_schema(name) {
             let error = error!(INVALID_SCHEMA_NAME, "schema \"{name}\" does not exist");
             self.skip(error.with_hint("The schedule and all views are in schema public."));
         } else if name != PUBLIC {

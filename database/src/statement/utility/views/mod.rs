@@ -17,58 +17,58 @@ use super::roles::role_name;
 use crate::state::roles::{Objects, Privilege, StoredView};
 use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
-use crate::transaction::Access;
+use crate::transaction::StatementContext;
 
 /// Executes CREATE VIEW.
 pub(crate) async fn create_view(
-    access: &mut Access,
+    context: &mut StatementContext,
     create: &CreateView,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<Execution> {
     offload::rest().await;
-    let (catalog, _) = access.names.catalog();
-    let (settings, now) = (access.settings.shared(), access.transaction_time());
+    let (catalog, _) = context.names.catalog();
+    let (settings, now) = (context.settings.shared(), context.transaction_time());
     let sql::ResolvedQuery { text, inputs, warning, .. } =
         sql::resolve_view_query(&catalog, &settings, &create.view.query, now)?;
-    let view = StoredView { query: text, ..StoredView::of(&create.view, access.names.user()) };
+    let view = StoredView { query: text, ..StoredView::of(&create.view, context.names.user()) };
     let replace = create.replace;
-    edit(access, statement, move |editor| editor.create(&view, &inputs, replace)).await?;
+    edit(context, statement, move |editor| editor.create(&view, &inputs, replace)).await?;
     if let Some(warning) = warning {
-        access.notices.add(Severity::Warning, warning);
+        context.notices.add(Severity::Warning, warning);
     }
     Ok(Execution::Done("CREATE VIEW".to_owned()))
 }
 
 /// Executes DROP VIEW for views that existed when the statement was bound.
 pub(super) async fn drop_views(
-    access: &mut Access,
+    context: &mut StatementContext,
     views: &[(Option<String>, String)],
     if_exists: bool,
     cascade: bool,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
-    edit(access, statement, move |editor| editor.drop_views(&names, if_exists, cascade)).await
+    edit(context, statement, move |editor| editor.drop_views(&names, if_exists, cascade)).await
 }
 
 /// Executes ALTER VIEW or COMMENT.
 pub(super) async fn alter_view(
-    access: &mut Access,
+    context: &mut StatementContext,
     name: &str,
     change: &ViewChange,
-    statement: &running::Statement,
+    statement: &running::StatementGuard,
 ) -> Result<()> {
     let name = name.to_owned();
     match change.clone() {
         ViewChange::Rename(new) => {
-            edit(access, statement, move |editor| editor.rename(&name, &new)).await
+            edit(context, statement, move |editor| editor.rename(&name, &new)).await
         }
         ViewChange::Owner(role) => {
-            let owner = role_name(access, &role);
-            edit(access, statement, move |editor| editor.set_owner(&name, &owner)).await
+            let owner = role_name(context, &role);
+            edit(context, statement, move |editor| editor.set_owner(&name, &owner)).await
         }
         ViewChange::Comment { column, text } => {
-            edit(access, statement, move |editor| {
+            edit(context, statement, move |editor| {
                 editor.comment(&name, column.as_ref(), text.clone())
             })
             .await
@@ -78,12 +78,12 @@ pub(super) async fn alter_view(
 
 /// Applies a change as the current role, and queues its notices.
 async fn edit(
-    access: &mut Access,
-    statement: &running::Statement,
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
     change: impl Fn(&mut ViewEditor<'_>) -> Result<()> + Send + Sync + 'static,
 ) -> Result<()> {
-    let built_in = access.database.shared().catalog_of(&Objects::empty());
-    let (settings, user) = (access.settings.shared(), access.names.user().to_owned());
+    let built_in = context.database.shared().catalog_of(&Objects::empty());
+    let (settings, user) = (context.settings.shared(), context.names.user().to_owned());
     let notices: Arc<Mutex<Vec<(Severity, SqlError)>>> = Arc::default();
     let latest = Arc::clone(&notices);
     let change = move |objects: &mut Objects| {
@@ -99,9 +99,9 @@ async fn edit(
         *latest.lock() = editor.notices;
         Ok(())
     };
-    access.define(statement, change).await?;
+    context.define(statement, change).await?;
     for (severity, notice) in std::mem::take(&mut *notices.lock()) {
-        access.notices.add(severity, notice);
+        context.notices.add(severity, notice);
     }
     Ok(())
 }

@@ -12,7 +12,7 @@ use rotabase_values::error::{Result, SqlError};
 use super::flow::{Flow, Source, readers_for};
 use super::scan;
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::operators::scan::ordered;
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::{BATCH_ROWS, Batch};
@@ -24,7 +24,7 @@ const AHEAD_MAX: usize = 8;
 /// Converts the output of a flow to batches of rows.
 struct FlowRows {
     flow: Flow,
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
     open: Option<OpenFlow>,
 }
 
@@ -121,7 +121,7 @@ impl Operator for ColumnarOperator {
 }
 
 impl FlowRows {
-    fn new(flow: Flow, statement: &Arc<Statement>) -> Self {
+    fn new(flow: Flow, statement: &Arc<ExecState>) -> Self {
         Self { flow, statement: Arc::clone(statement), open: None }
     }
 
@@ -170,7 +170,7 @@ impl FlowRows {
 }
 
 impl OpenFlow {
-    fn read_ahead(&mut self, pool: &ThreadPool, statement: &Arc<Statement>) {
+    fn read_ahead(&mut self, pool: &ThreadPool, statement: &Arc<ExecState>) {
         while self.reading.len() < self.ahead
             && let Some(piece) = self.pieces.pop_front()
         {
@@ -199,7 +199,7 @@ impl Drop for OpenFlow {
 }
 
 /// Reads the first chunk of a piece and converts it to rows.
-fn read(source: &dyn Source, width: usize, piece: Piece, statement: &Statement) -> Read {
+fn read(source: &dyn Source, width: usize, piece: Piece, statement: &ExecState) -> Read {
     let (chunk, left) = source.read(piece, &Env::new(statement))?;
     let mut values = Vec::with_capacity(chunk.rows.len() * width);
     for row in &chunk.rows {

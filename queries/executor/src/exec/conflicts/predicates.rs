@@ -19,7 +19,7 @@ use smallvec::SmallVec;
 use crate::exec::build::builder;
 use crate::exec::condition::Condition;
 use crate::exec::context::ExecContext;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::Compiled;
 use crate::exec::key::{compare, equal};
 use crate::exec::tracked::{Tracked, flight_key, key_of};
@@ -96,7 +96,7 @@ impl Condition {
         &self,
         row: Option<&Vec<Datum>>,
         filter: Option<&Compiled>,
-        statement: &Statement,
+        statement: &ExecState,
     ) -> Option<Vec<Datum>> {
         let row = row.filter(|row| self.is_in_scanned_range(row))?;
         let mut read: Vec<Datum> = self.columns.iter().map(|column| row[*column].clone()).collect();
@@ -301,7 +301,7 @@ impl Condition {
         rows: &[ChangedRow],
         judged: &ConflictCheck<'_>,
     ) -> Result<Option<AggregateId>> {
-        let statement = Statement::new(self.context.clone());
+        let statement = ExecState::new(self.context.clone());
         let filter = builder(&statement, None).optional(self.filter.as_ref())?;
         let follows = self.columns.iter().any(|column| self.tracked.is_derived_from_legs(*column));
         let own =

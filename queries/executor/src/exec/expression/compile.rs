@@ -7,7 +7,7 @@ use rotabase_values::error::{Result, SqlError, bail, error};
 use rotabase_values::functions::{ScalarFunction, Volatility, registry};
 use rotabase_values::{Datum, PgType};
 
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::expression::repeated_array::RepeatedArray;
 use crate::exec::expression::{
@@ -25,7 +25,7 @@ const SET_ITEMS_MIN: usize = 8;
 pub(crate) trait Host {
     /// Returns the statement if the expression is compiled for a single execution. Its parameters then become
     /// constants.
-    fn statement(&self) -> Option<&Statement>;
+    fn statement(&self) -> Option<&ExecState>;
     /// Compiles a subquery.
     fn subquery(&mut self, subquery: &Subquery, depth: usize) -> Result<SubqueryValue>;
 }
@@ -190,7 +190,7 @@ fn junction(
 fn hash_comparisons(
     inputs: Vec<Compiled>,
     is_disjunction: bool,
-    statement: &Statement,
+    statement: &ExecState,
 ) -> Result<Vec<Compiled>> {
     let wanted = if is_disjunction { Comparison::Equal } else { Comparison::NotEqual };
     let mut by_column: BTreeMap<usize, Vec<Datum>> = BTreeMap::new();
@@ -306,7 +306,7 @@ fn set(
     input: Compiled,
     constants: &[Datum],
     negated: bool,
-    statement: &Statement,
+    statement: &ExecState,
 ) -> Result<Compiled> {
     let mut set = RowTable::new(1, statement);
     let mut has_null = false;

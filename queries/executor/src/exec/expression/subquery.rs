@@ -17,7 +17,7 @@ use rotabase_values::size::bytes_of;
 use rotabase_values::{Datum, PgType};
 use smallvec::SmallVec;
 
-use crate::exec::environment::{Env, Outer, Statement};
+use crate::exec::environment::{Env, ExecState, Outer};
 use crate::exec::expression::array::{nest, vector};
 use crate::exec::expression::comparison::{Comparison, comparison};
 use crate::exec::expression::{Compiled, apply_operator};
@@ -58,7 +58,7 @@ pub(crate) struct SubqueryValue {
     /// uncorrelated subquery is cached in either case.
     repeatable: bool,
     /// Whether the subquery reads a CTE whose rows can change during the statement, such as the working table of a
-    /// recursive CTE. Its cache then expires whenever [`Statement::round`] advances.
+    /// recursive CTE. Its cache then expires whenever [`ExecState::round`] advances.
     recursive: bool,
     /// The result, if it is the same for the whole statement. Reading it takes no lock.
     constant: OnceLock<SubqueryResult>,
@@ -132,7 +132,7 @@ impl SubqueryValue {
         kind: Kind,
         operator: BoxOperator,
         dependencies: Dependencies,
-        statement: &Statement,
+        statement: &ExecState,
     ) -> Self {
         let Dependencies { references, repeatable, recursive } = dependencies;
         let state = SubqueryState {

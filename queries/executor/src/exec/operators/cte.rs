@@ -11,7 +11,7 @@ use rotabase_values::size::bytes_of;
 
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{BatchStore, SharedBatches, can_spill};
@@ -101,7 +101,7 @@ struct With {
     body: BoxOperator,
     /// The CTEs that must be recomputed when the outer rows change.
     changing: Vec<Arc<Mutex<Materialised>>>,
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
 }
 
 /// Builds a `WITH` node: its CTEs and then its body.
@@ -212,7 +212,7 @@ struct RecursiveUnion {
     seen: Option<RowTable>,
     started: bool,
     ended: bool,
-    statement: Arc<Statement>,
+    statement: Arc<ExecState>,
 }
 
 /// Builds a recursive union.

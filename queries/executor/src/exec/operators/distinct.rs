@@ -9,7 +9,7 @@ use rotabase_values::error::Result;
 
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::{equal, hash_row};
 use crate::exec::operators::{BoxOperator, Operator, Output};
@@ -51,7 +51,7 @@ pub(crate) fn build(
 }
 
 /// Wraps an operator to remove its duplicate rows.
-pub(super) fn over(input: BoxOperator, width: usize, statement: &Statement) -> BoxOperator {
+pub(super) fn over(input: BoxOperator, width: usize, statement: &ExecState) -> BoxOperator {
     let seen = RowTable::new(width, statement);
     Box::new(Distinct { input, seen, width, part: None, aside: None, waiting: Vec::new() })
 }

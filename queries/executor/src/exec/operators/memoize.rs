@@ -11,7 +11,7 @@ use rotabase_values::size::bytes_of;
 
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::subquery::memo_key;
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::row_table::RowTable;
@@ -78,7 +78,7 @@ pub(crate) fn by_outer_rows(
 }
 
 /// Caches the rows of a plan that returns the same rows in each run.
-pub(crate) fn invariant(plan: &Plan, operator: BoxOperator, statement: &Statement) -> BoxOperator {
+pub(crate) fn invariant(plan: &Plan, operator: BoxOperator, statement: &ExecState) -> BoxOperator {
     Box::new(Memoize::new(operator, plan, Vec::new(), statement))
 }
 
@@ -87,7 +87,7 @@ impl Memoize {
         input: BoxOperator,
         plan: &Plan,
         references: Vec<(usize, usize)>,
-        statement: &Statement,
+        statement: &ExecState,
     ) -> Self {
         Self {
             input,

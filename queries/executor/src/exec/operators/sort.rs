@@ -7,7 +7,7 @@ use rotabase_values::error::Result;
 
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::key::compare_rows;
 use crate::exec::operators::sort_buffer::{RowOrder, SortBuffer};
 use crate::exec::operators::{BoxOperator, Operator, Output};
@@ -46,7 +46,7 @@ pub(crate) enum Sorted {
 
 impl Sorter {
     /// Creates an empty sorter for rows of `width` columns.
-    pub(crate) fn new(width: usize, statement: &Statement) -> Self {
+    pub(crate) fn new(width: usize, statement: &ExecState) -> Self {
         Self { width, buffer: SortBuffer::new(width, statement), runs: None }
     }
 

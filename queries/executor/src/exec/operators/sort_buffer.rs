@@ -8,7 +8,7 @@ use rotabase_values::Datum;
 use rotabase_values::error::{Result, error};
 use rotabase_values::size::bytes_of;
 
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::key::Direction;
 use crate::exec::operators::normalised_key::{NormalisedKey, SORT_BYTES_PER_ROW, sort_rows};
@@ -73,7 +73,7 @@ impl RowOrder {
 
 impl SortBuffer {
     /// Creates an empty buffer for rows of `width` columns.
-    pub(crate) fn new(width: usize, statement: &Statement) -> Self {
+    pub(crate) fn new(width: usize, statement: &ExecState) -> Self {
         Self {
             width,
             values: Vec::new(),

@@ -5,7 +5,7 @@ use rotabase_projection::column::{Column, ColumnKind, Values, index};
 use rotabase_values::error::Result;
 use rotabase_values::{Datum, PgType};
 
-use crate::exec::environment::Statement;
+use crate::exec::environment::ExecState;
 use crate::exec::row_table::RowTable;
 
 /// Numbers the distinct values of a column. All reader threads share it, and each locks it once per chunk.
@@ -17,7 +17,7 @@ pub(super) struct Dictionary {
 }
 
 impl Dictionary {
-    pub(super) fn new(is_decoded: bool, statement: &Statement) -> Self {
+    pub(super) fn new(is_decoded: bool, statement: &ExecState) -> Self {
         Self { values: Mutex::new(RowTable::new(1, statement)), is_decoded }
     }
 

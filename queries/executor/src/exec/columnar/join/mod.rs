@@ -23,7 +23,7 @@ use super::filter::is_row_local;
 use super::flow::{Chunk, Flow, FlowColumn, Source, Stage, placeholder_column, wanted};
 use super::groups::{Groups, KeyShape};
 use crate::exec::builder::Builder;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::{Compiled, eval_all};
 use crate::exec::operators::join::buckets::{Buckets, RowKeys};
 use crate::exec::operators::join::condition::JoinCondition;
@@ -196,7 +196,7 @@ struct BuildColumn {
 }
 
 impl BuildColumn {
-    fn new(of: FlowColumn, wanted: bool, statement: &Statement) -> Self {
+    fn new(of: FlowColumn, wanted: bool, statement: &ExecState) -> Self {
         let places = (of.kind == ColumnKind::Dictionary).then(|| RowTable::new(1, statement));
         Self { column: Column::with_capacity(of.kind, 0), places, wanted }
     }

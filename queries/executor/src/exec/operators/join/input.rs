@@ -7,7 +7,7 @@ use rotabase_values::Datum;
 use rotabase_values::error::Result;
 
 use crate::exec::Batch;
-use crate::exec::environment::{Env, Statement};
+use crate::exec::environment::{Env, ExecState};
 use crate::exec::operators::BoxOperator;
 use crate::exec::operators::join::runtime_filter::RuntimeFilter;
 
@@ -27,7 +27,7 @@ impl Input {
     pub(super) fn new(
         operator: BoxOperator,
         filter: Option<RuntimeFilter>,
-        statement: &Statement,
+        statement: &ExecState,
     ) -> Self {
         let (ahead, memory) = (VecDeque::new(), statement.reservation());
         Self { operator, filter, filtered: None, ahead, ahead_rows: 0, ended: false, memory }

@@ -32,7 +32,7 @@ use crate::state::session::visibility::Visibility;
 
 /// The session state that is passed to the code that executes statements.
 #[derive(Debug)]
-pub(crate) struct Access {
+pub(crate) struct StatementContext {
     pub(crate) database: Database,
     /// The memory, threads and temporary files available to statements.
     pub(crate) resources: Arc<Resources>,
@@ -86,7 +86,7 @@ pub(crate) enum RunningWrite {
 /// A shared slot for the execution statistics of a plan, and the context in which it ran.
 pub(crate) type Measuring = Arc<Mutex<Option<(Measured, ExecContext)>>>;
 
-impl Access {
+impl StatementContext {
     /// Returns the wall-clock time in microseconds since 2000-01-01 UTC.
     pub(crate) fn now(&self) -> i64 {
         self.database.shared().config.clock.now_microseconds()
@@ -98,7 +98,7 @@ impl Access {
     }
 
     /// Returns the limits for undoing changes or applying a scenario in `statement`.
-    pub(crate) fn limits(&self, statement: &running::Statement) -> Limits {
+    pub(crate) fn limits(&self, statement: &running::StatementGuard) -> Limits {
         undo::limits(&statement.cancel(), &self.resources.memory_pool)
     }
 
@@ -196,7 +196,7 @@ impl Access {
     /// immediately.
     pub(crate) async fn define(
         &mut self,
-        statement: &running::Statement,
+        statement: &running::StatementGuard,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
     ) -> Result<()> {
         if self.settings.in_transaction() {
