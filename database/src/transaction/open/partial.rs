@@ -51,7 +51,6 @@ impl PartialAggregate {
     /// Loads an aggregate's own row, periods and rules from `base`, without its legs and assignments.
     pub(super) fn load(id: &AggregateId, base: &Snapshot) -> Result<Self> {
         let (mut state, mut unloaded, mut span) = (Schedule::initial(id), 0, None);
-        let version = base.version(id)?;
         let mut evolve = |event: Event| Schedule::evolve(&mut state, &event);
         match id {
             AggregateId::Airport(code) => {
@@ -88,8 +87,6 @@ impl PartialAggregate {
                     evolve(Event::ScenarioCreated(Box::new(row.attributes)));
                 }
             }
-            // A flight without events has neither a filing nor legs.
-            AggregateId::Flight(_) if version == Version(0) => {}
             AggregateId::Flight(flight) => {
                 evolve(Event::FlightFiled(base.filing(*flight)?));
                 unloaded = u64::MAX;
@@ -99,7 +96,7 @@ impl PartialAggregate {
         Ok(Self {
             id: *id,
             state,
-            version,
+            version: base.version(id)?,
             looked_up: FxHashMap::default(),
             unloaded,
             span,
