@@ -224,3 +224,36 @@ async fn sort_spills_before_the_process_nears_the_limit() {
         (SELECT repeat('x', 4000) || g FROM generate_series(1, 80000) g ORDER BY md5(g::text) OFFSET 1) s";
     assert_eq!(client.one(sorted).await, "79999");
 }
+
+#[tokio::test]
+async fn collected_results_draw_on_the_limit_while_their_portal_is_suspended() {
+    let server = server_with(400);
+    server.run("INSERT INTO airports (code) VALUES ('FRA'), ('MUC')");
+    let mut client = server.connect().await;
+    client.batch_execute("CREATE TEMP TABLE t (a int)").await.unwrap();
+    let mut held = Vec::new();
+    for statement in [
+        "WITH x AS (INSERT INTO t VALUES (1)) SELECT repeat('x', 1000) || g FROM generate_series(1, 6000) g",
+        "SELECT repeat(code, 1000000) FROM airports FOR UPDATE",
+        "DELETE FROM airports RETURNING repeat(code, 1000000)",
+    ] {
+        let transaction = client.transaction().await.unwrap();
+        let portal = transaction.bind(statement, &[]).await.unwrap();
+        transaction.query_portal(&portal, 1).await.unwrap();
+        held.push(server.metric("rotabase_statement_memory_bytes"));
+        transaction.rollback().await.unwrap();
+    }
+    assert!(held.iter().all(|bytes| (5e6..9e6).contains(bytes)), "{held:?}");
+}
+
+#[tokio::test]
+async fn a_data_modifying_with_stores_nothing_if_its_result_exceeds_the_limit() {
+    let server = server_with(400);
+    let client = server.connect().await;
+    // The rows share one value, so they count as 300 MB without occupying them.
+    let statement = "WITH x AS (INSERT INTO airports (code) VALUES ('FRA'))
+        SELECT (SELECT repeat('x', 1000000)) FROM generate_series(1, 300)";
+    let error = client.batch_execute(statement).await.unwrap_err();
+    assert_eq!(error.code(), Some(&SqlState::OUT_OF_MEMORY));
+    assert_eq!(server.run("SELECT count(*) FROM airports"), "0\n");
+}

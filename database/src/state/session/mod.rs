@@ -11,6 +11,7 @@ pub(crate) mod pace;
 pub(crate) mod parts;
 pub mod portals;
 pub(crate) mod redaction;
+pub(crate) mod result_memory;
 pub(crate) mod running;
 pub(crate) mod settings;
 pub(crate) mod submit_error;

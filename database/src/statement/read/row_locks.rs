@@ -21,8 +21,9 @@ use super::past::load_past_snapshots;
 use super::query::collect;
 use super::snapshot::{exec_context, read_snapshot, wait_until_current};
 use super::write_input::WriteInput;
-use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
+use crate::state::session::result_memory::ResultMemory;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::StatementContext;
@@ -64,7 +65,9 @@ pub(crate) async fn query_locking(
         batch.rows += 1;
     }
     let columns = bound.bound.columns().unwrap_or_else(|| Arc::from([]));
-    Ok(Execution::Rows(ResultRows::complete(columns, RowsTag::Counted("SELECT"), batch)))
+    let mut memory = ResultMemory::new(&context.resources.memory_pool);
+    memory.grow(batch.bytes())?;
+    Ok(Execution::Rows(memory.into_rows(columns, RowsTag::Counted("SELECT"), batch)))
 }
 
 /// Runs the locking queries inside a statement, and returns the statement with their rows in their place.

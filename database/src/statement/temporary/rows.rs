@@ -4,7 +4,6 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Batch, Cursor, Evaluator, ExecContext};
-use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{Bound, Returning};
 use rotabase_queries::temporary::{TableRows, TableWriter};
@@ -12,8 +11,9 @@ use rotabase_queries::types::Datum;
 use rotabase_queries::types::size::bytes_of;
 
 use crate::state::blocking::{blocking_for, permit};
-use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
+use crate::state::session::result_memory::ResultMemory;
 use crate::state::session::running;
 use crate::statement::read::{collect, reading};
 use crate::transaction::StatementContext;
@@ -45,7 +45,7 @@ struct ChangeOutcome {
 struct ReturnedRows {
     evaluator: Evaluator,
     batch: Batch,
-    memory: PoolShare,
+    memory: ResultMemory,
 }
 
 /// Executes an INSERT, UPDATE or DELETE.
@@ -78,10 +78,8 @@ pub(super) async fn write(
     let (Some(returning), Some(returned)) = (returning, outcome.returned) else {
         return Ok(Execution::Done(tag));
     };
-    let mut rows =
-        ResultRows::complete(Arc::clone(&returning.columns), RowsTag::Fixed(tag), returned.batch);
-    rows.memory = Some(returned.memory);
-    Ok(Execution::Rows(rows))
+    let columns = Arc::clone(&returning.columns);
+    Ok(Execution::Rows(returned.memory.into_rows(columns, RowsTag::Fixed(tag), returned.batch)))
 }
 
 /// Runs the query of `CREATE TEMP TABLE AS`.
@@ -163,7 +161,7 @@ impl ReturnedRows {
         Ok(Self {
             evaluator: Evaluator::with_ctes(&returning.expressions, &returning.ctes, exec)?,
             batch: Batch::of_width(returning.columns.len()),
-            memory: PoolShare::new(&exec.resources.memory_pool),
+            memory: ResultMemory::new(&exec.resources.memory_pool),
         })
     }
 

@@ -16,10 +16,12 @@ use rotabase_queries::tables::command::{CommandRequest, RowChange, Target};
 use rotabase_queries::tables::order::{Place, arrange};
 use rotabase_queries::tables::{fill_in_offsets, leaves_out_offsets};
 use rotabase_queries::types::Datum;
+use rotabase_queries::types::size::bytes_of;
 use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
 
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::api::{Execution, RowsTag};
+use crate::state::session::result_memory::ResultMemory;
 use crate::state::session::submit_error::SubmitError;
 use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
@@ -111,7 +113,8 @@ impl StatementCommands {
         let tag = [command, " ", &self.rows.len().to_string()].concat();
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
         let mut exec = exec.clone();
-        if !is_computed(returning) {
+        let may_fail = is_computed(returning);
+        if !may_fail {
             // The rows may already be stored, so a cancellation must no longer fail the statement.
             exec.eval.cancel = Cancel::default();
         }
@@ -121,6 +124,7 @@ impl StatementCommands {
             Batch { width, rows: 0, values: Vec::with_capacity(self.rows.len() * width) };
         let versioned_by = self.versioned_by();
         let mut rows = self.rows.into_iter().zip(versioned_by);
+        let mut memory = ResultMemory::new(&exec.resources.memory_pool);
         evaluator.scope(|| {
             for (ChangedRow { change, beside }, place) in &mut rows {
                 let mut row = change.row;
@@ -130,11 +134,14 @@ impl StatementCommands {
                 }
                 row.extend(beside);
                 evaluator.evaluate(&row, &mut batch.values)?;
+                if may_fail {
+                    memory.grow(bytes_of(&batch.values[batch.rows * width..]))?;
+                }
                 batch.rows += 1;
             }
             Ok(())
         })?;
-        Ok(Execution::Rows(ResultRows::complete(
+        Ok(Execution::Rows(memory.into_rows(
             Arc::clone(&returning.columns),
             RowsTag::Fixed(tag),
             batch,

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::Batch;
 use rotabase_queries::plan::{Expr, OutputColumn, Plan, PlanNode};
 use rotabase_queries::sql::{Bound, Returning, WritingWith};
 use rotabase_queries::tables::Target;
@@ -15,8 +16,9 @@ use rotabase_queries::types::Datum;
 use super::insert::insert;
 use super::rows::is_computed;
 use super::update_delete::update_or_delete;
-use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::api::{Execution, ResultRows};
 use crate::state::session::bound::BoundStatement;
+use crate::state::session::result_memory::ResultMemory;
 use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::statement::read::{query, read_snapshot, wait_until_latest, wait_until_readable};
@@ -82,31 +84,31 @@ async fn run_parts(
     statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let mut known: Vec<MaterializedCte> = Vec::with_capacity(with.writes.len());
+    let mut known_memory = ResultMemory::new(&context.resources.memory_pool);
     for write in &with.writes {
         let part =
             plan_part(context, bound, statement, with_known_rows(&write.statement, &known)).await?;
         let execution = run_part(context, &part, parameters.to_vec(), statement).await?;
         if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
-            known.push((write.number, Arc::new(rows_of(rows, &columns).await?)));
+            let plan = rows_of(rows, &columns, &mut known_memory).await?;
+            known.push((write.number, Arc::new(plan)));
         }
     }
     let body = plan_part(context, bound, statement, with_known_rows(&with.body, &known)).await?;
     let execution = run_part(context, &body, parameters.to_vec(), statement).await?;
-    let Execution::Rows(mut rows) = execution else { return Ok(execution) };
-    // Collect all rows first, because any of them can fail and nothing may be committed before that.
-    let mut all = rotabase_queries::exec::Batch {
-        width: rows.columns.len(),
-        ..rotabase_queries::exec::Batch::default()
+    let mut rows = match execution {
+        Execution::Rows(rows) if rows.is_streamed() => rows,
+        complete => return Ok(complete),
     };
+    // Collect all rows first, because any of them can fail and nothing may be committed before that.
+    let mut all = Batch::of_width(rows.columns.len());
+    let mut memory = ResultMemory::new(&context.resources.memory_pool);
     while let Some(batch) = rows.next_batch().await? {
+        memory.grow(batch.bytes())?;
         all.rows += batch.rows;
         all.values.extend(batch.values);
     }
-    let tag = match &rows.tag {
-        RowsTag::Counted(word) => RowsTag::Counted(word),
-        RowsTag::Fixed(tag) => RowsTag::Fixed(tag.clone()),
-    };
-    Ok(Execution::Rows(ResultRows::complete(Arc::clone(&rows.columns), tag, all)))
+    Ok(Execution::Rows(memory.into_rows(Arc::clone(&rows.columns), rows.tag.clone(), all)))
 }
 
 async fn run_part(
@@ -166,9 +168,15 @@ fn returning_mut(bound: &mut Bound) -> Option<&mut Returning> {
 }
 
 /// Collects `rows` into a VALUES plan.
-async fn rows_of(mut rows: ResultRows, columns: &Arc<[OutputColumn]>) -> Result<Plan> {
+async fn rows_of(
+    mut rows: ResultRows,
+    columns: &Arc<[OutputColumn]>,
+    memory: &mut ResultMemory,
+) -> Result<Plan> {
     let mut values = Vec::new();
     while let Some(batch) = rows.next_batch().await? {
+        memory
+            .grow(batch.bytes() + batch.values.len() * (size_of::<Expr>() - size_of::<Datum>()))?;
         for row in batch.iter() {
             let literals = row.iter().zip(columns.iter());
             values
