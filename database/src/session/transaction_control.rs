@@ -183,6 +183,7 @@ impl Session {
 
     /// Executes SAVEPOINT.
     pub(crate) fn savepoint(&mut self, name: &str) -> Result<()> {
+        self.context.temporary.current().charge(&self.context.resources.memory_pool)?;
         let before = SavepointState {
             settings: self.context.settings.save(),
             temporary: self.context.temporary.current().clone(),

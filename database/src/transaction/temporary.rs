@@ -71,6 +71,8 @@ impl StatementContext {
         }
         schema.update_estimates();
         self.temporary.current = schema;
+        // COMMIT, DROP and TRUNCATE must succeed in an exhausted pool. SAVEPOINT rejects a version that stays uncharged.
+        self.temporary.current.charge(&self.resources.memory_pool).ok();
     }
 
     /// Starts an attempt of a data-modifying `WITH`, and undoes the changes of the statement's previous attempt.

@@ -97,3 +97,33 @@ async fn a_subscription_follows_a_temporary_view() {
     }
     assert!(received.contains("insert\tFRA\n") && !received.contains("AMS"), "{received}");
 }
+
+#[tokio::test]
+async fn each_version_that_a_savepoint_keeps_draws_on_the_memory_pool() {
+    let server = Server::start();
+    let client = server.connect().await;
+    let held = || server.metric("rotabase_statement_memory_bytes");
+    let held_per_savepoint = async |change: &str| {
+        let before = held();
+        let changes = format!("SAVEPOINT s; {change};").repeat(20);
+        client.batch_execute(&format!("BEGIN; {changes}")).await.unwrap();
+        let growth = held() - before;
+        client.batch_execute("ROLLBACK").await.unwrap();
+        assert!(held() <= before);
+        growth / 20.0
+    };
+    // Each row fills a batch.
+    let fill = "CREATE TEMP TABLE wide AS SELECT (SELECT repeat('x', 1100000)) FROM generate_series(1, 50)";
+    client.batch_execute(fill).await.unwrap();
+    let batch_list = held_per_savepoint("DELETE FROM wide WHERE false").await;
+    for number in 0..100 {
+        client.batch_execute(&format!("CREATE TEMP TABLE t{number} ()")).await.unwrap();
+    }
+    let row_map = held_per_savepoint("TRUNCATE t0").await;
+    let relation_map = held_per_savepoint("CREATE OR REPLACE TEMP VIEW v AS SELECT 1").await;
+    assert!(
+        batch_list >= 400.0 && row_map >= 1600.0 && relation_map >= 4400.0,
+        "{batch_list} {row_map} {relation_map}"
+    );
+    assert!(held_per_savepoint("SELECT 1").await < 1.0);
+}

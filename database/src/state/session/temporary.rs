@@ -6,10 +6,10 @@ use std::sync::Arc;
 use rotabase_queries::catalog::Entry;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::ExecContext;
-use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::memory_pool::{MemoryPool, PoolShare};
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::OnCommit;
-use rotabase_queries::temporary::{TableWriter, TemporaryRows};
+use rotabase_queries::temporary::{SharedMap, TableWriter, TemporaryRows};
 use rotabase_raft::offload;
 
 /// The definition of a temporary table or view.
@@ -24,38 +24,45 @@ pub(crate) struct TemporaryRelation {
 /// A session's temporary relations. A clone is cheap, and later changes do not affect it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TemporarySchema {
-    relations: Option<Arc<BTreeMap<String, Arc<TemporaryRelation>>>>,
+    relations: SharedMap<Arc<str>, Arc<TemporaryRelation>>,
     pub(crate) rows: TemporaryRows,
 }
 
 impl TemporarySchema {
     pub(crate) fn relations(&self) -> impl Iterator<Item = &Arc<TemporaryRelation>> {
-        self.relations.iter().flat_map(|relations| relations.values())
+        self.relations.entries().into_iter().flat_map(BTreeMap::values)
     }
 
     pub(crate) fn find(&self, name: &str) -> Option<&Entry> {
-        Some(&self.relations.as_ref()?.get(name)?.entry)
+        Some(&self.relations.entries()?.get(name)?.entry)
     }
 
     /// Returns whether the two versions differ at most in their rows.
     pub(crate) fn shares_definitions_with(&self, other: &Self) -> bool {
-        self.relations.as_ref().map(Arc::as_ptr) == other.relations.as_ref().map(Arc::as_ptr)
+        self.relations.is_same_version(&other.relations)
     }
 
     /// Adds a definition, or replaces the one of the same name.
     pub(crate) fn define(&mut self, relation: TemporaryRelation) {
-        let relations = Arc::make_mut(self.relations.get_or_insert_default());
-        relations.insert(relation.entry.name().to_owned(), Arc::new(relation));
+        let name = Arc::from(relation.entry.name());
+        self.relations.change(|relations| relations.insert(name, Arc::new(relation)));
     }
 
     /// Removes relations with their rows.
     pub(crate) fn remove(&mut self, names: &[String]) {
-        let Some(relations) = &mut self.relations else { return };
         for name in names {
-            if let Some(relation) = Arc::make_mut(relations).remove(name) {
+            if let Some(relation) =
+                self.relations.change(|relations| relations.remove(name.as_str()))
+            {
                 self.rows.remove(relation.entry.oid());
             }
         }
+    }
+
+    /// Charges this version's maps unless they are already charged, or fails with 53200.
+    pub(crate) fn charge(&self, pool: &Arc<MemoryPool>) -> Result<()> {
+        self.relations.charge(pool)?;
+        self.rows.charge(pool)
     }
 
     /// Starts to change the rows of a table.

@@ -4,9 +4,11 @@
 //! context. Batches are immutable, so cursors and savepoints share them with later versions of the table.
 
 mod rows;
+mod shared_map;
 mod table;
 mod writer;
 
 pub use rows::{TableRows, TemporaryRows};
+pub use shared_map::SharedMap;
 pub use table::TemporaryTable;
 pub use writer::TableWriter;

@@ -8,6 +8,7 @@ use rotabase_values::Datum;
 use rotabase_values::error::{Result, error};
 use rotabase_values::size::bytes_of;
 
+use super::shared_map::SharedMap;
 use crate::relation::RelationSchema;
 
 /// At least one row, and its part of the node's memory.
@@ -67,9 +68,24 @@ pub struct TableRows {
     pub(super) count: usize,
     /// The highest `ctid` that any row has had.
     pub(super) last_ctid: i64,
+    /// The node's memory for the list of batches.
+    _memory: Option<PoolShare>,
 }
 
 impl TableRows {
+    /// Creates a version, or fails with 53200 if the pool is exhausted.
+    pub(super) fn new(
+        mut batches: Vec<Arc<RowBatch>>,
+        last_ctid: i64,
+        pool: &Arc<MemoryPool>,
+    ) -> Result<Self> {
+        batches.shrink_to_fit();
+        let mut memory = PoolShare::new(pool);
+        memory.grow(size_of_val(&*batches))?;
+        let count = batches.iter().map(|batch| batch.len()).sum();
+        Ok(Self { batches, count, last_ctid, _memory: Some(memory) })
+    }
+
     /// Returns the number of rows.
     pub fn count(&self) -> usize {
         self.count
@@ -78,25 +94,28 @@ impl TableRows {
 
 /// One version of all temporary tables of a session, by OID. It is cheap to clone.
 #[derive(Clone, Debug, Default)]
-pub struct TemporaryRows(Option<Arc<BTreeMap<u32, Arc<TableRows>>>>);
+pub struct TemporaryRows(SharedMap<u32, Arc<TableRows>>);
 
 impl TemporaryRows {
     /// Returns the rows of a table, or fails with 42P01 if this version lacks the table.
     pub fn of(&self, table: &RelationSchema) -> Result<&Arc<TableRows>> {
-        let rows = self.0.as_ref().and_then(|tables| tables.get(&table.oid));
+        let rows = self.0.entries().and_then(|tables| tables.get(&table.oid));
         rows.ok_or_else(|| error!(UNDEFINED_TABLE, "relation \"{}\" does not exist", table.name))
     }
 
     /// Adds a table, or replaces its rows.
     pub fn set(&mut self, oid: u32, rows: TableRows) {
-        Arc::make_mut(self.0.get_or_insert_default()).insert(oid, Arc::new(rows));
+        self.0.change(|tables| tables.insert(oid, Arc::new(rows)));
     }
 
     /// Removes a table, if it exists.
     pub fn remove(&mut self, oid: u32) {
-        if let Some(tables) = &mut self.0 {
-            Arc::make_mut(tables).remove(&oid);
-        }
+        self.0.change(|tables| tables.remove(&oid));
+    }
+
+    /// Charges this version's list of tables, or fails with 53200.
+    pub fn charge(&self, pool: &Arc<MemoryPool>) -> Result<()> {
+        self.0.charge(pool)
     }
 
     /// Returns the number of rows that dropping this version would free.
@@ -104,7 +123,7 @@ impl TemporaryRows {
         fn is_unshared<T>(it: &&Arc<T>) -> bool {
             Arc::strong_count(it) == 1
         }
-        let tables = self.0.iter().filter(is_unshared).flat_map(|tables| tables.values());
+        let tables = self.0.unshared_entries().into_iter().flat_map(BTreeMap::values);
         let batches = tables.filter(is_unshared).flat_map(|table| &table.batches);
         batches.filter(is_unshared).map(|batch| batch.len()).sum()
     }

@@ -111,8 +111,7 @@ impl TableWriter {
         for batch in take(&mut self.appended) {
             self.push_merged(&mut batches, batch)?;
         }
-        let count = batches.iter().map(|batch| batch.len()).sum();
-        Ok(TableRows { batches, count, last_ctid: self.last_ctid })
+        TableRows::new(batches, self.last_ctid, &self.pool)
     }
 
     fn end_batch(&mut self) -> Result<()> {
