@@ -4,7 +4,9 @@
 
 use std::sync::Arc;
 
-use rotabase_executor::plan::{Expr, OutputColumn, Plan, PlanNode, SetOperationKind};
+use rotabase_executor::plan::{
+    Expr, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind,
+};
 use rotabase_values::PgType;
 use rotabase_values::error::{Result, SqlError, error, syntax};
 use rotabase_values::functions::common_type;
@@ -131,6 +133,9 @@ impl Binder<'_> {
     /// Coerces a plan's columns to `types`. Where possible it coerces the expressions in place, so that untyped
     /// literals are parsed as the target type.
     pub(crate) fn retype_plan(&mut self, mut plan: Plan, types: &[PgType]) -> Result<Plan> {
+        for (position, ty) in types.iter().enumerate() {
+            self.type_unknown_column(&mut plan, position, *ty)?;
+        }
         if plan.columns.iter().zip(types).all(|(column, ty)| column.ty == *ty) {
             return Ok(plan);
         }
@@ -159,6 +164,56 @@ impl Binder<'_> {
         });
         plan.columns = columns.collect();
         Ok(plan)
+    }
+
+    /// Coerces the literal or parameter behind an output column of type `unknown`, which can be several nodes below.
+    /// Returns whether the column has changed.
+    fn type_unknown_column(
+        &mut self,
+        plan: &mut Plan,
+        position: usize,
+        ty: PgType,
+    ) -> Result<bool> {
+        if plan.columns.get(position).is_none_or(|column| column.ty != PgType::Unknown) {
+            return Ok(false);
+        }
+        let is_typed = match &mut plan.node {
+            PlanNode::Project { input, expressions } => {
+                self.type_unknown_target(input, &mut expressions[position], ty)?
+            }
+            PlanNode::ProjectSet { input, items } => match &mut items[position] {
+                ProjectSetItem::Expr(target) => self.type_unknown_target(input, target, ty)?,
+                ProjectSetItem::Set(_) => false,
+            },
+            PlanNode::Sort { input, .. }
+            | PlanNode::Limit { input, .. }
+            | PlanNode::Distinct { input, .. }
+            | PlanNode::With { body: input, .. } => {
+                self.type_unknown_column(input, position, ty)?
+            }
+            _ => false,
+        };
+        if is_typed {
+            Arc::make_mut(&mut plan.columns)[position].ty = ty;
+        }
+        Ok(is_typed)
+    }
+
+    fn type_unknown_target(
+        &mut self,
+        input: &mut Plan,
+        target: &mut Expr,
+        ty: PgType,
+    ) -> Result<bool> {
+        if let Expr::Column(position, column_type) = target {
+            if !self.type_unknown_column(input, *position, ty)? {
+                return Ok(false);
+            }
+            *column_type = ty;
+        } else {
+            self.retype_all(std::slice::from_mut(target), &[ty])?;
+        }
+        Ok(true)
     }
 
     fn retype_all(&mut self, expressions: &mut [Expr], types: &[PgType]) -> Result<()> {
