@@ -141,6 +141,15 @@ impl SessionApi for Session {
         &mut self.statements
     }
 
+    fn hidden_tables(&mut self) -> Result<Vec<String>> {
+        if !self.context.names.has_temporary() {
+            return Ok(Vec::new());
+        }
+        // A streamed query may have changed the search path with `set_config`.
+        self.apply_requested()?;
+        Ok(self.context.names.hidden_tables(&self.context.settings.shared().search_path))
+    }
+
     async fn execute(
         &mut self,
         prepared: &Arc<Prepared<SessionStatement>>,

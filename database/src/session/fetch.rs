@@ -8,7 +8,7 @@ use rotabase_queries::sql::Fetch;
 use rotabase_queries::types::Datum;
 
 use crate::session::client::Session;
-use crate::state::session::api::{Execution, Prepared, ResultRows};
+use crate::state::session::api::{Execution, Prepared, ResultRows, SessionApi as _};
 use crate::state::session::bound::SessionStatement;
 use crate::state::session::cursor::{Backward, Cursor, CursorKind};
 use crate::state::session::portals::{Portal, PortalState, RowCursor, cannot_run};
@@ -48,7 +48,10 @@ impl Session {
     }
 
     async fn cursor_of(&mut self, name: &str, portal: Portal<SessionStatement>) -> Result<Cursor> {
-        let Portal { prepared, parameters, formats, state } = portal;
+        if matches!(portal.state, PortalState::Ready) {
+            portal.check_hidden_tables(&self.hidden_tables()?)?;
+        }
+        let Portal { prepared, parameters, formats, state, .. } = portal;
         let columns = prepared.columns.clone().ok_or_else(|| cannot_run(name))?;
         let source = match state {
             PortalState::Ready => match self.running(&prepared, parameters).await? {

@@ -127,3 +127,27 @@ async fn each_version_that_a_savepoint_keeps_draws_on_the_memory_pool() {
     );
     assert!(held_per_savepoint("SELECT 1").await < 1.0);
 }
+
+#[tokio::test]
+async fn a_portal_never_moves_between_a_temporary_table_and_the_schedule() {
+    let server = Server::start();
+    server.run("INSERT INTO airports (code) VALUES ('FRA')");
+    let mut client = server.connect().await;
+    let create = "CREATE TEMP TABLE airports AS TABLE airports";
+    for (before_bind, after_bind, expected) in [
+        (create, "DROP TABLE airports", "55000"),
+        (create, "DISCARD TEMP", "55000"),
+        (create, "SET LOCAL search_path = public, pg_temp", "55000"),
+        (create, "CREATE TEMP TABLE other ()", "00000"),
+        ("", create, "55000"),
+    ] {
+        let transaction = client.transaction().await.unwrap();
+        transaction.batch_execute(before_bind).await.unwrap();
+        let portal = transaction.bind("DELETE FROM airports", &[]).await.unwrap();
+        transaction.batch_execute(after_bind).await.unwrap();
+        assert_eq!(state(transaction.query_portal(&portal, 0).await), expected, "{after_bind}");
+        transaction.commit().await.unwrap();
+        assert_eq!(rows(&client, "SELECT code FROM public.airports", "").await, ["FRA"]);
+        client.batch_execute("DISCARD TEMP").await.unwrap();
+    }
+}

@@ -62,7 +62,9 @@ impl<S: SessionApi> Connection<S> {
         let context = ReadContext { settings: &settings, now };
         let names = BindNames { portal, statement };
         let (parameters, formats) = read_bind(body, names, &prepared, &context)?;
-        let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
+        let hidden_tables = self.session.hidden_tables()?;
+        let bound =
+            Portal { prepared, parameters, formats, state: PortalState::Ready, hidden_tables };
         if portal.is_empty() {
             self.portal = Some(bound);
         } else {
@@ -237,6 +239,9 @@ impl<S: SessionApi> Connection<S> {
         portal: &mut Portal<S::Statement>,
         limit: u64,
     ) -> Outcome<()> {
+        if !ends_failed_transaction(portal.prepared.command) {
+            portal.check_hidden_tables(&self.session.hidden_tables()?)?;
+        }
         let options = self.options(limit);
         let parameters = std::mem::take(&mut portal.parameters);
         if options.ends_transaction && name.is_empty() {

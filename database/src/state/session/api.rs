@@ -488,6 +488,11 @@ pub trait SessionApi: Send + 'static {
     /// Returns the named prepared statements.
     fn statements(&mut self) -> &mut Statements<Self::Statement>;
 
+    /// Returns the names of the built-in tables that the session's temporary relations hide from its next statement.
+    fn hidden_tables(&mut self) -> Result<Vec<String>> {
+        Ok(Vec::new())
+    }
+
     /// Executes a statement with a value for each parameter. An error fails the current transaction, whether explicit
     /// or implicit.
     fn execute(

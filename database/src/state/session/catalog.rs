@@ -6,7 +6,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, System};
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, System, TEMPORARY};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::tables::Target;
@@ -208,6 +208,16 @@ impl SessionCatalog {
     /// Returns whether the session has temporary relations.
     pub(crate) fn has_temporary(&self) -> bool {
         self.temporary.is_some()
+    }
+
+    /// Returns the sorted names of the built-in tables that temporary relations hide on this search path.
+    pub(crate) fn hidden_tables(&self, search_path: &[String]) -> Vec<String> {
+        let (catalog, _) = self.catalog_with_temporary();
+        let is_hidden = |name: &&str| {
+            matches!(catalog.find(Some(PUBLIC), name, &[]), Some(Entry::Relation(_)))
+                && catalog.find(None, name, search_path).is_some_and(Entry::is_temporary)
+        };
+        catalog.entries(TEMPORARY).map(Entry::name).filter(is_hidden).map(str::to_owned).collect()
     }
 
     /// Replaces the session's temporary relations. Returns the system catalog that statements now see.

@@ -67,6 +67,26 @@ pub struct Portal<S> {
     pub formats: Formats,
     /// The execution state.
     pub state: PortalState,
+    /// The built-in tables that temporary relations hid at Bind.
+    pub hidden_tables: Vec<String>,
+}
+
+impl<S> Portal<S> {
+    /// Fails with 55000 unless the same tables are hidden as at Bind. Execution resolves names again, so a statement
+    /// for a temporary table would otherwise change the schedule, or the reverse.
+    pub fn check_hidden_tables(&self, hidden_now: &[String]) -> Result<()> {
+        let has_changed =
+            |table: &&String| self.hidden_tables.contains(table) != hidden_now.contains(table);
+        let Some(table) = self.hidden_tables.iter().chain(hidden_now).find(has_changed) else {
+            return Ok(());
+        };
+        Err(error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "\"{table}\" refers to another relation than when the portal was bound"
+        )
+        .with_detail("A temporary relation was created or dropped, or search_path has changed.")
+        .with_hint("Bind the statement again."))
+    }
 }
 
 /// The execution state of a portal.
@@ -211,6 +231,7 @@ impl<S> Portals<S> {
                 parameters: std::mem::take(&mut portal.parameters),
                 formats: std::mem::take(&mut portal.formats),
                 state: std::mem::replace(&mut portal.state, PortalState::Spent),
+                hidden_tables: std::mem::take(&mut portal.hidden_tables),
             })),
             PortalOrCursor::Cursor(cursor) => {
                 Ok(Taken::Cursor(cursor.formats().clone(), cursor.tag()))
