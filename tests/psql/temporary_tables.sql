@@ -153,3 +153,12 @@ DISCARD TEMP;
 CREATE TEMP TABLE t ();
 DISCARD ALL;
 SELECT count(*) FROM pg_class WHERE relpersistence = 't';
+-- The fields of an interval column determine the unit of a bare number.
+CREATE TEMP TABLE delays (a interval minute DEFAULT '5', b interval hour, c interval day, d interval minute to second);
+INSERT INTO delays VALUES ('90', '2', '1', '1:30'), (DEFAULT, NULL, '2 days 3 hours', '45');
+INSERT INTO delays SELECT '91', '3' LIMIT 1;
+COPY delays FROM STDIN (FORMAT csv);
+45,4,2,2:30
+\.
+UPDATE delays SET b = '7', (c, d) = ('3', '3:30') WHERE c IS NULL;
+SELECT * FROM delays ORDER BY a;

@@ -103,7 +103,7 @@ impl Binder<'_> {
             return Err(SqlError::unsupported(message).at(self.text.at_expr(default)));
         }
         let is_untyped = value.ty() == PgType::Unknown;
-        let value = self.assign(value, ty, &node.name, Some(default))?;
+        let value = self.assign(value, &column, Some(default))?;
         let shown = match &value {
             Expr::Literal(constant, _) if constant.is_null() => return Ok(column),
             Expr::Literal(constant, _) if is_untyped => {

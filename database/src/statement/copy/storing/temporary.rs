@@ -6,13 +6,15 @@ use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Evaluator, ExecContext};
-use rotabase_queries::relation::RelationSchema;
+use rotabase_queries::relation::{Column, RelationSchema};
 use rotabase_queries::sql::{
     CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy,
 };
 use rotabase_queries::temporary::TableWriter;
 use rotabase_queries::types::binary::recode;
+use rotabase_queries::types::datetime::interval;
 use rotabase_queries::types::text::{self, ReadContext};
+use rotabase_queries::types::typmod::IntervalFields;
 use rotabase_queries::types::{Datum, PgType};
 
 use crate::state::blocking::blocking_for;
@@ -94,7 +96,7 @@ impl TemporaryInput {
             shape.check_count(record, 0)?;
             fields.clear();
             for (at, column) in columns.iter().enumerate() {
-                let value = field(record, at, table.columns[*column].ty, &copy.options, &reading);
+                let value = field(record, at, &table.columns[*column], &copy.options, &reading);
                 let named = |error| SqlError { column: Some(names[*column].to_owned()), ..error };
                 fields.push(value.map_err(named)?);
             }
@@ -155,12 +157,12 @@ impl TemporaryInput {
 fn field(
     record: &Record,
     at: usize,
-    ty: PgType,
+    column: &Column,
     options: &CopyOptions,
     read_context: &ReadContext<'_>,
 ) -> Result<Datum> {
     if options.format == CopyFormat::Binary {
-        let read = |bytes| recode::read(ty, bytes, read_context.settings.encoding);
+        let read = |bytes| recode::read(column.ty, bytes, read_context.settings.encoding);
         return record.field(at).map_or(Ok(Datum::Null), read);
     }
     let is_in = |columns: &CopyColumns| match columns {
@@ -168,10 +170,19 @@ fn field(
         CopyColumns::All => true,
         CopyColumns::Some(positions) => positions.contains(&at),
     };
+    let read = |value: &str| {
+        if column.ty == PgType::Interval {
+            // The fields of `interval minute` determine the unit of a bare number.
+            let fields = IntervalFields::of(column.typmod);
+            return interval::read(value, fields, read_context.settings.interval_style)
+                .map(Datum::Interval);
+        }
+        text::read(column.ty, value, read_context)
+    };
     match record.text(at)? {
-        None if is_in(&options.force_not_null) => text::read(ty, &options.null, read_context),
+        None if is_in(&options.force_not_null) => read(&options.null),
         None => Ok(Datum::Null),
         Some(value) if is_in(&options.force_null) && value == options.null => Ok(Datum::Null),
-        Some(value) => text::read(ty, value, read_context),
+        Some(value) => read(value),
     }
 }

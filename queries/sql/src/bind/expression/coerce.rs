@@ -1,6 +1,7 @@
 //! Type coercion: parses untyped literals, infers the types of parameters, and inserts casts for other expressions.
 
 use rotabase_executor::plan::{Call, Expr, size};
+use rotabase_executor::relation::Column;
 use rotabase_values::datetime::interval;
 use rotabase_values::error::{Result, SqlError, SqlState, error};
 use rotabase_values::functions::define::f;
@@ -85,11 +86,11 @@ impl Binder<'_> {
     pub(crate) fn assign(
         &mut self,
         expr: Expr,
-        to: PgType,
-        column: &str,
+        column: &Column,
         origin: Option<&ast::Expr>,
     ) -> Result<Expr> {
-        let from = expr.ty();
+        let expr = self.with_interval_fields(expr, (column.ty, column.typmod), origin)?;
+        let (from, to, column) = (expr.ty(), column.ty, &*column.name);
         let converted = self
             .try_coerce(expr, to, CoercionContext::Assignment, origin)
             .map_err(|error| with_name_hint(error, "", column))?;
@@ -223,6 +224,23 @@ impl Binder<'_> {
             return Ok(coercion.steps.into_iter().fold(text, apply_step));
         }
         Ok(Expr::Literal(value, to))
+    }
+
+    /// Parses an untyped literal for a column such as `interval minute`. Returns any other expression unchanged.
+    pub(crate) fn with_interval_fields(
+        &self,
+        expr: Expr,
+        (to, typmod): (PgType, i32),
+        origin: Option<&ast::Expr>,
+    ) -> Result<Expr> {
+        let (Expr::Literal(Datum::Text(text), PgType::Unknown), PgType::Interval, 0..) =
+            (&expr, to, typmod)
+        else {
+            return Ok(expr);
+        };
+        let value = interval::read(text, IntervalFields::of(typmod), self.settings.interval_style)
+            .map_err(|error| error.at(origin.and_then(|it| self.text.at_expr(it))))?;
+        Ok(Expr::Literal(Datum::Interval(value), to))
     }
 
     /// Parses an interval literal. The fields in `typmod` determine the unit of a bare number.

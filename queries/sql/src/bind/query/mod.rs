@@ -58,8 +58,8 @@ pub(crate) enum Untyped<'q> {
     Kept,
     /// Coerces them to `text`.
     Text,
-    /// Coerces them to the types of an INSERT's target columns, unless the query compares their values.
-    Assigned(&'q [PgType]),
+    /// Coerces them to the types and modifiers of an INSERT's target columns, unless the query compares their values.
+    Assigned(&'q [(PgType, i32)]),
 }
 
 impl Tail<'_> {

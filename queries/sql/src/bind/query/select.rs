@@ -131,14 +131,16 @@ impl Binder<'_> {
     /// Coerces the targets of type `unknown` as `untyped` specifies.
     fn type_targets(&mut self, targets: &mut [Target], untyped: Untyped<'_>) -> Result<()> {
         for (place, target) in targets.iter_mut().enumerate() {
-            let ty = match untyped {
+            let (ty, typmod) = match untyped {
                 _ if target.expr.ty() != PgType::Unknown => continue,
                 Untyped::Kept => return Ok(()),
-                Untyped::Text => PgType::Text,
-                Untyped::Assigned(types) => types.get(place).copied().unwrap_or(PgType::Text),
+                Untyped::Text => (PgType::Text, -1),
+                Untyped::Assigned(types) => types.get(place).copied().unwrap_or((PgType::Text, -1)),
             };
             let undecided = std::mem::replace(&mut target.expr, Expr::Row(Vec::new()));
-            let decided = self.coerce(undecided, ty, None);
+            let decided = self
+                .with_interval_fields(undecided, (ty, typmod), None)
+                .and_then(|expr| self.coerce(expr, ty, None));
             target.expr = decided.map_err(|error| error.at(target.position))?;
         }
         Ok(())

@@ -118,7 +118,7 @@ impl Binder<'_> {
         }
         let column = &schema.columns[*place];
         let bound = self.bind_expr(value)?;
-        Ok(Value::Expr(self.assign(bound, column.ty, &column.name, Some(value))?))
+        Ok(Value::Expr(self.assign(bound, column, Some(value))?))
     }
 
     /// Binds a multi-column assignment: `(a, b) = (x, y)`, `= ROW(x, y)` or `= (SELECT ..)`.
@@ -179,7 +179,7 @@ impl Binder<'_> {
             let subquery = Subquery { plan, kind: SubqueryKind::Scalar, correlated, ty };
             let column = &schema.columns[*place];
             let bound = Expr::Subquery(Box::new(subquery));
-            values.push(Value::Expr(self.assign(bound, column.ty, &column.name, Some(value))?));
+            values.push(Value::Expr(self.assign(bound, column, Some(value))?));
         }
         Ok(values)
     }

@@ -121,7 +121,8 @@ impl Binder<'_> {
             let rows: Vec<&[Ast]> = values.rows.iter().map(|row| row.content.as_slice()).collect();
             return self.bind_rows(&rows, schema, places, listed);
         }
-        let types: Vec<PgType> = places.iter().map(|place| schema.columns[*place].ty).collect();
+        let columns = places.iter().map(|place| &schema.columns[*place]);
+        let types: Vec<_> = columns.map(|column| (column.ty, column.typmod)).collect();
         let plan = self.bind_query_typing(query, Untyped::Assigned(&types))?;
         let count = plan.columns.len();
         if count > places.len() {
@@ -178,7 +179,7 @@ impl Binder<'_> {
                     } else {
                         let column = &schema.columns[place];
                         let value = binder.bind_expr(ast)?;
-                        binder.assign(value, column.ty, &column.name, Some(ast))?
+                        binder.assign(value, column, Some(ast))?
                     });
                 }
                 bound.push(values);
@@ -207,7 +208,7 @@ impl Binder<'_> {
         let assign = |binder: &mut Self, expr: Expr, n: usize| {
             let column = &schema.columns[places[n]];
             let at = given.position(n);
-            binder.assign(expr, column.ty, &column.name, None).map_err(|error| error.at(at))
+            binder.assign(expr, column, None).map_err(|error| error.at(at))
         };
         let output: Vec<OutputColumn> = places
             .iter()

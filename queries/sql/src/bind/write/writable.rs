@@ -117,7 +117,7 @@ impl Binder<'_> {
         let level = Level::new(Namespace::default(), Clause::Default);
         let bound = self.with_level(level, |binder| {
             let bound = binder.bind_expr(ast)?;
-            binder.assign(bound, column.ty, &column.name, None)
+            binder.assign(bound, column, None)
         });
         self.text = text;
         Ok(bound?.0)
