@@ -151,3 +151,10 @@ async fn a_portal_never_moves_between_a_temporary_table_and_the_schedule() {
         client.batch_execute("DISCARD TEMP").await.unwrap();
     }
 }
+
+#[test]
+fn copy_names_the_column_whose_value_is_too_long() {
+    let script = "CREATE TEMP TABLE t (a int, code varchar(3)); COPY t FROM STDIN;\n1\tABCD\n\\.\n";
+    let error = Server::start().psql(script).err;
+    assert!(error.contains("COPY t, line 1, column code"), "{error}");
+}

@@ -67,7 +67,7 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         }
         "lock" => {
             return cursor.unsupported("LOCK TABLE is not supported").with_hint(
-                "Add a condition on the column \"version\" to the UPDATE or DELETE instead.",
+                "Add a condition on the column \"version\" to the UPDATE or DELETE instead. A temporary table needs no lock.",
             );
         }
         "create" | "alter" | "drop" => {

@@ -5,7 +5,7 @@ use std::io::Read as _;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::{Evaluator, ExecContext};
+use rotabase_queries::exec::{Evaluator, ExecContext, evaluate};
 use rotabase_queries::relation::{Column, RelationSchema};
 use rotabase_queries::sql::{
     CopyColumns, CopyFormat, CopyHeader, CopyOptions, CopyTarget, TemporaryCopy,
@@ -74,7 +74,7 @@ impl TemporaryInput {
         exec: &ExecContext,
         writer: &mut TableWriter,
     ) -> Result<u64> {
-        let TemporaryCopy { copy, row } = &*self.bound;
+        let TemporaryCopy { copy, row: expressions } = &*self.bound;
         let names: Vec<&str> = table.columns.iter().map(|column| &*column.name).collect();
         let shape = InputShape::of(
             (&table.name, &names),
@@ -82,7 +82,7 @@ impl TemporaryInput {
             copy,
             InputHead::default(),
         )?;
-        let complete = Evaluator::new(row, exec)?;
+        let complete = Evaluator::new(expressions, exec)?;
         let filter = copy.filter.as_ref().map(|it| std::slice::from_ref(&it.predicate));
         let filter = filter.map(|it| Evaluator::new(it, exec)).transpose()?;
         let reading =
@@ -101,7 +101,12 @@ impl TemporaryInput {
                 fields.push(value.map_err(named)?);
             }
             row.clear();
-            complete.evaluate(&fields, &mut row)?;
+            complete.evaluate(&fields, &mut row).map_err(|error| {
+                let fails =
+                    |column: &&usize| evaluate(&expressions[**column], &fields, exec).is_err();
+                let column = columns.iter().find(fails).map(|column| names[*column].to_owned());
+                SqlError { column, ..error }
+            })?;
             if let Some(filter) = &filter {
                 // The row has no `ctid` yet.
                 row.push(Datum::Null);
