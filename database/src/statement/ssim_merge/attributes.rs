@@ -26,7 +26,7 @@ const FOREIGN_IDS_MAX: usize = 1 << 20;
 /// The filed values that a run of legs shares.
 pub(crate) struct FiledRun {
     pub(crate) aircraft_type: Option<AircraftType>,
-    attributes: SsimAttributes,
+    pub(crate) attributes: SsimAttributes,
     details: OnceLock<SsimDetails>,
 }
 

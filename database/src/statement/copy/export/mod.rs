@@ -3,3 +3,4 @@
 mod messages;
 pub(super) mod output;
 mod ssim;
+mod stale_seats;

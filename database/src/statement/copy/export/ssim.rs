@@ -17,6 +17,7 @@ use rotabase_queries::types::Datum;
 use rotabase_ssim::{SsimLeftOut, SsimWriter};
 use tokio::sync::mpsc;
 
+use super::stale_seats::StaleSeats;
 use crate::state::blocking::blocking;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
@@ -144,10 +145,17 @@ fn write(
 ) -> Result<Written> {
     let (mut out, mut count) = (Vec::new(), 0);
     let mut filed = FiledAttributes::new(&exec.snapshot);
+    let mut stale_seats = StaleSeats::default();
     each_batch(legs, selection, exec, &mut |rows| {
         for row in rows {
             let (leg, _) = legs::read_leg(row)?;
-            writer.leg_with(&leg, filed.of(&leg)?, &mut out);
+            let run = filed.run_of(&leg)?;
+            if run.is_some_and(|run| {
+                run.aircraft_type != leg.aircraft_type && run.details().seats.is_some()
+            }) {
+                stale_seats.add(&leg);
+            }
+            writer.leg_with(&leg, run.map(|run| &run.attributes), &mut out);
             count += 1;
         }
         entry.rows(count);
@@ -155,7 +163,8 @@ fn write(
     })?;
     let left_out = writer.finish_with(&mut out);
     pieces.send(out)?;
-    Ok((count - left_out.count, warning(&left_out).into_iter().chain(filed.warning()).collect()))
+    let warnings = [warning(&left_out), filed.warning(), stale_seats.warning()];
+    Ok((count - left_out.count, warnings.into_iter().flatten().collect()))
 }
 
 /// Returns a warning about the legs that could not be written as SSIM, if there are any.
