@@ -37,7 +37,7 @@ impl Binder<'_> {
     pub(crate) fn bind_copy(&mut self, node: &CopyNode) -> Result<Bound> {
         self.parameters = Parameters::forbidden();
         let mut options = node.options.clone();
-        let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name, node.from).is_some_and(|it| it != PseudoTable::LegRotations));
+        let is_schedule = matches!(&node.subject, CopySubject::Table { name, .. } if self.pseudo_table(name).is_some_and(|it| it != PseudoTable::LegRotations));
         if !is_schedule && !node.from && node.predicate.is_some() {
             bail!(SYNTAX_ERROR, "WHERE clause not allowed with COPY TO");
         }
@@ -51,7 +51,7 @@ impl Binder<'_> {
         }
         match &node.subject {
             CopySubject::Table { name, columns } => {
-                if let Some(special) = self.pseudo_table(name, node.from) {
+                if let Some(special) = self.pseudo_table(name) {
                     return self.bind_pseudo_table_copy(special, node, name, columns, options);
                 }
                 if node.from {
@@ -92,8 +92,8 @@ impl Binder<'_> {
         }
     }
 
-    /// Returns the pseudo-table that an unqualified `name` denotes, unless a relation on the search path has that name.
-    fn pseudo_table(&self, name: &ast::ObjectName, from: bool) -> Option<PseudoTable> {
+    /// Returns the pseudo-table that an unqualified `name` denotes, unless a temporary relation has that name.
+    fn pseudo_table(&self, name: &ast::ObjectName) -> Option<PseudoTable> {
         let [ast::ObjectNamePart::Identifier(ident)] = name.0.as_slice() else { return None };
         let special = match ident.value.as_str() {
             "schedule" => PseudoTable::Schedule,
@@ -102,12 +102,9 @@ impl Binder<'_> {
             "leg_rotations" => PseudoTable::LegRotations,
             _ => return None,
         };
-        // COPY can neither read nor write a view, so a user's view named `schedule` need not hide the statement.
+        // COPY can neither read nor write a view, so a stored view must not hide the statement.
         let relation = self.catalog.find(None, &ident.value, &self.settings.search_path);
-        if relation.is_some_and(Entry::is_temporary) {
-            return None;
-        }
-        (relation.is_none() || special == PseudoTable::Schedule && from).then_some(special)
+        (!relation.is_some_and(Entry::is_temporary)).then_some(special)
     }
 
     fn bind_pseudo_table_copy(

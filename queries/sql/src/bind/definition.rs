@@ -64,7 +64,7 @@ impl Binder<'_> {
     }
 
     /// Binds `DROP VIEW`. A missing view is a notice with `IF EXISTS` and otherwise an error. A built-in view is an
-    /// error. The result drops the remaining views.
+    /// error, unless `IF EXISTS` can mean a user's view of that name. The result drops the remaining views.
     pub(super) fn bind_drop_view(
         &self,
         views: &[(Option<String>, String)],
@@ -83,6 +83,12 @@ impl Binder<'_> {
         for (schema, name) in views {
             match self.missing(&VIEW, (schema.as_deref(), name))? {
                 Some(reason) => skipped(reason, if_exists, &mut notices)?,
+                None if if_exists && self.can_be_shadowed((schema.as_deref(), name)) => {
+                    notices.push(error!(
+                        SUCCESSFUL_COMPLETION,
+                        "view \"{name}\" is built in, skipping"
+                    ));
+                }
                 None if self.is_built_in((schema.as_deref(), name)) => {
                     bail!(
                         DEPENDENT_OBJECTS_STILL_EXIST,
@@ -234,6 +240,12 @@ impl Binder<'_> {
                 parts.join(".")
             ))),
         }
+    }
+
+    /// Whether the name denotes a built-in relation, but a script for an earlier release can use it for its own view.
+    fn can_be_shadowed(&self, (schema, name): Name<'_>) -> bool {
+        let entry = self.catalog.find(schema, name, &self.settings.search_path);
+        matches!(entry, Some(Entry::Relation(it)) if it.can_be_shadowed())
     }
 
     fn is_built_in(&self, (schema, name): Name<'_>) -> bool {

@@ -122,20 +122,29 @@ impl<'a> ViewEditor<'a> {
 
     /// Renames a view. As in PostgreSQL, it keeps its OID, its grants and the views that depend on it.
     pub(super) fn rename(&mut self, old: &str, new: &str) -> Result<()> {
-        self.owned(old)?;
+        let owner = self.owned(old)?.owner.clone();
         self.check_may_create(self.user)?;
-        // Shadowing a built-in view would redirect the views that read it.
-        if self.objects.views.contains_key(new) || self.is_built_in(new) {
+        let is_planning_view =
+            matches!(self.built_in.find(Some(PUBLIC), new, &[]), Some(Entry::View(_)));
+        if self.objects.views.contains_key(new) || is_planning_view {
             return Err(duplicate(new));
         }
+        self.check_shadowing(new, false)?;
+        self.check_may_own(new, &owner)?;
         let waiting = self.dependents(new);
         self.check_may_redirect(new, &waiting)?;
+        if let Some(hidden) = waiting.shape(self.objects) {
+            waiting.pin(self.objects, &hidden)?;
+            self.warn(waiting.shadowing_warning());
+        }
         for view in self.objects.views.values_mut() {
             view.query = sql::rename_view_in(self.built_in, &view.query, old, new)?;
         }
         let view = self.objects.views.remove(old).ok_or_else(|| no_view(old))?;
         self.objects.views.insert(new.to_owned(), StoredView { name: new.to_owned(), ..view });
         self.objects.rename_grants(old, new);
+        let cycle = self.dependents(new).cycle_warning(self.objects);
+        self.warn(cycle);
         self.adapt(&waiting, None)
     }
 
