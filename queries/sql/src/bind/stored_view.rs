@@ -21,16 +21,15 @@ pub struct ResolvedQuery {
     pub text: String,
     /// The user-defined views that the query reads directly.
     pub inputs: Vec<Arc<View>>,
-    /// The warning about a literal such as `'today'`, which has become a constant.
+    /// The warning about a literal such as `'today'`, which follows the clock.
     pub warning: Option<SqlError>,
 }
 
-/// Rewrites the literals and relation names of `query` whose meaning depends on `settings` or on the time `now`.
+/// Rewrites the literals and relation names of `query` whose meaning depends on `settings`.
 pub fn resolve_view_query(
     catalog: &Catalog,
     settings: &Settings,
     query: &str,
-    now: i64,
 ) -> Result<ResolvedQuery> {
     let text = ViewText::parse(query)?;
     let bind = |literals: &mut ViewLiterals| {
@@ -39,7 +38,7 @@ pub fn resolve_view_query(
         binder.view_literals = Some(literals);
         binder.bind_query(&text.query, true).map(drop)
     };
-    let mut literals = ViewLiterals::new(settings, now);
+    let mut literals = ViewLiterals::new(settings);
     bind(&mut literals)?;
     if literals.begin_second_pass() {
         bind(&mut literals)?;
@@ -60,9 +59,10 @@ pub fn resolve_view_query(
             inputs.push(Arc::clone(view));
         }
     }
-    let warning = literals.relative.map(|(literal, value)| {
-        error!(WARNING, "the view stores '{literal}' as the constant '{value}'")
-            .with_hint("Use current_date or now() for a value that follows the clock.")
+    let warning = literals.relative.map(|literal| {
+        error!(WARNING, "the view evaluates '{literal}' at each read")
+            .with_detail("PostgreSQL would store the value that the literal has now.")
+            .with_hint("Use current_date or now() to follow the clock in both systems.")
     });
     Ok(ResolvedQuery { text: text.edited(edits), inputs, warning })
 }

@@ -21,22 +21,20 @@ const SEPARATOR: char = '\0';
 pub(crate) struct ViewLiterals {
     /// The settings that format a value unambiguously: ISO dates, with the offset of the session's time zone.
     output: Settings,
-    now: i64,
     /// The strings that need a replacement in at least one occurrence.
     found: BTreeSet<String>,
     /// The numbered occurrences, or `None` during the first pass.
     occurrences: Option<Vec<Span>>,
     /// The unambiguous spelling of each literal.
     pub(super) replacements: BTreeMap<Span, String>,
-    /// The first literal that depends on the current time, and its value.
-    pub(super) relative: Option<(String, String)>,
+    /// The first literal that depends on the current time. Such a literal is not rewritten.
+    pub(super) relative: Option<String>,
 }
 
 impl ViewLiterals {
-    pub(super) fn new(settings: &Settings, now: i64) -> Self {
+    pub(super) fn new(settings: &Settings) -> Self {
         Self {
             output: Settings { time_zone: settings.time_zone.clone(), ..Settings::default() },
-            now,
             found: BTreeSet::new(),
             occurrences: None,
             replacements: BTreeMap::new(),
@@ -73,14 +71,15 @@ impl ViewLiterals {
             Some((string, *self.occurrences.as_ref()?.get(number.parse::<usize>().ok()?)?))
         });
         let string = occurrence.map_or(numbered, |(string, _)| string);
+        if is_relative(string, ty) {
+            self.relative.get_or_insert_with(|| string.to_owned());
+            return Ok(string);
+        }
         if !depends_on_session(string, ty) {
             return Ok(string);
         }
-        let value = read(string, &ReadContext { settings, now: self.now })?;
+        let value = read(string, &ReadContext { settings, now: 0 })?;
         let spelling = text::to_string(&value, ty, &self.output);
-        if is_relative(string, ty) && self.relative.is_none() {
-            self.relative = Some((string.to_owned(), spelling.clone()));
-        }
         if let Some((_, span)) = occurrence {
             // The operand of BETWEEN can get two types. The longer spelling includes the fields of the shorter.
             let known = self.replacements.entry(span).or_default();
@@ -95,10 +94,9 @@ impl ViewLiterals {
 }
 
 fn depends_on_session(string: &str, ty: PgType) -> bool {
-    use PgType::{Date, Interval, Time, TimeTz, Timestamp, TimestampTz};
+    use PgType::{Date, Interval, TimeTz, Timestamp, TimestampTz};
     match ty.element().unwrap_or(ty) {
         Date | Timestamp | TimestampTz | TimeTz => true,
-        Time => is_relative(string, ty),
         // `IntervalStyle` determines whether a leading minus applies to all fields.
         Interval => string.contains('-'),
         _ => false,

@@ -27,9 +27,9 @@ pub(crate) async fn create_view(
 ) -> Result<Execution> {
     offload::rest().await;
     let (catalog, _) = context.names.catalog();
-    let (settings, now) = (context.settings.shared(), context.transaction_time());
+    let settings = context.settings.shared();
     let sql::ResolvedQuery { text, inputs, warning, .. } =
-        sql::resolve_view_query(&catalog, &settings, &create.view.query, now)?;
+        sql::resolve_view_query(&catalog, &settings, &create.view.query)?;
     let view = StoredView { query: text, ..StoredView::of(&create.view, context.names.user()) };
     let replace = create.replace;
     edit(context, statement, move |editor| editor.create(&view, &inputs, replace)).await?;
