@@ -66,4 +66,6 @@ pub use temporary::{
     CreateTable, CreateTemporaryView, OnCommit, TemporaryCopy, TemporaryStatement,
 };
 pub use utility::*;
-pub use view_references::{pin_columns, reads_view, rename_view_in, unpin_lost_columns};
+pub use view_references::{
+    pin_columns, pin_trailing_columns, reads_view, rename_view_in, unpin_lost_columns,
+};

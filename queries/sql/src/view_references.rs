@@ -60,25 +60,55 @@ pub fn unpin_lost_columns(
     if uses_column_positions(&text) {
         return None;
     }
+    repin(catalog, &text, name, |pinned| {
+        Some(pinned.iter().filter(|it| columns.contains(it)).cloned().collect())
+    })
+}
+
+/// Returns a query that reads all current `columns` of the view `name`, if that view has only gained or lost trailing
+/// ones. Returns `None` if a name or a join in the query could change its meaning.
+pub fn pin_trailing_columns(
+    catalog: &Catalog,
+    query: &str,
+    name: &str,
+    columns: &[String],
+) -> Option<String> {
+    let text = ViewText::parse(query).ok()?;
+    if text.tokens.iter().any(|it| is_keyword(it, "natural"))
+        || text.query.visit(&mut ColumnAliases).is_break()
+    {
+        return None;
+    }
+    repin(catalog, &text, name, |pinned| {
+        (columns.starts_with(pinned) || pinned.starts_with(columns)).then(|| columns.to_vec())
+    })
+}
+
+/// Replaces the columns of each pinned reference to the view `name` with those that `choose` returns for them.
+fn repin(
+    catalog: &Catalog,
+    text: &ViewText,
+    name: &str,
+    choose: impl Fn(&[String]) -> Option<Vec<String>>,
+) -> Option<String> {
     let mut edits = Vec::new();
-    for reference in references(catalog, &text, name).into_iter().filter(is_pinned) {
+    for reference in references(catalog, text, name).into_iter().filter(is_pinned) {
         let (from, before) = text.tokens_before(reference.range.start).split_last()?;
         let select = before.iter().rposition(|it| is_keyword(it, "select"))?;
         let items = before[select + 1..].split(|it| it.token == Token::Comma);
-        let (kept, lost): (Vec<String>, Vec<String>) = items
-            .filter_map(|item| word(item.last()?).cloned())
-            .partition(|it| columns.contains(it));
-        // Without its column, an unqualified name could resolve to a column of an outer query.
-        let names_lost_column = |pair: &[TokenWithSpan]| {
+        let pinned: Vec<String> = items.filter_map(|item| word(item.last()?).cloned()).collect();
+        let chosen = choose(&pinned)?;
+        // An unqualified name could switch between this view's column and one of an outer query.
+        let names_changed_column = |pair: &[TokenWithSpan]| {
             pair[0].token != Token::Period
                 && !is_keyword(&pair[0], "as")
-                && word(&pair[1]).is_some_and(|it| lost.contains(it))
+                && word(&pair[1]).is_some_and(|it| pinned.contains(it) != chosen.contains(it))
         };
-        if text.tokens.windows(2).any(names_lost_column) {
+        if text.tokens.windows(2).any(names_changed_column) {
             return None;
         }
         let list = text.range(Span::new(before[select].span.end, from.span.start));
-        edits.push((list, format!(" {} ", select_list(&kept))));
+        edits.push((list, format!(" {} ", select_list(&chosen))));
     }
     Some(text.edited(edits))
 }

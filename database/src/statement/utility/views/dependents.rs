@@ -8,7 +8,7 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::sql;
 use rotabase_queries::types::PgType;
 
-use crate::state::roles::Objects;
+use crate::state::roles::{Objects, StoredView};
 
 /// The maximum number of views that one message lists, as in PostgreSQL.
 const LISTED_VIEWS_MAX: usize = 100;
@@ -90,6 +90,7 @@ impl<'a> Dependents<'a> {
         if let Some(before) = before.filter(|it| it.names != after.names) {
             self.pin(objects, before)?;
         }
+        let mut warnings = self.follow_trailing_columns(objects, &after)?;
         let (catalog, input) = (self.catalog(objects), &self.input);
         let check = |view: View| sql::view_columns(&catalog, self.settings, &Arc::new(view));
         let mut failures = Vec::new();
@@ -108,7 +109,75 @@ impl<'a> Dependents<'a> {
                 .with_detail(listed(&failures))
                 .with_hint("Replace or drop those views.")
         });
-        Ok(failed.into_iter().chain(before.and_then(|it| self.type_warning(it, &after))).collect())
+        warnings.extend(failed);
+        warnings.extend(before.and_then(|it| self.type_warning(it, &after)));
+        Ok(warnings)
+    }
+
+    /// Passes added or removed trailing columns of the input on to the dependents that select them with `*`, and to
+    /// their dependents. Returns the warnings.
+    fn follow_trailing_columns(
+        &self,
+        objects: &mut Objects,
+        input: &Shape,
+    ) -> Result<Vec<SqlError>> {
+        let (mut catalog, mut warnings) = (self.catalog(objects), Vec::new());
+        for name in &self.names {
+            let Some(view) = objects.views.get_mut(name) else { continue };
+            let Some(names) = self.follow(&catalog, view, input) else { continue };
+            if names != view.columns {
+                warnings.push(
+                    error!(
+                        WARNING,
+                        "the columns of view {name} change with those of view {}", self.input
+                    )
+                    .with_detail(format!(
+                        "It now has the columns {}. In PostgreSQL, a view keeps its columns.",
+                        view.columns.join(", ")
+                    ))
+                    .with_hint("To keep a view's columns, list them in place of *."),
+                );
+                let indirect = Self::of(self.built_in, self.settings, objects, name);
+                warnings
+                    .extend(indirect.adapt(objects, Some(&Shape { names, types: Vec::new() }))?);
+            }
+            catalog = self.catalog(objects);
+        }
+        Ok(warnings)
+    }
+
+    /// Makes `view` read all columns of the input, and returns its former column names. Returns `None` and leaves the
+    /// view unchanged if one of its own columns would move.
+    fn follow(
+        &self,
+        catalog: &Catalog,
+        view: &mut StoredView,
+        input: &Shape,
+    ) -> Option<Vec<String>> {
+        let query =
+            sql::pin_trailing_columns(self.built_in, &view.query, &self.input, &input.names)
+                .filter(|it| *it != view.query)?;
+        let output_names = |query: &str| -> Option<Vec<String>> {
+            let bare = View { query: query.to_owned(), columns: Vec::new(), ..view.to_view() };
+            let columns = sql::view_columns(catalog, self.settings, &Arc::new(bare)).ok()?;
+            Some(columns.iter().map(|it| it.name.clone()).collect())
+        };
+        let mut after = output_names(&query)?;
+        let mut before = output_names(&view.query).unwrap_or_else(|| view.columns.clone());
+        if !after.starts_with(&before) && !before.starts_with(&after) {
+            return None;
+        }
+        for names in [&mut before, &mut after] {
+            for (name, declared) in names.iter_mut().zip(&view.columns) {
+                name.clone_from(declared);
+            }
+        }
+        if after.iter().skip(before.len()).any(|it| before.contains(it)) {
+            return None;
+        }
+        view.column_comments.retain(|column, _| after.contains(column));
+        (view.query, view.columns) = (query, after);
+        Some(before)
     }
 
     fn type_warning(&self, before: &Shape, after: &Shape) -> Option<SqlError> {

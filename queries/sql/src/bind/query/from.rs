@@ -377,7 +377,7 @@ impl Binder<'_> {
             built_in: view.built_in,
             privileges: self.view.privileges.enter_view(view),
         };
-        let mut plan = inner.bind_query(query, true)?;
+        let mut plan = inner.bind_query(query, true).map_err(|error| in_view(error, view))?;
         self.with.resume_numbering(&inner.with);
         self.last_columns = std::mem::take(&mut inner.last_columns);
         if !view.columns.is_empty() {
@@ -581,4 +581,15 @@ fn form_name(factor: &TableFactor) -> &'static str {
         TableFactor::MatchRecognize { .. } => "MATCH_RECOGNIZE",
         _ => "this item",
     }
+}
+
+/// Names the innermost view whose query refers to a missing column or relation.
+fn in_view(error: SqlError, view: &View) -> SqlError {
+    let is_missing = matches!(error.state, SqlState::UNDEFINED_COLUMN | SqlState::UNDEFINED_TABLE);
+    if !is_missing || error.detail.is_some() {
+        return error;
+    }
+    error
+        .with_detail(format!("The query of view {} refers to it.", view.name))
+        .with_hint("Replace that view, or restore its input.")
 }
