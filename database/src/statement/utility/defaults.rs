@@ -1,11 +1,12 @@
 //! Stored session defaults: `ALTER ROLE` and `ALTER DATABASE` with `SET` and `RESET`.
 
 use rotabase_queries::error::{Result, bail, error};
-use rotabase_queries::exec::{SETTINGS_BYTES_MAX, settings_too_long};
+use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings, settings_too_long};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
+use rotabase_queries::types::{PgType, text};
 
 use super::roles::{require_role_admin, role_name};
-use crate::state::node::is_database_name;
+use crate::state::node::{DATABASE_NAME, is_database_name};
 use crate::state::roles::{Objects, PUBLIC_ROLE, Role};
 use crate::state::session::running;
 use crate::state::session::settings::support::initial_value_warning;
@@ -45,6 +46,10 @@ pub(super) async fn alter_defaults(
         }
     };
     let change = checked(context, change)?;
+    if let Some(alias) = database.filter(|it| *it != DATABASE_NAME) {
+        let warning = error!(WARNING, "the change applies to database \"{DATABASE_NAME}\"");
+        context.notices.warn_once(warning.with_detail(format!("\"{alias}\" is an alias of it.")));
+    }
     let is_superuser = context.names.is_superuser();
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
@@ -109,5 +114,22 @@ fn checked(context: &mut StatementContext, change: &DefaultsChange) -> Result<Ch
     if let Some(warning) = initial_value_warning(name, &value, &context.settings.shared()) {
         context.notices.warn_once(warning);
     }
+    if name == "rotabase.as_of"
+        && let Some(absolute) = with_offset(&value, &context.settings.shared())
+    {
+        return Ok(CheckedChange::Set(name.clone(), absolute));
+    }
     Ok(CheckedChange::Set(name.clone(), value))
+}
+
+/// Spells a timestamp so that every session reads the same point in time. Returns `None` for an empty value, and for
+/// one such as `yesterday`, which depends on the time of the login.
+fn with_offset(value: &str, settings: &Settings) -> Option<String> {
+    const WEEK_MICROSECONDS: i64 = 7 * 86_400 * 1_000_000;
+    let output = Settings { time_zone: settings.time_zone.clone(), ..Settings::default() };
+    let [first, later] = [0, WEEK_MICROSECONDS].map(|now| {
+        let read = text::read(PgType::TimestampTz, value, &text::ReadContext { settings, now });
+        read.ok().map(|it| text::to_string(&it, PgType::TimestampTz, &output))
+    });
+    if first == later { first } else { None }
 }

@@ -12,7 +12,7 @@ use crate::state::node::{DATABASE_NAME, is_database_name};
 use crate::state::roles::Privilege::{
     Connect, Create, Delete, Insert, Select, Temporary, Truncate, Update, Usage,
 };
-use crate::state::roles::{AclObject, PUBLIC_ROLE, Privilege};
+use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege};
 use crate::statement::utility::roles::role_name;
 use crate::transaction::StatementContext;
 
@@ -27,7 +27,8 @@ pub(super) fn resolve(
         context.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
     }
     let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
-    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if context.database.shared().relation(name).is_ok());
+    let built_in = context.database.shared().catalog_of(&Objects::empty());
+    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if built_in.find(Some(PUBLIC), name, &[]).is_some());
     let change = GrantChange {
         action: resolver.action(&grantees),
         user: context.names.user().to_owned(),
@@ -171,8 +172,18 @@ impl Resolver<'_> {
         } else if !self.grant.grant && name == KNOWN_AIRPORTS && matches!(entry, Entry::Relation(_))
         {
             self.warn(&part, "Every role can read this relation.");
+        } else if self.grants_writes() && is_read_only(entry) {
+            let warning = error!(WARNING, "relation \"{name}\" is read-only");
+            self.warnings
+                .push(warning.with_detail("The privileges are stored, but allow no writes."));
         }
         Ok(target)
+    }
+
+    /// Returns whether the statement grants a privilege to write by its name, and not as part of ALL.
+    fn grants_writes(&self) -> bool {
+        let mut named = self.grant.privileges.iter().flatten().copied().map(Privilege::from_sql);
+        self.grant.grant && named.any(|it| matches!(it, Some(Insert | Update | Delete | Truncate)))
     }
 
     /// Returns whether `name` is the only schema that has grants, and warns otherwise.
@@ -195,7 +206,11 @@ impl Resolver<'_> {
             let error = error!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
             self.skip(error.with_hint(fact));
         } else if name != DATABASE_NAME {
-            self.warn(&format!("on the alias \"{name}\""), &fact);
+            let verb = self.verb();
+            let warning = sql::no_effect(&format!("{verb} on the alias \"{name}\""), &fact);
+            self.warnings.push(warning.with_hint(format!(
+                "Use {verb} ... ON DATABASE {DATABASE_NAME}, which also applies to its aliases."
+            )));
         }
         name == DATABASE_NAME
     }
@@ -207,4 +222,12 @@ fn restricted(entry: &Entry) -> Option<AclObject> {
     let shows_schedule = matches!(entry, Entry::Relation(it) if it.schema().read_as.is_some());
     (shows_schedule || entry.schema() == PUBLIC)
         .then(|| AclObject::Relation(entry.name().to_owned()))
+}
+
+/// Returns whether no privilege allows a write to a relation. Those on `scenarios` allow its procedures.
+fn is_read_only(entry: &Entry) -> bool {
+    match entry {
+        Entry::View(_) => true,
+        Entry::Relation(it) => sql::dump::is_read_only(it.schema()) && entry.name() != "scenarios",
+    }
 }
