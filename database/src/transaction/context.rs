@@ -21,7 +21,7 @@ use super::current::Transaction;
 use super::open::ReportedConflicts;
 use super::temporary::TemporaryVersions;
 use crate::state::node::Database;
-use crate::state::roles::Objects;
+use crate::state::roles::{Objects, Subjects};
 use crate::state::session::catalog::SessionCatalog;
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::Notices;
@@ -197,10 +197,11 @@ impl StatementContext {
     pub(crate) async fn define(
         &mut self,
         statement: &running::StatementGuard,
+        subjects: Subjects,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
     ) -> Result<()> {
         if self.settings.in_transaction() {
-            let system = self.names.change(change)?;
+            let system = self.names.change(subjects, change)?;
             self.settings.show_objects(system);
             return Ok(());
         }
@@ -208,7 +209,23 @@ impl StatementContext {
         let writer = statement.wait(self.database.catalog_writer()).await??;
         writer.change(change).await?;
         self.visibility.note_defined();
+        self.warn_of_unkeyed_definition();
         Ok(())
+    }
+
+    /// Warns that a commit of only roles, grants and views has not used the session's idempotency key.
+    pub(crate) fn warn_of_unkeyed_definition(&mut self) {
+        if self.settings.idempotency_key().is_some() {
+            let message =
+                "the idempotency key has no effect on a change of only roles, grants or views";
+            self.notices.warn(SqlState::WARNING, message);
+        }
+    }
+
+    /// Returns the identity for a new role or view, or `None` while an older node of the cluster would discard it.
+    pub(crate) fn new_identity(&self) -> Option<u64> {
+        let is_stored = self.database.node().supports(Feature::AccessLists);
+        is_stored.then(|| self.database.shared().config.random.next_u64())
     }
 
     /// Discards the transaction's changes to roles, grants and views, so that the session sees the committed ones

@@ -55,7 +55,9 @@ async fn store_changes(
         (None, None) => Ok(()),
         (Some(txn), None) => commit_transaction(context, txn, statement).await,
         (Some(txn), Some(names)) if txn.has_written() => {
-            Box::pin(store_both(context, txn, names, statement)).await
+            Box::pin(store_both(context, txn, names, statement)).await?;
+            report_replay(context);
+            Ok(())
         }
         (txn, Some(names)) => {
             if let Some(txn) = txn {
@@ -64,8 +66,20 @@ async fn store_changes(
             let writer = statement.wait(context.database.catalog_writer()).await??;
             Box::pin(writer.change(|objects| names.apply(objects))).await?;
             context.visibility.note_defined();
+            if !context.key.transaction_writes {
+                context.warn_of_unkeyed_definition();
+            }
+            report_replay(context);
             Ok(())
         }
+    }
+}
+
+/// Reports the effects of the committed catalog changes on views that other sessions created in the meantime.
+fn report_replay(context: &mut StatementContext) {
+    let notices = std::mem::take(&mut *context.names.replay_notices.lock());
+    for (severity, notice) in notices {
+        context.notices.add(severity, notice);
     }
 }
 

@@ -10,6 +10,7 @@ mod grants;
 mod membership;
 mod privileges;
 mod role;
+mod subjects;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -29,6 +30,7 @@ use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::offload;
 use serde::{Deserialize, Serialize};
+pub(crate) use subjects::Subjects;
 
 use crate::state::definitions::Pending;
 
@@ -71,6 +73,10 @@ pub struct Objects {
 pub struct StoredView {
     /// The view's OID.
     pub oid: u32,
+    /// A random number that distinguishes the view from others that have had its name. One of an earlier release gets
+    /// it when it is renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<u64>,
     /// The schema that contains the view.
     pub schema: String,
     /// The view's name.
@@ -98,6 +104,7 @@ impl StoredView {
     pub fn of(view: &View, owner: &str) -> Self {
         Self {
             oid: 0,
+            identity: None,
             schema: view.schema.clone(),
             name: view.name.clone(),
             columns: view.columns.clone(),

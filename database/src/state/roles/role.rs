@@ -97,6 +97,10 @@ pub struct Membership {
 /// A database role, as in PostgreSQL.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Role {
+    /// A random number that distinguishes the role from others that have had its name. One of an earlier release gets
+    /// it when it is renamed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<u64>,
     /// Whether the role may log in.
     pub login: bool,
     /// Whether the role bypasses all privilege checks.

@@ -12,9 +12,10 @@ use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::tables::Target;
 use rotabase_raft::offload;
 
+use super::api::Severity;
 use super::settings::is_for_superusers;
 use crate::state::node::Database;
-use crate::state::roles::{Attribute, Effects, Objects, PUBLIC_ROLE, Privilege, Role};
+use crate::state::roles::{Attribute, Effects, Objects, PUBLIC_ROLE, Privilege, Role, Subjects};
 
 /// The maximum number of changes to roles and views in one transaction.
 const CHANGES_MAX: usize = 1000;
@@ -38,6 +39,8 @@ pub(crate) struct SessionCatalog {
     superuser: Mutex<Option<(u64, bool)>>,
     /// The transaction's uncommitted catalog changes.
     changed: Option<CatalogChanges>,
+    /// The notices that those changes raise only when they run again, after the changes of other sessions.
+    pub(crate) replay_notices: Arc<Mutex<Vec<(Severity, SqlError)>>>,
     temporary: Option<TemporaryCatalog>,
     /// Whether the running statement is in a scenario. UPDATE on `scenarios` then replaces the privileges to write a
     /// table, and [`crate::transaction::submit()`] refuses commands for the plan.
@@ -96,6 +99,7 @@ impl SessionCatalog {
             may_follow,
             superuser: Mutex::default(),
             changed: None,
+            replay_notices: Arc::default(),
             temporary: None,
             in_scenario: false,
         }
@@ -333,6 +337,7 @@ impl SessionCatalog {
     /// Applies a change to the transaction's private catalog. Returns the system catalog that its statements now see.
     pub(crate) fn change(
         &mut self,
+        subjects: Subjects,
         change: impl Fn(&mut Objects) -> Result<()> + Send + Sync + 'static,
     ) -> Result<Arc<System>> {
         let mut changes = self.changed.as_ref().map(|own| own.changes.clone()).unwrap_or_default();
@@ -342,9 +347,14 @@ impl SessionCatalog {
             return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message));
         }
         let mut objects = Objects::clone(&self.objects());
+        let subjects = subjects.resolve(&objects);
         change(&mut objects)?;
         objects.check_count()?;
-        changes.push(Arc::new(change));
+        changes.push(Arc::new(move |objects: &mut Objects| {
+            // The change's own error is more specific than a conflict.
+            let unchanged = subjects.check(objects);
+            change(objects).and(unchanged)
+        }));
         Ok(self.see(changes, objects))
     }
 
@@ -373,7 +383,9 @@ impl SessionCatalog {
     /// Discards the transaction's catalog changes. Returns the shared system catalog, or `None` if there were no
     /// changes.
     pub(crate) fn forget_changes(&mut self) -> Option<Arc<System>> {
-        self.changed.take().map(|_| self.system())
+        self.changed.take()?;
+        self.replay_notices.lock().clear();
+        Some(self.system())
     }
 
     fn see(&mut self, changes: Vec<CatalogChange>, objects: Objects) -> Arc<System> {

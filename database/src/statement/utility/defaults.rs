@@ -7,7 +7,7 @@ use rotabase_queries::types::{PgType, text};
 
 use super::roles::{require_role_admin, role_name};
 use crate::state::node::{DATABASE_NAME, is_database_name};
-use crate::state::roles::{Objects, PUBLIC_ROLE, Role};
+use crate::state::roles::{Objects, PUBLIC_ROLE, Role, Subjects};
 use crate::state::session::running;
 use crate::state::session::settings::support::initial_value_warning;
 use crate::state::session::settings::{SessionSettings, check_default, is_for_superusers};
@@ -51,6 +51,7 @@ pub(super) async fn alter_defaults(
         context.notices.warn_once(warning.with_detail(format!("\"{alias}\" is an alias of it.")));
     }
     let is_superuser = context.names.is_superuser();
+    let subjects = Subjects::of_roles(vec![name.clone()]);
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
@@ -68,7 +69,7 @@ pub(super) async fn alter_defaults(
         }
         Ok(())
     };
-    context.define(statement, change).await
+    context.define(statement, subjects, change).await
 }
 
 /// Sets a default. Fails with 54000 if the role's settings become too large.

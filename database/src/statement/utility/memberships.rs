@@ -4,7 +4,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{GrantRole, RoleName};
 
 use super::roles::{is_role_admin, role_name};
-use crate::state::roles::{Objects, no_role};
+use crate::state::roles::{Objects, Subjects, no_role};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -24,6 +24,7 @@ pub(super) async fn grant_role(
     let members: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
     report_redundant_memberships(context, grant, &members);
     let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
+    let subjects = Subjects::of_roles([&granted[..], &members[..]].concat());
     let change = move |objects: &mut Objects| {
         for of in &granted {
             for member in &members {
@@ -36,7 +37,7 @@ pub(super) async fn grant_role(
         }
         Ok(())
     };
-    context.define(statement, change).await
+    context.define(statement, subjects, change).await
 }
 
 fn check_may_grant(context: &StatementContext, of: &str) -> Result<()> {

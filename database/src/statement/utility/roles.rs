@@ -5,7 +5,7 @@ use rotabase_queries::sql::{RoleName, RoleOptions};
 use rotabase_queries::types::{Datum, PgType, text};
 
 use crate::state::roles;
-use crate::state::roles::{Attribute, Objects, Role};
+use crate::state::roles::{Attribute, Objects, Role, Subjects};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
@@ -53,11 +53,13 @@ pub(super) async fn create_role(
     let (in_roles, members, admins) =
         (named(&options.in_roles), named(&options.members), named(&options.admins));
     let (name, options) = (name.to_owned(), given(context, options)?);
+    let subjects = Subjects::of_roles([&in_roles[..], &members[..], &admins[..]].concat());
+    let identity = context.new_identity();
     let change = move |objects: &mut Objects| {
         if objects.roles.contains_key(&name) {
             bail!(DUPLICATE_OBJECT, "role \"{name}\" already exists");
         }
-        let mut role = Role::default();
+        let mut role = Role { identity, ..Role::default() };
         options.apply(&mut role);
         objects.roles.insert(name.clone(), role);
         for of in &in_roles {
@@ -70,7 +72,7 @@ pub(super) async fn create_role(
         }
         Ok(())
     };
-    context.define(statement, change).await
+    context.define(statement, subjects, change).await
 }
 
 pub(super) async fn alter_role(
@@ -92,6 +94,7 @@ pub(super) async fn alter_role(
         }
     }
     let options = given(context, options)?;
+    let subjects = Subjects::of_roles(vec![name.clone()]);
     let change = move |objects: &mut Objects| {
         objects.keeping_a_superuser(|objects| {
             objects.check_role(&name)?;
@@ -99,7 +102,7 @@ pub(super) async fn alter_role(
             Ok(())
         })
     };
-    context.define(statement, change).await
+    context.define(statement, subjects, change).await
 }
 
 pub(super) async fn rename_role(
@@ -119,7 +122,15 @@ pub(super) async fn rename_role(
     if name == roles::BOOTSTRAP_ROLE {
         return Err(SqlError::unsupported("the bootstrap role cannot be renamed"));
     }
-    context.define(statement, move |objects| objects.rename_role(&name, &new)).await
+    let subjects = Subjects::of_roles(vec![name.clone()]);
+    let identity = context.new_identity();
+    let change = move |objects: &mut Objects| {
+        objects.rename_role(&name, &new)?;
+        let role = objects.role_mut(&new)?;
+        role.identity = role.identity.or(identity);
+        Ok(())
+    };
+    context.define(statement, subjects, change).await
 }
 
 pub(super) async fn drop_roles(
@@ -136,6 +147,7 @@ pub(super) async fn drop_roles(
     if names.iter().any(|name| own.contains(&name.as_str())) {
         bail!(OBJECT_IN_USE, "current user and the bootstrap role cannot be dropped");
     }
+    let subjects = Subjects::of_roles(names.clone());
     let known = context.names.objects();
     let missing: Vec<&String> =
         names.iter().filter(|name| known.check_role(name).is_err()).collect();
@@ -155,7 +167,7 @@ pub(super) async fn drop_roles(
         }
         names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
-    context.define(statement, move |objects| objects.keeping_a_superuser(&change)).await
+    context.define(statement, subjects, move |objects| objects.keeping_a_superuser(&change)).await
 }
 
 /// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.

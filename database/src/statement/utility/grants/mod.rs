@@ -11,7 +11,7 @@ use rotabase_queries::catalog::is_read_with_legs;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::sql::{Grant, GrantObjects};
 
-use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege};
+use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege, Subjects};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -28,7 +28,10 @@ pub(super) async fn grant(
         change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
     );
     let stored = change.clone();
-    context.define(statement, move |objects| stored.apply(objects)).await?;
+    let views = change.targets.iter().filter(|it| before.view_owner(it).is_some());
+    let views = views.map(|it| object_name(it).to_owned()).collect();
+    let subjects = Subjects { roles: change.grantees.clone(), views };
+    context.define(statement, subjects, move |objects| stored.apply(objects)).await?;
     if matches!(change.action, Action::Revoke { only_option: false, .. }) {
         warnings.extend(remaining_privileges(context, grant, &change));
     }

@@ -121,7 +121,7 @@ impl<'a> ViewEditor<'a> {
     }
 
     /// Renames a view. As in PostgreSQL, it keeps its OID, its grants and the views that depend on it.
-    pub(super) fn rename(&mut self, old: &str, new: &str) -> Result<()> {
+    pub(super) fn rename(&mut self, old: &str, new: &str, identity: Option<u64>) -> Result<()> {
         let owner = self.owned(old)?.owner.clone();
         self.check_may_create(self.user)?;
         let is_planning_view =
@@ -141,7 +141,10 @@ impl<'a> ViewEditor<'a> {
             view.query = sql::rename_view_in(self.built_in, &view.query, old, new)?;
         }
         let view = self.objects.views.remove(old).ok_or_else(|| no_view(old))?;
-        self.objects.views.insert(new.to_owned(), StoredView { name: new.to_owned(), ..view });
+        let identity = view.identity.or(identity);
+        self.objects
+            .views
+            .insert(new.to_owned(), StoredView { name: new.to_owned(), identity, ..view });
         self.objects.rename_grants(old, new);
         let cycle = self.dependents(new).cycle_warning(self.objects);
         self.warn(cycle);

@@ -5,16 +5,18 @@
 mod dependents;
 mod editor;
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use dependents::cascade_notice;
 use editor::ViewEditor;
 use parking_lot::Mutex;
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::sql::{self, CreateView, ViewChange};
 use rotabase_raft::offload;
 
 use super::roles::role_name;
-use crate::state::roles::{Objects, Privilege, StoredView};
+use crate::state::roles::{Objects, Privilege, StoredView, Subjects};
 use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -30,9 +32,15 @@ pub(crate) async fn create_view(
     let settings = context.settings.shared();
     let sql::ResolvedQuery { text, inputs, warning, .. } =
         sql::resolve_view_query(&catalog, &settings, &create.view.query)?;
-    let view = StoredView { query: text, ..StoredView::of(&create.view, context.names.user()) };
+    let view = StoredView {
+        query: text,
+        identity: context.new_identity(),
+        ..StoredView::of(&create.view, context.names.user())
+    };
+    let subjects = Subjects::of_views(vec![view.name.clone()]);
     let replace = create.replace;
-    edit(context, statement, move |editor| editor.create(&view, &inputs, replace)).await?;
+    edit(context, statement, subjects, move |editor| editor.create(&view, &inputs, replace))
+        .await?;
     if let Some(warning) = warning {
         context.notices.add(Severity::Warning, warning);
     }
@@ -48,7 +56,34 @@ pub(super) async fn drop_views(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
-    edit(context, statement, move |editor| editor.drop_views(&names, if_exists, cascade)).await
+    let subjects = Subjects::of_views(names.clone());
+    let (before, _) = context.names.catalog_with_temporary();
+    edit(context, statement, subjects, move |editor| editor.drop_views(&names, if_exists, cascade))
+        .await?;
+    handle_temporary_dependents(context, &before, cascade);
+    Ok(())
+}
+
+/// Finds the session's temporary views that have lost a stored input since the catalog `before`. Drops them with
+/// `cascade`, and warns otherwise.
+fn handle_temporary_dependents(context: &mut StatementContext, before: &Catalog, cascade: bool) {
+    if !context.names.has_temporary() {
+        return;
+    }
+    let objects = context.names.objects();
+    let is_lost = |it: &&Entry| !it.is_built_in() && !objects.views.contains_key(it.name());
+    let lost: Vec<Entry> = before.entries(PUBLIC).filter(is_lost).cloned().collect();
+    let names = sql::with_temporary_dependents(before, &lost).split_off(lost.len());
+    let Some(notice) = cascade_notice(&names) else { return };
+    if cascade {
+        context.notices.add(Severity::Notice, notice);
+        context.change_temporary(|schema| schema.remove(&names));
+    } else {
+        let warning = error!(WARNING, "temporary views have lost a view that they read")
+            .with_detail(format!("They are: {}.", names.join(", ")))
+            .with_hint("Replace or drop those views.");
+        context.notices.add(Severity::Warning, warning);
+    }
 }
 
 /// Executes ALTER VIEW or COMMENT.
@@ -59,16 +94,23 @@ pub(super) async fn alter_view(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let name = name.to_owned();
+    let mut subjects = Subjects::of_views(vec![name.clone()]);
     match change.clone() {
         ViewChange::Rename(new) => {
-            edit(context, statement, move |editor| editor.rename(&name, &new)).await
+            let (before, _) = context.names.catalog_with_temporary();
+            let identity = context.new_identity();
+            edit(context, statement, subjects, move |editor| editor.rename(&name, &new, identity))
+                .await?;
+            handle_temporary_dependents(context, &before, false);
+            Ok(())
         }
         ViewChange::Owner(role) => {
             let owner = role_name(context, &role);
-            edit(context, statement, move |editor| editor.set_owner(&name, &owner)).await
+            subjects.roles.push(owner.clone());
+            edit(context, statement, subjects, move |editor| editor.set_owner(&name, &owner)).await
         }
         ViewChange::Comment { column, text } => {
-            edit(context, statement, move |editor| {
+            edit(context, statement, subjects, move |editor| {
                 editor.comment(&name, column.as_ref(), text.clone())
             })
             .await
@@ -76,16 +118,19 @@ pub(super) async fn alter_view(
     }
 }
 
-/// Applies a change as the current role, and queues its notices.
+/// Applies a change as the current role, and queues its notices. COMMIT adds those that are new then.
 async fn edit(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
+    subjects: Subjects,
     change: impl Fn(&mut ViewEditor<'_>) -> Result<()> + Send + Sync + 'static,
 ) -> Result<()> {
     let built_in = context.database.shared().catalog_of(&Objects::empty());
     let (settings, user) = (context.settings.shared(), context.names.user().to_owned());
     let notices: Arc<Mutex<Vec<(Severity, SqlError)>>> = Arc::default();
     let latest = Arc::clone(&notices);
+    let reported: Arc<OnceLock<Vec<(Severity, SqlError)>>> = Arc::default();
+    let (earlier, replayed) = (Arc::clone(&reported), Arc::clone(&context.names.replay_notices));
     let change = move |objects: &mut Objects| {
         objects.check_schema(&user, Privilege::Usage)?;
         let mut editor = ViewEditor {
@@ -96,12 +141,21 @@ async fn edit(
             notices: Vec::new(),
         };
         change(&mut editor)?;
-        *latest.lock() = editor.notices;
+        let Some(earlier) = earlier.get() else {
+            *latest.lock() = editor.notices;
+            return Ok(());
+        };
+        let mut replayed = replayed.lock();
+        editor.notices.retain(|(_, new)| {
+            let mut known = earlier.iter().chain(replayed.iter());
+            !known.any(|(_, it)| it.message == new.message && it.detail == new.detail)
+        });
+        replayed.extend(editor.notices);
         Ok(())
     };
-    context.define(statement, change).await?;
-    for (severity, notice) in std::mem::take(&mut *notices.lock()) {
-        context.notices.add(severity, notice);
+    context.define(statement, subjects, change).await?;
+    for (severity, notice) in reported.get_or_init(|| std::mem::take(&mut *notices.lock())) {
+        context.notices.add(*severity, notice.clone());
     }
     Ok(())
 }
