@@ -8,6 +8,7 @@ use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings};
 use rotabase_queries::sql::dump;
 
 use super::client::Session;
+use super::dump::warn_of_undumped_data;
 use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::Identity;
@@ -178,28 +179,6 @@ impl Session {
             wakeup,
         })
     }
-}
-
-/// Warns `pg_dump` about current data that no writable table holds. Later in its session, it hides warnings.
-fn warn_of_undumped_data(context: &mut StatementContext) -> Result<()> {
-    if !context.names.objects().allows(context.names.user(), Privilege::Select, "legs") {
-        return Ok(());
-    }
-    let snapshot = context.database.projections().snapshot();
-    let filings =
-        "They hold the seats, terminals and code shares, and the next import is merged with them.";
-    for (exists, data, detail) in [
-        (snapshot.has_filings()?, "SSIM filings", filings),
-        (!snapshot.scenarios()?.is_empty(), "scenarios", "The tables hold only the plan."),
-    ] {
-        if exists {
-            let warning = error!(WARNING, "a dump does not preserve this database's {data}")
-                .with_detail(detail)
-                .with_hint("Use `rotabase backup` for a complete copy.");
-            context.notices.add(Severity::Warning, warning);
-        }
-    }
-    Ok(())
 }
 
 /// Checks the identity that a new session's settings select, and puts the settings into effect. Warns about the client's

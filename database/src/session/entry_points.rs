@@ -14,6 +14,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
 use super::client::Session;
+use super::dump::show_selected_relations;
 use super::prepare::unbound;
 use crate::state::panics::{catch_async_panic, catch_panic};
 use crate::state::session::api::{
@@ -32,6 +33,7 @@ impl Session {
     #[inline(never)]
     fn parsing<'s>(&'s mut self, text: &'s str) -> BoxFuture<'s, Result<Vec<SessionStatement>>> {
         Box::pin(async move {
+            show_selected_relations(&mut self.context, text);
             catch_async_panic(parse_query_string(&self.context, &self.running, text)).await?
         })
     }

@@ -7,6 +7,7 @@
 pub mod check;
 pub mod client;
 mod connect;
+mod dump;
 pub mod embedded;
 mod entry_points;
 pub(crate) mod explain;

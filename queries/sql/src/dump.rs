@@ -3,9 +3,52 @@
 //! One dump must load into PostgreSQL, which stores every value, and into Rotabase, which computes the maintained columns
 //! and the read-only relations.
 
+use regex::Regex;
 use rotabase_executor::relation::{PUBLIC, RelationKind, RelationSchema};
 use rotabase_values::context::Settings;
 use rotabase_values::error::{SqlError, error};
+
+use crate::catalog::KNOWN_AIRPORTS;
+
+/// The start of the query with which `pg_dump` expands a table pattern, before it lists the relations.
+const LOOKUP: &str = "SELECT c.oid\nFROM pg_catalog.pg_class c\n";
+
+/// The text before that query's regular expression for the name. The pattern `*` has none.
+const NAME_CONDITION: &str = "c.relname OPERATOR(pg_catalog.~) '";
+
+/// The relation name in a pattern of `pg_dump`, such as that of `--table`. `None` matches every name.
+#[derive(Debug)]
+pub struct TablePattern(Option<Regex>);
+
+impl TablePattern {
+    /// Returns the pattern that `query` expands, if it is such a query.
+    pub fn of_query(query: &str) -> Option<Self> {
+        let Some((_, literal)) = query.strip_prefix(LOOKUP)?.split_once(NAME_CONDITION) else {
+            return Some(Self(None));
+        };
+        Some(Self(Some(Regex::new(literal.split_once('\'')?.0).ok()?)))
+    }
+
+    /// Returns whether the pattern selects a relation. A history is large, so no wildcard selects it.
+    pub(crate) fn selects(&self, relation: &RelationSchema) -> bool {
+        if is_history(relation) {
+            let exact = format!("^({})$", relation.name);
+            return self.0.as_ref().is_some_and(|it| it.as_str() == exact);
+        }
+        self.0.as_ref().is_none_or(|it| it.is_match(&relation.name))
+    }
+}
+
+/// Returns whether a relation is `events` or a history, rather than current data.
+pub(crate) fn is_history(relation: &RelationSchema) -> bool {
+    relation.schema == PUBLIC && (relation.name == "events" || relation.name.ends_with("_history"))
+}
+
+/// Returns whether a dump omits a relation that no pattern selects and no view reads.
+pub(crate) fn is_optional(relation: &RelationSchema) -> bool {
+    is_history(relation)
+        || (relation.schema == PUBLIC && [KNOWN_AIRPORTS, "leg_details"].contains(&&*relation.name))
+}
 
 /// Returns whether the session belongs to `pg_dump`.
 pub fn is_dumping(settings: &Settings) -> bool {

@@ -10,7 +10,8 @@ use rotabase_tests::tool::{ProgramOutput, postgres_program, run};
 
 const VIEWS: &str = "CREATE VIEW unassigned AS SELECT id, carrier FROM legs WHERE rotation_id IS NULL;
     CREATE VIEW a_count (airline, legs) AS SELECT carrier, count(*) FROM unassigned GROUP BY carrier;
-    CREATE VIEW berlin AS SELECT * FROM known_airports WHERE code = 'BER';";
+    CREATE VIEW berlin AS SELECT * FROM known_airports WHERE code = 'BER';
+    CREATE VIEW audit AS SELECT count(*) FROM events, leg_history;";
 
 const SHOWN: &str = "SET TimeZone = 'UTC'; TABLE airports ORDER BY 1; TABLE airplanes ORDER BY 1;
     TABLE rotations ORDER BY 1; TABLE legs ORDER BY 1; TABLE a_count ORDER BY 1; TABLE berlin;";
@@ -61,15 +62,21 @@ fn a_data_dump_loads_into_an_empty_database() {
     let source = Server::start();
     source.run(PLAN);
     let (script, warnings) = reload(&source, &[], &[]);
-    assert_eq!((script.matches("\nCOPY ").count(), warnings.as_str()), (7, ""));
+    for name in ["schedule_violations", "filed_legs", "scenarios", "changes", "flight_series"] {
+        assert!(script.contains(&format!("\nCOPY public.{name} ")), "{name}");
+    }
+    assert!(script.lines().count() < 300, "{script}");
+    assert_eq!(
+        warnings.matches("WARNING").count(),
+        warnings.matches("skipping the dumped rows").count()
+    );
     reload(&source, &["--inserts"], &[]);
 }
 
 #[test]
-fn a_load_skips_the_read_only_relations_that_views_need() {
+fn a_load_skips_the_read_only_relations() {
     let source = Server::start();
     source.run(PLAN);
-    source.run("CREATE VIEW unknown AS SELECT code FROM unregistered_airports");
     for options in [&[][..], &["--column-inserts", "--rows-per-insert=9"]] {
         let (_, warnings) = reload(&source, options, &["--single-transaction"]);
         let expected = "WARNING:  skipping the dumped rows of \"unregistered_airports\"";
@@ -104,4 +111,42 @@ fn postgresql_restores_a_dump() {
     let keys = "SELECT conname, pg_get_constraintdef(oid) FROM pg_constraint
         WHERE conrelid = 'public.legs'::regclass ORDER BY 1";
     assert_eq!(postgres.run(keys), server.run(keys));
+}
+
+/// Returns the sorted names of the relations whose rows a dump has.
+fn dumped_relations(server: &Server, options: &[&str]) -> Vec<String> {
+    let script = client("pg_dump", server, options).expect_success();
+    let names = script.lines().filter_map(|it| it.strip_prefix("COPY public.")?.split(' ').next());
+    let mut names: Vec<String> = names.map(str::to_owned).collect();
+    names.sort();
+    names
+}
+
+#[test]
+fn a_pattern_selects_any_relation() {
+    let options = ["-tevents", "-tpublic.known_airports", "-tleg*", "-tschedule_violations"];
+    let expected = ["events", "known_airports", "leg_details", "legs", "schedule_violations"];
+    assert_eq!(dumped_relations(&Server::start(), &options), expected);
+}
+
+#[test]
+fn a_view_on_events_does_not_add_the_log() {
+    let server = Server::start();
+    server.run(
+        "CREATE ROLE dumper; GRANT SELECT ON ALL TABLES IN SCHEMA public TO dumper;
+        REVOKE SELECT ON events FROM dumper; CREATE VIEW audit AS SELECT count(*) FROM events",
+    );
+    let names = dumped_relations(&server, &["--role=dumper"]);
+    assert!(
+        names.contains(&"legs".to_owned()) && !names.contains(&"events".to_owned()),
+        "{names:?}"
+    );
+}
+
+#[test]
+fn a_dump_of_a_scenario_names_it() {
+    let server = Server::start();
+    server.run("CALL create_scenario('idea'); ALTER ROLE rotabase SET rotabase.scenario = 'idea'");
+    let dumped = client("pg_dump", &server, &["-a"]);
+    assert!(dumped.success && dumped.err.contains("hold scenario \"idea\""), "{}", dumped.err);
 }

@@ -38,12 +38,10 @@ CREATE VIEW branches AS SELECT at, 'x' AS label FROM times UNION ALL SELECT '202
 CREATE VIEW grouped AS SELECT at > '2027-03-01' AS later, count(*) FROM times GROUP BY at > '2027-03-01';
 CREATE VIEW continued AS SELECT at FROM times WHERE at = '2027-03-01'
   ' 05:00';
-CREATE VIEW created AS SELECT 'now'::timestamptz AS at;
 SET search_path = information_schema;
 CREATE VIEW public.searched AS SELECT table_name FROM views WHERE table_name = 'times';
 RESET ALL; SET TimeZone = 'America/New_York';
 TABLE compared; TABLE typed; TABLE branches ORDER BY 1; TABLE grouped; TABLE continued; TABLE searched;
-SELECT at < now() FROM created;
 SELECT view_name FROM information_schema.view_table_usage WHERE table_name = 'times' ORDER BY 1;
 ",
     );

@@ -70,7 +70,7 @@ fn shown_name(class: &Class, searched: &[String]) -> String {
 }
 
 /// Returns a view's query. A projection or virtual table that appears as a view has no query, so it gets a `SELECT` of
-/// its own columns.
+/// its own columns. A dump could not restore that, and gets a query without rows.
 pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> String {
     if let Some(view) = class.view() {
         let query = objects.view_query(view, searched);
@@ -81,6 +81,12 @@ pub(crate) fn view(objects: &Objects, class: &Class, searched: &[String]) -> Str
         // The view's column names are not part of its query, so apply them with an alias.
         let columns = names::list(view.columns.iter().map(String::as_str));
         return format!(" SELECT *\n   FROM ({query}) {}({columns});", names::quote(&view.name));
+    }
+    if objects.is_dump {
+        let columns = objects.attributes(class).iter();
+        let nulls: Vec<String> =
+            columns.map(|it| format!("NULL::{} AS {}", it.ty, names::quote(&it.name))).collect();
+        return format!(" SELECT {}\n  WHERE false;", nulls.join(", "));
     }
     let names = objects.attributes(class).iter().map(|column| column.name.as_str());
     let table = names::qualified(&class.schema, &class.name);

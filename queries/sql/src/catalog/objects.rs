@@ -16,6 +16,7 @@ use rustc_hash::FxHashMap;
 use super::state::{GrantRow, GrantTarget, role_oid};
 use super::table::Table;
 use super::{Catalog, Entry, PG_CATALOG, PUBLIC, View, shapes, state};
+use crate::dump;
 
 /// A schema.
 #[derive(Clone, Debug)]
@@ -73,7 +74,14 @@ pub(crate) struct Objects {
     /// The variant that `pg_dump` sees, built on first use.
     dumped: OnceLock<Arc<Objects>>,
     /// Whether this is the variant for `pg_dump`.
-    is_dump: bool,
+    pub(crate) is_dump: bool,
+}
+
+/// The OIDs of the relations that a dump includes even if they are optional.
+#[derive(Clone, Copy)]
+struct DumpedRelations<'a> {
+    read_by_views: &'a [u32],
+    selected: &'a [u32],
 }
 
 impl Class {
@@ -98,10 +106,13 @@ impl Class {
     }
 
     /// Makes a relation of the `public` schema appear as a table to `pg_dump`. A projection has no defining query, so a
-    /// dump could not restore it as a view.
-    fn adapt_for_dump(&mut self) {
-        if self.schema == PUBLIC && self.relation().is_some() {
-            self.kind = b'r';
+    /// dump could not restore it as a view. A history that is not `selected` appears as a view without rows.
+    fn adapt_for_dump(&mut self, selected: &[u32]) {
+        if self.schema == PUBLIC
+            && let Some(relation) = self.relation()
+        {
+            let is_empty = dump::is_history(relation.schema()) && !selected.contains(&self.oid);
+            self.kind = if is_empty { b'v' } else { b'r' };
         }
     }
 
@@ -219,21 +230,27 @@ impl Objects {
         Self::with(catalog, grants, None)
     }
 
-    /// With `dumped`, which lists the read-only relations to keep, builds the variant for `pg_dump`.
-    fn with(catalog: Arc<Catalog>, grants: Vec<GrantRow>, dumped: Option<&[u32]>) -> Self {
+    /// With `dumped`, builds the variant for `pg_dump`.
+    fn with(
+        catalog: Arc<Catalog>,
+        grants: Vec<GrantRow>,
+        dumped: Option<DumpedRelations<'_>>,
+    ) -> Self {
         let is_dump = dumped.is_some();
         let schemas = catalog.schemas().filter(|schema| !is_dump || *schema != "rotabase");
         let namespaces: Vec<Namespace> = schemas.map(namespace).collect();
         let entries = namespaces.iter().flat_map(|schema| catalog.entries(&schema.name));
         let entries = entries.filter(|entry| match (entry, dumped) {
-            (Entry::Relation(it), Some(kept)) if crate::dump::is_read_only(it.schema()) => {
-                kept.contains(&entry.oid())
+            (Entry::Relation(it), Some(kept)) if dump::is_optional(it.schema()) => {
+                kept.read_by_views.contains(&entry.oid()) || kept.selected.contains(&entry.oid())
             }
             _ => true,
         });
         let mut classes: Vec<Class> = entries.map(Class::new).collect();
-        if is_dump {
-            classes.iter_mut().for_each(Class::adapt_for_dump);
+        if let Some(dumped) = dumped {
+            for class in &mut classes {
+                class.adapt_for_dump(dumped.selected);
+            }
         }
         classes.sort_shared_by_key(|class| class.oid);
         let mut by_oid = FxHashMap::default();
@@ -253,15 +270,17 @@ impl Objects {
         Self::new(Arc::new(self.catalog.with_temporary(entries)), self.grants.clone())
     }
 
-    /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump. It has a read-only
-    /// relation only if a view needs it.
+    /// Returns the variant for `pg_dump`, adjusted so that PostgreSQL can restore the dump.
     pub(crate) fn dumped(&self) -> Arc<Self> {
-        let make = || {
-            let needed: Vec<u32> =
-                self.classes.iter().flat_map(|it| self.view_dependencies(it)).collect();
-            Arc::new(Self::with(Arc::clone(&self.catalog), self.grants.clone(), Some(&needed)))
-        };
-        Arc::clone(self.dumped.get_or_init(make))
+        Arc::clone(self.dumped.get_or_init(|| Arc::new(self.dumped_with(&[]))))
+    }
+
+    /// Builds the variant for a `pg_dump` whose patterns have `selected` these relations.
+    pub(crate) fn dumped_with(&self, selected: &[u32]) -> Self {
+        let read: Vec<u32> =
+            self.classes.iter().flat_map(|it| self.view_dependencies(it)).collect();
+        let dumped = DumpedRelations { read_by_views: &read, selected };
+        Self::with(Arc::clone(&self.catalog), self.grants.clone(), Some(dumped))
     }
 
     /// Returns the OIDs of the relations that a view's query refers to.

@@ -14,6 +14,7 @@ use rotabase_values::{ObjectNames, PgType};
 use super::entry::{Catalog, Entry};
 use super::objects::Objects;
 use super::state::{SystemState, role_oid};
+use crate::dump::{self, TablePattern};
 
 /// The current catalog and the server's state, shared by all sessions.
 #[derive(Debug)]
@@ -21,6 +22,14 @@ pub struct System {
     objects: RwLock<Arc<Objects>>,
     state: Arc<dyn SystemState>,
     temporary: Option<TemporaryLayer>,
+    selection: Option<DumpSelection>,
+}
+
+/// The optional relations that the patterns of one `pg_dump` session select, and the objects that it therefore sees.
+#[derive(Debug)]
+struct DumpSelection {
+    oids: Vec<u32>,
+    objects: Arc<Objects>,
 }
 
 /// The temporary relations that one session sees on top of another system.
@@ -39,6 +48,7 @@ impl System {
             objects: RwLock::new(Arc::new(Objects::new(Arc::default(), Vec::new()))),
             state,
             temporary: None,
+            selection: None,
         }
     }
 
@@ -47,7 +57,27 @@ impl System {
     pub fn with_temporary(self: Arc<Self>, entries: Arc<[Entry]>) -> Self {
         let (objects, state) = (RwLock::new(self.objects()), Arc::clone(&self.state));
         let layer = TemporaryLayer { base: self, entries, combined_with: Mutex::default() };
-        Self { objects, state, temporary: Some(layer) }
+        Self { objects, state, temporary: Some(layer), selection: None }
+    }
+
+    /// Returns a snapshot of this system in which `pg_dump` also sees the optional relations that `pattern` selects.
+    /// Returns `None` if the pattern adds none.
+    pub fn with_dumped(&self, pattern: &TablePattern) -> Option<Self> {
+        let objects = self.objects();
+        let earlier = self.selection.as_ref().map_or(&[][..], |it| &it.oids[..]);
+        let relations = objects.classes.iter().filter_map(|it| Some(it.relation()?.schema()));
+        let oids: Vec<u32> = relations
+            .filter(|it| {
+                dump::is_optional(it) && (earlier.contains(&it.oid) || pattern.selects(it))
+            })
+            .map(|it| it.oid)
+            .collect();
+        (oids != earlier).then(|| Self {
+            selection: Some(DumpSelection { objects: Arc::new(objects.dumped_with(&oids)), oids }),
+            objects: RwLock::new(objects),
+            state: Arc::clone(&self.state),
+            temporary: None,
+        })
     }
 
     /// Makes `catalog` current and takes a snapshot of the grants. Call this whenever a view, role or grant changes.
@@ -76,8 +106,11 @@ impl System {
 
     /// Returns the objects that a session sees. A `pg_dump` session gets the variant that PostgreSQL can restore.
     pub(crate) fn objects_for(&self, settings: &Settings) -> Arc<Objects> {
-        let objects = self.objects();
-        if crate::dump::is_dumping(settings) { objects.dumped() } else { objects }
+        match &self.selection {
+            Some(selection) => Arc::clone(&selection.objects),
+            None if dump::is_dumping(settings) => self.objects().dumped(),
+            None => self.objects(),
+        }
     }
 
     /// Returns the name of the role with this OID.
