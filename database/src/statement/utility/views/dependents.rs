@@ -1,5 +1,6 @@
 //! Finds the views that read a relation, and preserves their meaning when its columns change.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View};
@@ -90,6 +91,7 @@ impl<'a> Dependents<'a> {
         if let Some(before) = before.filter(|it| it.names != after.names) {
             self.pin(objects, before)?;
         }
+        let mut former_queries = self.narrow(objects, &after);
         let mut warnings = self.follow_trailing_columns(objects, &after)?;
         let (catalog, input) = (self.catalog(objects), &self.input);
         let check = |view: View| sql::view_columns(&catalog, self.settings, &Arc::new(view));
@@ -97,11 +99,10 @@ impl<'a> Dependents<'a> {
         for name in &self.names {
             let Some(view) = objects.views.get_mut(name) else { continue };
             let Err(error) = check(view.to_view()) else { continue };
-            let narrowed = sql::unpin_lost_columns(self.built_in, &view.query, input, &after.names);
-            match narrowed.filter(|it| check(View { query: it.clone(), ..view.to_view() }).is_ok())
-            {
-                Some(query) => view.query = query,
-                None => failures.push(format!("view {name}: {}", error.message)),
+            failures.push(format!("view {name}: {}", error.message));
+            // The view works again if the input regains the column.
+            if let Some(query) = former_queries.remove(name) {
+                view.query = query;
             }
         }
         let failed = (!failures.is_empty()).then(|| {
@@ -112,6 +113,18 @@ impl<'a> Dependents<'a> {
         warnings.extend(failed);
         warnings.extend(before.and_then(|it| self.type_warning(it, &after)));
         Ok(warnings)
+    }
+
+    /// Removes the columns that the input has lost from the dependents that read columns only by name. Returns their
+    /// former queries.
+    fn narrow(&self, objects: &mut Objects, input: &Shape) -> BTreeMap<String, String> {
+        let narrow = |name: &String| {
+            let query = &mut objects.views.get_mut(name)?.query;
+            let narrowed =
+                sql::unpin_lost_columns(self.built_in, query, &self.input, &input.names)?;
+            (narrowed != *query).then(|| (name.clone(), std::mem::replace(query, narrowed)))
+        };
+        self.names.iter().filter_map(narrow).collect()
     }
 
     /// Passes added or removed trailing columns of the input on to the dependents that select them with `*`, and to
