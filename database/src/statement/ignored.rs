@@ -23,8 +23,8 @@ pub(crate) fn report_remarks(
     for call in &remarks.setting_calls {
         let [Some(name), value] = call.arguments(parameters) else { continue };
         let name = name.to_ascii_lowercase();
-        // A query that computes the value reads its tables for that purpose.
-        let is_for_later = value.is_none() && !bound.writes();
+        // A query that only computes the value reads its tables for that purpose.
+        let is_for_later = value.is_none() && !bound.writes() && !remarks.has_other_output;
         if is_for_later
             || applies_within_statement(&name)
             || context.settings.get(&name).ok() == value

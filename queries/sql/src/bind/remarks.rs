@@ -15,14 +15,22 @@ use crate::bound::Bound;
 /// The maximum number of warnings about one statement.
 const WARNINGS_MAX: usize = 20;
 
+/// The settings that change the value of an expression, also in a query without tables.
+const FORMAT_SETTINGS: [&str; 5] =
+    ["timezone", "datestyle", "intervalstyle", "lc_numeric", "extra_float_digits"];
+
 /// The binder's findings about one statement.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Remarks {
     /// A warning for each clause that has no effect.
     pub warnings: Vec<SqlError>,
-    /// The calls of `set_config`, if the statement reads or writes a table. They include calls that never run.
+    /// The calls of `set_config`, if the statement may depend on them. They include calls that never run.
     pub setting_calls: Vec<SettingCall>,
+    /// Whether the result has more columns than the statement has calls of `set_config` and `current_setting`.
+    pub has_other_output: bool,
+    /// The number of calls of `current_setting`.
+    setting_reads: usize,
 }
 
 /// A call of `set_config`. It keeps the arguments that are literals or parameters.
@@ -71,6 +79,11 @@ impl RemarkRecorder {
         self.0.borrow_mut().setting_calls.push(SettingCall { name, value });
     }
 
+    /// Records a call of `current_setting`.
+    pub(crate) fn current_setting(&self) {
+        self.0.borrow_mut().setting_reads += 1;
+    }
+
     /// Returns the remarks about the bound statement, if there are any.
     pub(crate) fn finish(
         self,
@@ -78,9 +91,17 @@ impl RemarkRecorder {
         required: &RequiredPrivileges,
     ) -> Option<Arc<Remarks>> {
         let mut remarks = self.0.take();
+        let calls = remarks.setting_calls.len();
+        let has_other_output =
+            calls > 0 && bound.columns().is_some_and(|it| it.len() > calls + remarks.setting_reads);
+        remarks.has_other_output = has_other_output;
         if required.of_caller().is_empty() && !matches!(bound, Bound::Call(_) | Bound::CopyFrom(_))
         {
-            remarks.setting_calls.clear();
+            let is_format =
+                |name: &str| FORMAT_SETTINGS.iter().any(|it| it.eq_ignore_ascii_case(name));
+            remarks
+                .setting_calls
+                .retain(|it| has_other_output && it.arguments(&[])[0].is_some_and(is_format));
         }
         let is_empty = remarks.warnings.is_empty() && remarks.setting_calls.is_empty();
         (!is_empty).then(|| Arc::new(remarks))

@@ -51,6 +51,16 @@ pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     Ok(Utility::DropView { views, if_exists, cascade })
 }
 
+/// Returns the hint for a command of which only some forms are supported.
+fn supported_forms(command: &str) -> Option<&'static str> {
+    match command {
+        "comment" => Some("Only COMMENT ON VIEW and COMMENT ON COLUMN of a view are supported."),
+        "alter database" => Some("Only the SET and RESET forms are supported."),
+        "create view" => Some("Only CREATE [OR REPLACE] [TEMP] VIEW is supported."),
+        _ => None,
+    }
+}
+
 /// Returns the error for a statement that no parser handles: "not supported" for a known PostgreSQL statement, and
 /// otherwise a syntax error.
 pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
@@ -83,6 +93,9 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         _ => None,
     });
     if let Some(hint) = words.find_map(pgbench_hint) {
+        return error.with_hint(hint);
+    }
+    if let Some(hint) = supported_forms(&feature) {
         return error.with_hint(hint);
     }
     if noun != "table" && noun != "index" {

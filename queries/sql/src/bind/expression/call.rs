@@ -419,8 +419,12 @@ impl Binder<'_> {
             });
         }
         converted.extend(resolved.extra.clone().map(|(value, ty)| Expr::Literal(value, ty)));
-        if matches!(resolved.callee, Callee::Scalar(function) if function.name == "set_config") {
-            self.remarks.set_config(&converted);
+        if let Callee::Scalar(function) = resolved.callee {
+            match function.name {
+                "set_config" => self.remarks.set_config(&converted),
+                "current_setting" => self.remarks.current_setting(),
+                _ => {}
+            }
         }
         Ok(converted)
     }
