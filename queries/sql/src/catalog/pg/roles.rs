@@ -50,9 +50,9 @@ const ROLE_WITH_SETTINGS: &[&str] = &[
     "rolconfig",
 ];
 
-/// Whether a role has a permission attribute. The bootstrap superuser has all of them.
+/// Whether a role has a permission attribute. A superuser has all of them.
 fn has(role: &RoleRow, attribute: &str) -> Datum {
-    bool((role.superuser && role.name == BOOTSTRAP_ROLE.0) || role.attributes.contains(&attribute))
+    bool(role.superuser || role.attributes.contains(&attribute))
 }
 
 fn cells(role: &RoleRow, password: Datum) -> Vec<Datum> {
