@@ -107,7 +107,6 @@ async fn grant_options_form_chains_that_only_cascade_revokes() {
          rotabase: REVOKE ALL ON airports FROM bea CASCADE
          "c=1": SELECT count(*) FROM airports
          author: CREATE VIEW v AS SELECT 1 AS one
-         rotabase: SELECT rolcreatedb, rolreplication FROM pg_roles WHERE rolname = 'author'
          rotabase: ALTER ROLE author NOSUPERUSER; GRANT anna TO bea WITH ADMIN OPTION
          author: GRANT SELECT ON v TO anna WITH GRANT OPTION
          bea: GRANT SELECT ON v TO PUBLIC
