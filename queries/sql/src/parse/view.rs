@@ -54,7 +54,6 @@ pub(crate) fn drop_view(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
 /// Returns the hint for a command of which only some forms are supported.
 fn supported_forms(command: &str) -> Option<&'static str> {
     match command {
-        "comment" => Some("Only COMMENT ON VIEW and COMMENT ON COLUMN of a view are supported."),
         "alter database" => Some("Only the SET and RESET forms are supported."),
         "create view" => Some("Only CREATE [OR REPLACE] [TEMP] VIEW is supported."),
         _ => None,
