@@ -1,6 +1,6 @@
 //! Responds to [barriers](crate::node::barrier) ahead of the statements that wait for their batch.
 //!
-//! A barrier covers only what has been decided, and adds nothing to an entry. Waiting for a batch or a wave would only
+//! A barrier covers only decided statements, and adds nothing to an entry. Waiting for a batch or a wave would only
 //! delay it. One barrier would also count as a statement in every shard, and so release the others' wave too early.
 
 use rotabase_engine::domain::Domain;

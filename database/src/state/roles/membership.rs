@@ -38,7 +38,7 @@ impl Objects {
         Ok(())
     }
 
-    /// Returns whether a superuser can log in, whatever the outcome of the committing transactions.
+    /// Returns whether a superuser can log in, for every outcome of the committing transactions.
     fn has_login_superuser(&self) -> bool {
         let qualifies = |role: &Role| role.superuser && role.login;
         self.roles.iter().filter(|(name, role)| *name != PUBLIC_ROLE && qualifies(role)).any(
