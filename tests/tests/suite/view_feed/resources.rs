@@ -79,3 +79,30 @@ async fn client_that_does_not_read_delays_no_writer_and_skips_states() {
     let changes = feed.changes().await;
     assert!(changes.len() == 801 && changes.iter().all(|row| row.starts_with("delete")));
 }
+
+/// The limit on a subscriber's processor time counts elapsed time, so it holds only for a single thread.
+#[tokio::test]
+#[ignore = "slow"]
+async fn large_scan_uses_no_reader_threads() {
+    let server = start_with_view("SELECT count(*), max(md5(id::text)) FROM legs");
+    server.run(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+         SELECT 'XX', 1 + n / 100, day, 'FRA', 'MUC', day + time '06:00', day + time '07:00'
+         FROM generate_series(0, 69999) n, LATERAL (SELECT date '2027-01-01' + n % 100 AS day) days;
+         TABLE v;",
+    );
+    let reader_ticks = || -> u64 {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", server.pid())).unwrap();
+        let stats = threads.flat_map(|it| std::fs::read_to_string(it?.path().join("stat")));
+        let user_time = |stat: String| stat.split(' ').nth(13).unwrap().parse::<u64>().unwrap();
+        stats.filter(|stat| stat.contains("(readers-")).map(user_time).sum()
+    };
+    let mut feed = Feed::open(&server, "v").await;
+    let before = reader_ticks();
+    assert!(before > 0, "the ordinary query has used the reader threads");
+    for flight in 1..=3 {
+        server.run(&format!("DELETE FROM legs WHERE carrier = 'XX' AND flight_number = {flight};"));
+        assert_eq!(feed.changes().await.len(), 2);
+    }
+    assert_eq!(reader_ticks(), before);
+}

@@ -14,6 +14,7 @@ use std::time::Duration;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Cursor;
+use rotabase_queries::projection::readers::without_readers;
 use rotabase_queries::sql::{CopyFormat, CopyTo, FollowedView, Subscribe};
 use tokio::time::Instant;
 
@@ -119,7 +120,7 @@ impl ViewFeed {
         let (plan, mut rows) = (Arc::clone(&planned.plan), self.rows.take().ok_or_else(lost)?);
         let compared = blocking_for(statement, move || {
             let (_permit, started) = (permit, Instant::now());
-            rows.replace(Cursor::open(plan, exec)?, report)?;
+            without_readers(|| rows.replace(Cursor::open(plan, exec)?, report))?;
             Ok((rows, started.elapsed()))
         });
         let (rows, execution) = compared.await?;

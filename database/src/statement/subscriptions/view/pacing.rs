@@ -1,6 +1,6 @@
 //! Decides when a subscription may run its query again.
 //!
-//! A query uses one thread, so its duration is an upper bound of its processor time.
+//! The query runs without parallel scans, so its duration is an upper bound of its processor time.
 
 use std::time::Duration;
 
