@@ -39,12 +39,13 @@ impl Binder<'_> {
             Entry::View(view) => return self.bind_view_subscription(node, &view.name),
         };
         let schema = relation.schema();
-        if schema.kind != RelationKind::View {
+        let is_events = schema.schema == PUBLIC && schema.name == "events";
+        if !is_events && schema.kind != RelationKind::View {
             return Err(unsupported(format!("SUBSCRIBE TO table \"{}\"", schema.name))
                 .with_hint("Subscribe to events, to leg_changes, or to a view of the table.")
                 .at(self.text.at_name(&node.relation)));
         }
-        if schema.schema != PUBLIC || schema.name != "events" {
+        if !is_events {
             return self.bind_view_subscription(node, &schema.name);
         }
         self.reject_snapshot(node)?;
