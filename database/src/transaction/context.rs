@@ -209,15 +209,19 @@ impl StatementContext {
         let writer = statement.wait(self.database.catalog_writer()).await??;
         writer.change(change).await?;
         self.visibility.note_defined();
-        self.warn_of_unkeyed_definition();
+        self.warn_of_unused_metadata();
         Ok(())
     }
 
-    /// Warns that a commit of only roles, grants and views has not used the session's idempotency key.
-    pub(crate) fn warn_of_unkeyed_definition(&mut self) {
+    /// Warns that a commit of only roles, grants and views has stored neither the session's idempotency key nor its note.
+    pub(crate) fn warn_of_unused_metadata(&mut self) {
         if self.settings.idempotency_key().is_some() {
             let message =
                 "the idempotency key has no effect on a change of only roles, grants or views";
+            self.notices.warn(SqlState::WARNING, message);
+        }
+        if self.settings.note().is_some() {
+            let message = "the note is not stored with a change of only roles, grants or views";
             self.notices.warn(SqlState::WARNING, message);
         }
     }

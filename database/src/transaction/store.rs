@@ -67,7 +67,7 @@ async fn store_changes(
             Box::pin(writer.change(|objects| names.apply(objects))).await?;
             context.visibility.note_defined();
             if !context.key.transaction_writes {
-                context.warn_of_unkeyed_definition();
+                context.warn_of_unused_metadata();
             }
             report_replay(context);
             Ok(())
