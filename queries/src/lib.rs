@@ -36,6 +36,7 @@ pub use rotabase_values::{self as types, error};
 pub mod projection {
     #[expect(deprecated, reason = "the type stays public")]
     pub use rotabase_projection::LegEdit;
+    pub use rotabase_projection::readers::without_readers;
     pub use rotabase_projection::{
         AirplaneLegs, AirplaneMaintenance, AirplaneRow, AirplaneViolation, AirportMinimum,
         AirportMinimums, AirportRow, AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation,

@@ -14,7 +14,7 @@ use std::time::Duration;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Cursor;
-use rotabase_queries::projection::readers::without_readers;
+use rotabase_queries::projection::without_readers;
 use rotabase_queries::sql::{CopyFormat, CopyTo, FollowedView, Subscribe};
 use tokio::time::Instant;
 
