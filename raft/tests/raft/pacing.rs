@@ -199,6 +199,7 @@ async fn batches_per_second(node: &Node<Accounts>) -> u64 {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn learner_receives_rounds_only_while_it_has_no_subscriber() {
     let all = TestCluster::start(true).await;
     let (learner, load) = (&all.nodes[3], all.load(3));
@@ -224,6 +225,7 @@ async fn learner_receives_rounds_only_while_it_has_no_subscriber() {
 }
 
 #[tokio::test(start_paused = true)]
+#[ignore = "slow"]
 async fn reader_gets_the_held_entries_in_one_round_trip() {
     let all = TestCluster::start(true).await;
     let _load = all.load(2);

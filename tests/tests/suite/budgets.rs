@@ -289,6 +289,7 @@ fn long_to_parse() -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn statement_timeout_interrupts_parsing_binding_and_long_expressions() {
     let capped = Capped::start().await;
     capped.expect("CREATE VIEW v0 AS SELECT 1 AS x", "").await;

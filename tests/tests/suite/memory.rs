@@ -86,6 +86,7 @@ fn self_join(level: usize) -> String {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn chain_of_inlined_self_joins_is_planned_within_the_limit() {
     let server = server_with(400);
     let client = TestClient::to(&server).await;

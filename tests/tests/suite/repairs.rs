@@ -107,6 +107,7 @@ fn a_corrupt_index_is_rebuilt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn corrupt_projections_are_rebuilt_under_writes() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");

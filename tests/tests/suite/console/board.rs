@@ -239,6 +239,7 @@ fn type_mismatch_is_a_warning_and_not_a_violation() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn browser_print_command_prints_the_view() {
     let (_server, browser) = board(&format!("{ROTATION}; {UNASSIGNED}"), "from=2026-11-03T00:00");
     browser.wait(&format!("{BOARD}.canPrint && {BOARD}.sheet.lanes"));

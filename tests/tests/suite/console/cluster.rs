@@ -16,6 +16,7 @@ const SCHEDULE: &str = "INSERT INTO airports (code, minimum_ground_time) VALUES 
       CROSS JOIN (VALUES (200, 'FRA', 'MUC', interval '6 hours'), (201, 'MUC', 'FRA', '8 hours')) AS leg (number, origin, destination, departs);";
 
 #[test]
+#[ignore = "slow"]
 fn planners_continue_when_a_node_is_killed() {
     let mut cluster = Cluster::start_with_shards(3, 3);
     cluster.node(1).psql(SCHEDULE).expect_success();

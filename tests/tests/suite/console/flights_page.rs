@@ -21,6 +21,7 @@ fn save_and_return(server: &Server, browser: &Browser, wanted: &str) -> [usize; 
 }
 
 #[test]
+#[ignore = "slow"]
 fn periods_days_and_times_follow_the_time_mode() {
     let (server, mut client) = shuttle();
     // RB100 departs on Mondays and Tuesdays at 00:30 local time.

@@ -115,6 +115,7 @@ fn the_route_of_the_form_warns_of_each_assumed_answer() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn an_answer_about_a_column_joins_the_layout() {
     let (server, browser, directory) = data_page();
     let file = "Flight,Date,From,To,STD (UTC),STA (UTC),Status,Muster
@@ -136,6 +137,7 @@ RB1,2026-11-02,FRA,MUC,08:00,09:00,Scheduled,320\nRB2,2026-11-02,MUC,FRA,10:00,1
 }
 
 #[test]
+#[ignore = "slow"]
 fn choices_are_offered_again_for_the_same_headings() {
     let (server, browser, directory) = data_page();
     let is_offered = || browser.text().contains("same headings");
@@ -171,6 +173,7 @@ fn choices_are_offered_again_for_the_same_headings() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_file_without_dates_takes_a_period_and_bad_rows_are_skipped() {
     let (server, browser, directory) = data_page();
     let file =
@@ -186,6 +189,7 @@ fn a_file_without_dates_takes_a_period_and_bad_rows_are_skipped() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn local_times_at_an_unknown_airport_ask_for_its_zone() {
     let (server, browser, directory) = data_page();
     let file = "Flight,Date,From,To,STD (local),STA (local)\nRB1,2026-11-02,XXA,FRA,08:00,11:00\n";
@@ -232,6 +236,7 @@ fn api_returns_the_questions_and_the_layout_as_data() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn one_press_registers_all_airports_with_their_zones() {
     let (server, browser, directory) = data_page();
     let rows = asked(

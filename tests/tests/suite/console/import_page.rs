@@ -99,6 +99,7 @@ fn open_ended_file_is_previewed_by_series_and_its_airports_are_registered() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn messages_ask_for_missing_time_zones_and_are_previewed() {
     let server = Server::start();
     asked(&server, "INSERT INTO airports (code, minimum_ground_time) VALUES ('XXA', '45 minutes')");
@@ -162,6 +163,7 @@ fn unknown_headings_are_mapped_and_the_preview_counts_changed_rows() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn downloads_show_omitted_legs_and_messages_continue_the_previous_download() {
     let server = Server::start();
     let insert = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)

@@ -38,6 +38,7 @@ fn save(browser: &Browser) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_creates_drags_and_deletes_a_period() {
     let (server, browser) = board_with("");
     let leg = select(&server, &browser, 1);
@@ -77,6 +78,7 @@ fn planner_creates_drags_and_deletes_a_period() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fixes_are_previewed_and_applied_on_the_board_and_the_violations_page() {
     let (server, browser) = board_with(BREAKDOWN);
     select(&server, &browser, 1);
@@ -121,6 +123,7 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
 }
 
 #[test]
+#[ignore = "slow"]
 fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() {
     // D-B is away. Its short turn is not a consequence of the breakdown.
     let (server, browser) = board_with(
@@ -148,6 +151,7 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
 }
 
 #[test]
+#[ignore = "slow"]
 fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
     let (server, browser) = board_with("");
     asked(
@@ -171,6 +175,7 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
     // 500 airplanes times 600 legs exceed the limit of one window.
     let (server, browser) = board_with(

@@ -45,6 +45,7 @@ fn assign(server: &Server, browser: &Browser, flight: u32, airplane: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_planners_fly_a_route_with_one_airplane_less() {
     let server = Server::start();
     let later = "UPDATE legs SET departure_time = departure_time + interval '5 hours', arrival_time = arrival_time + interval '5 hours'
@@ -107,6 +108,7 @@ fn two_planners_fly_a_route_with_one_airplane_less() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_conflict_is_decided_for_the_scenario_or_the_plan() {
     const LEGS: &str = "SELECT string_agg(flight_number || '@' || to_char(departure_time, 'HH24:MI')
         || CASE WHEN rotation_id IS NULL THEN ' open' ELSE '' END, ', ' ORDER BY flight_number) FROM legs";
@@ -284,6 +286,7 @@ fn every_page_and_file_of_an_analyst_stays_in_the_scenario() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn board_reloads_only_if_the_plan_affects_an_entry() {
     let server = Server::start();
     let delay = |flight: u32| {

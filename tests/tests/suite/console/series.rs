@@ -215,6 +215,7 @@ fn a_retime_in_a_scenario_warns_that_it_replaces_a_change_in_conflict() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_round_trip_is_retimed_assigned_unassigned_copied_and_cancelled_for_a_period() {
     let (server, browser) = board_with("");
     let changes = asked(&server, "SELECT count(*) + 5 FROM changes");

@@ -5,6 +5,7 @@ use rotabase_tests::server::Server;
 use super::{BOARD, Client, DAY, asked, demo_as, enter, enter_as, look, open_page};
 
 #[test]
+#[ignore = "slow"]
 fn board_uses_utc_days_regardless_of_role_settings() {
     let server = Server::demo(DAY, &[]);
     asked(

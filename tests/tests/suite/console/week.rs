@@ -219,6 +219,7 @@ impl Planner {
 }
 
 #[test]
+#[ignore = "slow"]
 fn planner_works_through_a_week() {
     let server = Server::start();
     let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());

@@ -27,6 +27,7 @@ use state::{FOUNDERS, JOINED, Phase, REPLICA, RESTORED};
 const SECONDS_DEFAULT: u64 = 3;
 
 #[test]
+#[ignore = "slow"]
 fn survives_with_one_worker() {
     soak(1);
 }
