@@ -133,6 +133,8 @@ pub struct ReadSet {
     everything: bool,
     /// Rows that count as read in the transaction's first snapshot, because a coarse read may have included them.
     pub(super) possibly_read: RowKeys,
+    /// The rows of [`Reads::forget`], which never count as possibly read. At most [`READ_ROWS_MAX`].
+    forgotten: RowKeys,
 }
 
 impl Reads {
@@ -253,9 +255,12 @@ impl Reads {
         set.clone()
     }
 
-    /// Forgets the individual reads of `rows`.
+    /// Forgets the individual reads of `rows`. From now on, the caller must validate these rows by other means.
     pub fn forget(&self, rows: &RowKeys) {
         let mut set = self.set.lock();
+        if set.forgotten.len() + rows.len() <= READ_ROWS_MAX {
+            set.forgotten.extend(rows);
+        }
         set.sort_legs();
         set.absent_legs.retain(|leg| !rows.legs.contains(leg));
         set.aggregates.retain(|id, read| {
@@ -284,7 +289,7 @@ impl Reads {
         set.copy_parts(target, |id, part| rows.contains(id, part));
         target.absent_legs.extend(set.absent_legs.intersection(&rows.legs));
         if set.whole.contains(&true) || set.aggregates.values().any(|read| read.whole) {
-            target.possibly_read = rows;
+            target.possibly_read = rows.without(&set.forgotten);
         }
     }
 }

@@ -122,6 +122,23 @@ impl RowKeys {
         self.aggregates.is_empty() && self.legs.is_empty() && self.children.is_empty()
     }
 
+    pub(super) fn len(&self) -> usize {
+        self.aggregates.len() + self.legs.len() + self.children.len()
+    }
+
+    pub(super) fn extend(&mut self, other: &Self) {
+        self.aggregates.extend(&other.aggregates);
+        self.legs.extend(&other.legs);
+        self.children.extend(&other.children);
+    }
+
+    pub(super) fn without(mut self, other: &Self) -> Self {
+        self.aggregates.retain(|id| !other.aggregates.contains(id));
+        self.legs.retain(|leg| !other.legs.contains(leg));
+        self.children.retain(|child| !other.children.contains(child));
+        self
+    }
+
     /// Returns whether the own row of an aggregate is included, or one of its rows other than legs.
     pub(super) fn has_rows_of(&self, id: &AggregateId) -> bool {
         let first_child = self.children.range((*id, LegId(Uuid::nil()))..).next();
