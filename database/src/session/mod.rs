@@ -39,7 +39,9 @@ pub use crate::state::session::api::{
 };
 pub use crate::state::session::cause::Cause;
 pub use crate::state::session::notices::TypedNotice;
-pub use crate::state::session::portals::{Formats, Portal, PortalState, Portals, RowCursor};
+pub use crate::state::session::portals::{
+    Formats, HiddenAtBind, Portal, PortalState, Portals, RowCursor,
+};
 pub use crate::state::session::redaction::{HIDDEN, without_password};
 pub use crate::state::session::settings::{
     SERVER_VERSION, SERVER_VERSION_NUM, check_session_default,

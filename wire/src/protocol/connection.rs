@@ -21,8 +21,8 @@ use super::metrics::ProtocolMetrics;
 use super::timeouts::Timeouts;
 use super::values::put_row;
 use crate::session::{
-    Formats, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup, catch_async_panic,
-    without_password,
+    Formats, HiddenAtBind, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup,
+    catch_async_panic, without_password,
 };
 
 /// Whether the message loop continues.
@@ -39,6 +39,8 @@ pub(crate) struct Connection<S: SessionApi> {
     pub(crate) unnamed: Option<Arc<Prepared<S::Statement>>>,
     /// The unnamed portal. The session stores the named ones.
     pub(crate) portal: Option<Portal<S::Statement>>,
+    /// The tables that were hidden when the unnamed portal was bound.
+    pub(crate) hidden_at_bind: HiddenAtBind,
     pub(crate) metrics: Arc<ProtocolMetrics>,
     /// The number of pipelined executions of the last statement that ran together.
     pub(super) runs: u32,
@@ -59,6 +61,7 @@ impl<S: SessionApi> Connection<S> {
             session,
             unnamed: None,
             portal: None,
+            hidden_at_bind: HiddenAtBind::default(),
             metrics,
             runs: 1,
             skipping: false,

@@ -14,8 +14,8 @@ use super::statement_log::ExecutionKind;
 use super::values::read_parameter;
 use crate::session::portals::{Taken, cannot_run, no_portal};
 use crate::session::{
-    ExecuteOptions, Execution, Formats, Portal, PortalState, Prepared, RowCursor, RowsTag,
-    SessionApi,
+    ExecuteOptions, Execution, Formats, HiddenAtBind, Portal, PortalState, Prepared, RowCursor,
+    RowsTag, SessionApi,
 };
 
 impl<S: SessionApi> Connection<S> {
@@ -62,13 +62,13 @@ impl<S: SessionApi> Connection<S> {
         let context = ReadContext { settings: &settings, now };
         let names = BindNames { portal, statement };
         let (parameters, formats) = read_bind(body, names, &prepared, &context)?;
-        let hidden_tables = self.session.hidden_tables()?;
-        let bound =
-            Portal { prepared, parameters, formats, state: PortalState::Ready, hidden_tables };
+        let hidden = HiddenAtBind(self.session.hidden_tables()?);
+        let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
         if portal.is_empty() {
             self.portal = Some(bound);
+            self.hidden_at_bind = hidden;
         } else {
-            self.session.portals().bind(portal, bound)?;
+            self.session.portals().bind_with_hidden(portal, bound, hidden)?;
         }
         self.link.output.bind_complete();
         Ok(())
@@ -240,7 +240,12 @@ impl<S: SessionApi> Connection<S> {
         limit: u64,
     ) -> Outcome<()> {
         if !ends_failed_transaction(portal.prepared.command) {
-            portal.check_hidden_tables(&self.session.hidden_tables()?)?;
+            let hidden_now = self.session.hidden_tables()?;
+            let at_bind = match name {
+                "" => &self.hidden_at_bind,
+                _ => self.session.portals().hidden_at_bind(name)?,
+            };
+            at_bind.check(&hidden_now)?;
         }
         let options = self.options(limit);
         let parameters = std::mem::take(&mut portal.parameters);
