@@ -203,7 +203,7 @@ impl<D: Domain> LeaderTask<D> {
                 }
                 // A prepared part keeps its reservations until the decision is known.
                 None if self.attempts.abandon(write) => {}
-                _ => self.shard.reservations.release(write),
+                _ => self.release_unless_aborting(write),
             }
         }
         self.orphan_abandoned();
@@ -238,7 +238,7 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     pub(super) fn refuse_part(&self, write: WriteId, reply: oneshot::Sender<PartOutcome>) {
-        self.shard.reservations.release(write);
+        self.release_unless_aborting(write);
         let outcome = PartOutcome {
             refused: true,
             leader: self.shard.leader_elsewhere(),

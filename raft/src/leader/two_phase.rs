@@ -283,6 +283,14 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
+    /// Releases a write's aggregates, unless its early prepares still wait for [`Self::end_aborted`]. The next leader
+    /// could not recover a prepare whose aggregates have changed before its outcome.
+    pub(super) fn release_unless_aborting(&self, write: WriteId) {
+        if self.attempts.aborted.iter().all(|(_, part)| part.write != write) {
+            self.shard.reservations.release(write);
+        }
+    }
+
     /// Logs the abort outcomes of aborted statements whose early prepares have finished.
     pub(super) async fn end_aborted(&mut self, leader: LeaderId) {
         while let Some(at) = self.attempts.aborted.iter().position(|(_, part)| part.is_quiet()) {
@@ -425,8 +433,13 @@ impl<D: Domain> LeaderTask<D> {
         let prepares = part.as_ref().map(|part| part.prepares.indexes()).unwrap_or_default();
         self.shard.orphans.lock().remove(&attempt);
         if let Some(write) = write {
-            self.parts.remove(&write);
-            self.shard.reservations.release(write);
+            match self.parts.remove(&write) {
+                // The order to prepare never arrived, but the early prepares are in the log.
+                Some(StatementPart { draft, early: Some(early), .. }) => {
+                    self.attempts.end_later(write, draft, early);
+                }
+                _ => self.release_unless_aborting(write),
+            }
         }
         if let Some(part) = part.as_ref().filter(|_| prepares.is_empty()) {
             // All prepares were rejected or lost. If one commits after all, the next leader reserves its aggregates again.

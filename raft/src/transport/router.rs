@@ -39,6 +39,8 @@ struct RouterState {
     sessions: BTreeMap<(NodeId, NodeId), Arc<dyn Session>>,
     /// The cut links, as pairs of sender and receiver.
     cut: BTreeSet<(NodeId, NodeId)>,
+    /// The client and the server whose next request is dropped.
+    dropping: Option<(NodeId, NodeId)>,
 }
 
 impl std::fmt::Debug for RouterState {
@@ -77,6 +79,11 @@ impl Router {
         let ended = [state.sessions.remove(&(from, to)), state.sessions.remove(&(to, from))];
         drop(state);
         drop(ended);
+    }
+
+    /// Drops the next request from `from` to `to`, and keeps their session open. Raft's messages are not affected.
+    pub fn drop_next_request(&self, from: NodeId, to: NodeId) {
+        self.state.write().dropping = Some((from, to));
     }
 
     /// Restores all links.
@@ -200,6 +207,9 @@ impl Transport for Attachment {
         }
         let session = {
             let mut state = self.router.state.write();
+            if state.dropping.take_if(|link| *link == (self.node_id, node_id)).is_some() {
+                return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
+            }
             let Some(service) = state.services.get(&node_id).cloned() else {
                 return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
             };

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use parking_lot::Mutex;
-use rotabase_engine::entry::{CommittedEntry, Metadata};
-use rotabase_engine::position::{ShardId, Version};
+use rotabase_engine::entry::{CommitStep, CommittedEntry, Entry, Metadata};
+use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_raft::{Node, Outcome, Request, WriteError};
 use tokio::task::JoinHandle;
 
@@ -72,6 +72,61 @@ async fn large_statement_is_forwarded_in_pieces() {
     cluster.settle().await;
     let tags: Vec<u64> = happened(&entries(node)).iter().map(|it| it.tag).collect();
     assert_eq!(tags, (1..=25).collect::<Vec<u64>>());
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn early_prepares_get_an_outcome_if_the_order_to_prepare_is_dropped() {
+    let cluster = Cluster::start(1).await;
+    let leader = cluster.leader(ShardId(0)).await;
+    let follower = (leader + 1) % 3;
+    let node = &cluster.nodes[follower];
+    execute(node, vec![deposit(1, 1, 1)]).await.unwrap();
+    let mut write = node.begin(Metadata::default());
+    while cluster.nodes[leader].open_prepares() == 0 {
+        let note = Request::new(1, Command::Note { bytes: 900 << 10, tag: 2 });
+        write.decide(vec![note], DEADLINE).await.unwrap();
+    }
+    cluster.router.drop_next_request(Cluster::id(follower), Cluster::id(leader));
+    write.commit(DEADLINE).await.unwrap_err();
+    wait_until_resolved(&cluster).await;
+    execute(node, vec![deposit(1, 1, 3)]).await.unwrap();
+    cluster.settle().await;
+    let tags: Vec<u64> = happened(&entries(node)).iter().map(|it| it.tag).collect();
+    assert_eq!(tags, [1, 3]);
+    cluster.shutdown().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn aborted_write_keeps_its_aggregates_while_early_prepares_are_in_flight() {
+    let cluster = Cluster::start(1).await;
+    let leader = cluster.leader(ShardId(0)).await;
+    let follower = (leader + 1) % 3;
+    let (node, leading) = (&cluster.nodes[follower], &cluster.nodes[leader]);
+    execute(node, vec![deposit(1, 1, 1)]).await.unwrap();
+    cluster.logs.iter().for_each(|log| log.hold());
+    let mut write = node.begin(Metadata::default());
+    while leading.metrics().prepares.load(Ordering::Relaxed) == 0 {
+        let note = Request::new(1, Command::Note { bytes: 900 << 10, tag: 2 });
+        write.decide(vec![note], DEADLINE).await.unwrap();
+    }
+    // The end of the session aborts the write, and the orders of its commit arrive afterwards.
+    cluster.router.cut(Cluster::id(follower), Cluster::id(leader));
+    cluster.router.heal();
+    let (aborted, next, ()) =
+        tokio::join!(write.commit(DEADLINE), cluster.execute(vec![deposit(1, 1, 3)]), async {
+            tokio::time::sleep(Duration::from_millis(200)).await;
+            cluster.logs.iter().for_each(|log| log.release());
+        });
+    aborted.unwrap_err();
+    let next = next.unwrap().positions.get(ShardId(0)).index();
+    wait_until_resolved(&cluster).await;
+    cluster.settle().await;
+    let later = LogIndex(next.0 + 1)..LogIndex(leading.feed().committed(ShardId(0)).0 + 1);
+    for row in cluster.logs[leader].shard_log().read(ShardId(0), later, usize::MAX).unwrap() {
+        let step = Entry::decode(row.payload).map(|entry| entry.step);
+        assert!(!matches!(step, Ok(CommitStep::Outcome { .. })), "the write overtook {step:?}");
+    }
     cluster.shutdown().await;
 }
 
