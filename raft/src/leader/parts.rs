@@ -198,8 +198,8 @@ impl<D: Domain> LeaderTask<D> {
     pub(super) fn drop_parts(&mut self, aborted: Vec<WriteId>) {
         for write in aborted {
             match self.parts.remove(&write) {
-                Some(StatementPart { draft, early: Some(early), .. }) => {
-                    self.attempts.end_later(write, draft, early);
+                Some(StatementPart { early: Some(early), .. }) => {
+                    self.attempts.end_later(write, early);
                 }
                 // A prepared part keeps its reservations until the decision is known.
                 None if self.attempts.abandon(write) => {}

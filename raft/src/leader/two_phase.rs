@@ -56,7 +56,9 @@ struct PreparedPart<D: Domain> {
     write: WriteId,
     /// The shard that logs the commit decision.
     deciding: ShardId,
-    draft: Draft<D>,
+    /// The states after a commit, or `None` if the part can only abort. A recovered part has none if its abort has
+    /// already ended its first prepares, or if another write has changed its aggregates.
+    draft: Option<Draft<D>>,
     /// The number of events in each prepare.
     events: Vec<usize>,
     prepares: Prepares,
@@ -113,10 +115,11 @@ impl<D: Domain> Attempts<D> {
     }
 
     /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
-    pub(super) fn end_later(&mut self, write: WriteId, draft: Draft<D>, early: EarlyPrepares) {
+    pub(super) fn end_later(&mut self, write: WriteId, early: EarlyPrepares) {
         let EarlyPrepares { attempt, deciding, progress, events } = early;
         let prepares = Prepares::Proposed(progress);
-        self.aborted.push((attempt, PreparedPart { write, deciding, draft, events, prepares }));
+        self.aborted
+            .push((attempt, PreparedPart { write, deciding, draft: None, events, prepares }));
     }
 
     /// Leaves a write's prepared attempt to recovery. Returns `false` if the write has prepared nothing.
@@ -158,7 +161,10 @@ impl<D: Domain> LeaderTask<D> {
             self.attempts.decisions.is_empty(),
             "a new leader takes its decisions from the log"
         );
-        let open = self.shard.applied.lock().prepared.clone();
+        let mut open = Vec::from_iter(self.shard.applied.lock().prepared.clone());
+        // Releases up to 0.1.1 could abort a write without an outcome, so two open attempts can share an aggregate. Only
+        // the later one can commit, so it must take over the reservation last.
+        open.sort_by_key(|(_, open)| open.prepares.last().copied());
         for (attempt, open) in open {
             self.recover_attempt(attempt, &open).await?;
         }
@@ -210,7 +216,7 @@ impl<D: Domain> LeaderTask<D> {
             WriteId(RECOVERED_IDS + self.attempts.recovered)
         });
         if !planted::has(Bug::ReservationForgotten) {
-            self.shard.reservations.take_over(write, draft.ids());
+            self.shard.reservations.take_over(write, ids);
         }
         let part = PreparedPart {
             write,
@@ -253,7 +259,7 @@ impl<D: Domain> LeaderTask<D> {
         };
         events.extend(entries.iter().map(EntryBuilder::len));
         let prepares = Prepares::Proposed(Arc::clone(&progress));
-        let part = PreparedPart { write, deciding, draft, events, prepares };
+        let part = PreparedPart { write, deciding, draft: Some(draft), events, prepares };
         self.attempts.prepared.insert(attempt, part);
         self.propose_prepares(leader, (attempt, deciding), (entries, after), &progress).await;
         progress.finish(reply);
@@ -283,8 +289,8 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Releases a write's aggregates, unless its early prepares still wait for [`Self::end_aborted`]. The next leader
-    /// could not recover a prepare whose aggregates have changed before its outcome.
+    /// Releases a write's aggregates, unless its early prepares still wait for [`Self::end_aborted`]. A leader of an
+    /// earlier release cannot recover a prepare whose aggregates have changed before its outcome.
     pub(super) fn release_unless_aborting(&self, write: WriteId) {
         if self.attempts.aborted.iter().all(|(_, part)| part.write != write) {
             self.shard.reservations.release(write);
@@ -425,18 +431,21 @@ impl<D: Domain> LeaderTask<D> {
             // An aborting coordinator does not wait for in-flight prepares. Leave them to recovery, or they would stay
             // in the log without an outcome.
             self.attempts.abandoned.push(attempt);
-            // The client may be gone.
-            let _ = reply.send(PartOutcome { refused: true, ..PartOutcome::default() });
-            return;
+            return refuse(reply);
+        }
+        self.shard.orphans.lock().remove(&attempt);
+        if verdict.commit && prepared.is_some_and(|part| part.draft.is_none()) {
+            // Either outcome would add to the damage, so the part stays prepared and keeps its reservations.
+            tracing::error!(shard = self.shard.id.0, %attempt, "the log is corrupted: a committed transaction was prepared on other versions of its aggregates");
+            return refuse(reply);
         }
         let part = self.attempts.prepared.remove(&attempt);
         let prepares = part.as_ref().map(|part| part.prepares.indexes()).unwrap_or_default();
-        self.shard.orphans.lock().remove(&attempt);
         if let Some(write) = write {
             match self.parts.remove(&write) {
                 // The order to prepare never arrived, but the early prepares are in the log.
-                Some(StatementPart { draft, early: Some(early), .. }) => {
-                    self.attempts.end_later(write, draft, early);
+                Some(StatementPart { early: Some(early), .. }) => {
+                    self.attempts.end_later(write, early);
                 }
                 _ => self.release_unless_aborting(write),
             }
@@ -454,7 +463,7 @@ impl<D: Domain> LeaderTask<D> {
         let PreparedPart { write, draft, events, .. } = part;
         assert!(prepares.len() <= events.len(), "every committed prepare gets an outcome");
         debug_assert!(prepares.is_sorted(), "outcomes keep the order of their prepares");
-        if verdict.commit {
+        if let Some(draft) = draft.filter(|_| verdict.commit) {
             assert_eq!(prepares.len(), events.len(), "a committing transaction is fully prepared");
             let others = u64::try_from(prepares.len() - 1).expect("a usize fits 64 bits");
             let sequence = self.speculation.sequence() + others;
@@ -511,4 +520,9 @@ impl<D: Domain> LeaderTask<D> {
             ..PartOutcome::default()
         });
     }
+}
+
+fn refuse(reply: oneshot::Sender<PartOutcome>) {
+    // The client may be gone.
+    let _ = reply.send(PartOutcome { refused: true, ..PartOutcome::default() });
 }

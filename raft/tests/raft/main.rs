@@ -11,6 +11,7 @@ mod failover;
 mod forwarding;
 mod history;
 mod membership;
+mod open_prepares;
 mod pacing;
 mod pipelining;
 mod restart;

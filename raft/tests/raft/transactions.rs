@@ -89,7 +89,7 @@ async fn in_pieces(
     write.commit(DEADLINE).await
 }
 
-async fn wait_until_resolved(node: &Node<Accounts>) {
+pub(crate) async fn wait_until_resolved(node: &Node<Accounts>) {
     for _ in 0..5000 {
         if node.open_prepares() == 0 {
             return;

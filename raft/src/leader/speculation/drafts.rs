@@ -180,11 +180,12 @@ impl<D: Domain> Speculation<D> {
         }
     }
 
-    /// Rebuilds a statement's draft from its logged events. Their aggregates must already be loaded.
+    /// Rebuilds a statement's draft from its logged events. Their aggregates must already be loaded. Returns `None` if
+    /// the events do not continue the current versions of their aggregates.
     pub(crate) fn redraft<'e>(
         &mut self,
         events: impl Iterator<Item = StoredEvent<'e>>,
-    ) -> Result<Draft<D>, StoreError> {
+    ) -> Result<Option<Draft<D>>, StoreError> {
         let mut draft = Draft::default();
         for event in events {
             let id = D::decode_id(event.aggregate)?;
@@ -194,15 +195,12 @@ impl<D: Domain> Speculation<D> {
             }
             let drafted = draft.states.get_mut(&id).expect("the draft was inserted earlier");
             if event.version != drafted.version.next() {
-                return Err(StoreError::Corrupted(format!(
-                    "version {} of {id:?} was prepared on version {}",
-                    event.version, drafted.version
-                )));
+                return Ok(None);
             }
             D::evolve(&mut drafted.state, &D::decode_event(event.kind, event.payload)?);
             drafted.version = event.version;
         }
-        Ok(draft)
+        Ok(Some(draft))
     }
 
     /// Merges a draft into the speculative state, as part of the entry numbered `sequence`.
