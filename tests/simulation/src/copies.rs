@@ -94,9 +94,10 @@ async fn take(
             wanted = None;
         }
         if wanted.is_none() {
-            let (at, is_early) = (clock.now_microseconds(), clock.is_ahead());
-            let barrier = source.node.timestamp_barrier(Timestamp::from_microseconds(at), BARRIER);
-            wanted = barrier.await.ok().map(|positions| (at, is_early, positions));
+            let (now, is_early) = (clock.now_microseconds(), clock.is_ahead());
+            let barrier = source.node.timestamp_barrier(Timestamp::from_microseconds(now), BARRIER);
+            // More events can follow in the current microsecond. A real backup takes its time from an earlier heartbeat.
+            wanted = barrier.await.ok().map(|positions| (now - 1, is_early, positions));
         }
     }
     Ok(())
