@@ -57,7 +57,7 @@ struct PreparedPart<D: Domain> {
     /// The shard that logs the commit decision.
     deciding: ShardId,
     /// The states after a commit, or `None` if the part can only abort. A recovered part has none if its abort has
-    /// already ended its first prepares, or if another write has changed its aggregates.
+    /// already ended an earlier prepare of one of its aggregates, or if another write has changed one.
     draft: Option<Draft<D>>,
     /// The number of events in each prepare.
     events: Vec<usize>,
@@ -435,7 +435,8 @@ impl<D: Domain> LeaderTask<D> {
         }
         self.shard.orphans.lock().remove(&attempt);
         if verdict.commit && prepared.is_some_and(|part| part.draft.is_none()) {
-            // Either outcome would add to the damage, so the part stays prepared and keeps its reservations.
+            // Either outcome would add to the damage, so the part stays prepared. It keeps its reservations and blocks the
+            // barriers that wait for prepares, because these would miss its events.
             tracing::error!(shard = self.shard.id.0, %attempt, "the log is corrupted: a committed transaction was prepared on other versions of its aggregates");
             return refuse(reply);
         }

@@ -14,7 +14,7 @@ use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
 
 use crate::accounts::{Accounts, Event};
 use crate::history::{check, current_entries, happened};
-use crate::transactions::wait_until_resolved;
+use crate::transactions::wait_for_open_prepares;
 use crate::world::{deposit, execute, open_single_node};
 
 const SHARD: ShardId = ShardId(0);
@@ -73,18 +73,19 @@ fn prepare(number: u64) -> CommitStep {
 /// Writes an event with the tag 9, and returns the tags of all events.
 async fn tags_after_a_write(node: Node<Accounts>) -> Vec<u64> {
     execute(&node, vec![deposit(ACCOUNT, 1, 9)]).await.unwrap();
-    wait_until_resolved(&node).await;
+    wait_for_open_prepares(&node, 0).await;
     let entries = current_entries(&node).await;
     check(&entries);
     node.shutdown().await;
     happened(&entries).iter().map(|it| it.tag).collect()
 }
 
-/// Asserts that the shard accepts writes, except to the account.
+/// Asserts that one prepare stays open, and that the shard accepts writes, except to the account.
 async fn assert_account_is_reserved(node: Node<Accounts>) {
     execute(&node, vec![deposit(ACCOUNT + 1, 1, 8)]).await.unwrap();
+    wait_for_open_prepares(&node, 1).await;
     node.execute(vec![deposit(ACCOUNT, 1, 9)], Metadata::default(), BLOCKED).await.unwrap_err();
-    assert_ne!(node.open_prepares(), 0);
+    assert_eq!(node.open_prepares(), 1);
     node.shutdown().await;
 }
 
@@ -116,6 +117,16 @@ async fn later_of_two_prepares_keeps_the_aggregate() {
         log.append(&undecided, &[(2, 3)]);
         assert_account_is_reserved(log.open().await).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn later_of_two_prepares_commits() {
+    let log = StoppedLog::new().await;
+    log.append(&prepare(1), &[(2, 2)]);
+    log.append(&prepare(2), &[(2, 3)]);
+    let parts = EntryCounts(vec![(SHARD, 1)]);
+    log.append(&CommitStep::Decision { attempt: attempt(2), commit: true, parts }, &[]);
+    assert_eq!(tags_after_a_write(log.open().await).await, [1, 3, 9]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -89,9 +89,13 @@ async fn in_pieces(
     write.commit(DEADLINE).await
 }
 
-pub(crate) async fn wait_until_resolved(node: &Node<Accounts>) {
+async fn wait_until_resolved(node: &Node<Accounts>) {
+    wait_for_open_prepares(node, 0).await;
+}
+
+pub(crate) async fn wait_for_open_prepares(node: &Node<Accounts>, count: usize) {
     for _ in 0..5000 {
-        if node.open_prepares() == 0 {
+        if node.open_prepares() == count {
             return;
         }
         tokio::time::sleep(Duration::from_millis(2)).await;
