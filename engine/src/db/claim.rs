@@ -12,14 +12,21 @@ use std::path::Path;
 use parking_lot::Mutex;
 use rustix::fs::{FlockOperation, fcntl_lock};
 
-use crate::db::StoreError;
 use crate::db::directory::{FileId, OpenDirectory};
+use crate::db::{Db, StoreError};
 
 /// The file that RocksDB locks.
 const LOCK_FILE: &str = "LOCK";
 
 /// The directories that this process has open.
 static CLAIMED: Mutex<BTreeSet<FileId>> = Mutex::new(BTreeSet::new());
+
+impl Db {
+    /// Returns whether this process has the database in `path` open.
+    pub fn is_open_in_this_process(path: &Path) -> bool {
+        matches!(FileId::at(path), Ok(Some(id)) if CLAIMED.lock().contains(&id))
+    }
+}
 
 /// This process's exclusive claim on a directory, released on drop.
 #[derive(Debug)]

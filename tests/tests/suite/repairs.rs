@@ -146,6 +146,22 @@ fn a_single_node_keeps_writing_after_a_compaction_finds_its_log_corrupt() {
 }
 
 #[test]
+fn a_single_node_starts_if_a_compaction_finds_its_log_corrupt_during_the_start() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+    load(&data);
+    corrupt(&data.join("log"), "log");
+    write_until_logged(&data, "serving the readable data").terminate();
+    for _ in 0..8 {
+        // Without the record, RocksDB repeats the compaction at once. It usually fails before the shards have started.
+        std::fs::write(data.join("log/CORRUPT"), "").unwrap();
+        let server = Server::start_on(&data, &[]);
+        retry(&server, &insert("after", 20));
+        assert_eq!(retry(&server, LOADED), "8000\n");
+    }
+}
+
+#[test]
 #[ignore = "slow"]
 fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
     let mut cluster = Cluster::start_with_shards(3, 4);

@@ -34,7 +34,7 @@ use tokio::sync::{Semaphore, oneshot, watch};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-use super::open::repair::{Corruption, repair};
+use super::open::repair::{Corruption, repair, wait_until_released};
 use crate::api::backup::promotion::{convert_with_archive, is_left_torn};
 use crate::state::env::are_on_one_disk;
 use crate::state::node::acknowledged::Acknowledged;
@@ -218,10 +218,14 @@ impl Database {
                     return Err(error);
                 }
                 crate::state::cluster::mark_for_repair(&config.path, &error.message)
-                    .map_err(|_| error)?;
+                    .map_err(|_| error.clone())?;
+            }
+            if !wait_until_released(&config.path).await {
+                // The corruption is recorded, so the next start repairs it.
+                return Err(error);
             }
             repairs += 1;
-            super::open::repair::repair_after_failed_open(&config).await?;
+            repair(&config).await?;
         }
     }
 
@@ -261,11 +265,10 @@ impl Database {
             );
             if let Some(membership) = membership {
                 membership.close().await;
-                drop(membership);
-                super::open::repair::wait_for_system_shard(&config.path).await;
             }
             store.close();
             drop((store, log, archive));
+            wait_until_released(&config.path).await;
             let (archive, clock) = (config.archive.as_ref(), Arc::clone(&config.clock));
             convert_with_archive(&config.path, archive, clock, &*config.random).await?;
             return Self::opening(config, failures).await;

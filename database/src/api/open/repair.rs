@@ -6,22 +6,22 @@
 //! | Log of a member or a read replica | Copied, with the unreadable entries from other nodes |
 //! | Log of a single node | None. It opens with compaction disabled, so that writes succeed. |
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rotabase_engine::db::{CorruptFile, Db, StoreError};
-use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_engine::rebuild::{DERIVED_FAMILIES, delete_derived};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::delete_projections;
 
 use crate::state::cluster::{
-    clear_repair_marker, has_repair_source, is_marked_for_repair, is_member, repair_log,
+    CLUSTER_DIRECTORY, clear_repair_marker, has_repair_source, is_marked_for_repair, is_member,
+    repair_log,
 };
 use crate::state::node::config::DatabaseConfig;
 use crate::state::node::files::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
-/// How long a repair waits for the tasks of a failed open to release the log, and how often it checks.
+/// How long a repair waits for the tasks of a failed open to close their stores, and how often it checks.
 const RELEASE_TIMEOUT: Duration = Duration::from_secs(10);
 const RELEASE_POLL: Duration = Duration::from_millis(50);
 
@@ -38,8 +38,7 @@ impl Corruption {
     pub(crate) fn of(data: &Path) -> Self {
         let files = Db::corrupt_files(&data.join(LOG_DIRECTORY)).into_iter();
         let (index, log) = files.partition(|file| DERIVED_FAMILIES.contains(&&*file.family));
-        let stores = std::fs::read_dir(data.join(PROJECTIONS_DIRECTORY)).into_iter().flatten();
-        let projections = stores.flatten().flat_map(|it| Db::corrupt_files(&it.path())).collect();
+        let projections = projection_stores(data).flat_map(|it| Db::corrupt_files(&it)).collect();
         Self { log, index, projections }
     }
 
@@ -89,26 +88,19 @@ async fn repair_corrupt_log(config: &DatabaseConfig, corruption: Corruption) -> 
     }
 }
 
-/// Like [`repair`], but waits while the log is locked. The tasks of the failed open may still be ending.
-pub(super) async fn repair_after_failed_open(config: &DatabaseConfig) -> Result<()> {
-    let deadline = tokio::time::Instant::now() + RELEASE_TIMEOUT;
-    loop {
-        match delete_corrupt_derived_data(&config.path) {
-            Err(StoreError::Locked(_)) if tokio::time::Instant::now() < deadline => {
-                tokio::time::sleep(RELEASE_POLL).await;
-            }
-            deleted => return repair_corrupt_log(config, deleted?).await,
+/// Waits until the tasks of an abandoned open have closed their stores. Returns `false` after [`RELEASE_TIMEOUT`].
+pub(super) async fn wait_until_released(data: &Path) -> bool {
+    let mut stores = vec![data.join(LOG_DIRECTORY), data.join(CLUSTER_DIRECTORY)];
+    stores.extend(projection_stores(data));
+    let released = async {
+        while stores.iter().any(|store| Db::is_open_in_this_process(store)) {
+            tokio::time::sleep(RELEASE_POLL).await;
         }
-    }
+    };
+    tokio::time::timeout(RELEASE_TIMEOUT, released).await.is_ok()
 }
 
-/// Waits until the tasks of a closed cluster membership have released the system shard's directory.
-pub(super) async fn wait_for_system_shard(data: &Path) {
-    let path = data.join(crate::state::cluster::CLUSTER_DIRECTORY);
-    let deadline = tokio::time::Instant::now() + RELEASE_TIMEOUT;
-    while matches!(LogStore::open(&path, &LogOptions::default()), Err(StoreError::Locked(_)))
-        && tokio::time::Instant::now() < deadline
-    {
-        tokio::time::sleep(RELEASE_POLL).await;
-    }
+fn projection_stores(data: &Path) -> impl Iterator<Item = PathBuf> {
+    let entries = std::fs::read_dir(data.join(PROJECTIONS_DIRECTORY)).into_iter().flatten();
+    entries.flatten().map(|entry| entry.path())
 }
