@@ -326,7 +326,7 @@ impl Network {
         Arc::clone(&self.shared.traffic)
     }
 
-    /// Stops listening and closes all connections.
+    /// Stops listening, closes all connections and releases the hosted replicas.
     pub async fn stop(&self) {
         self.shared.stop.send_replace(true);
         let accepting = self.accepting.lock().take();
@@ -334,6 +334,8 @@ impl Network {
             // It does not matter how the task ended.
             let _ = accepting.await;
         }
+        // A node that failed to open has left its started replicas here, and they keep the log open.
+        self.shared.replicas.write().clear();
     }
 }
 

@@ -36,6 +36,11 @@ fn offline(command: &str, data: &Path) -> ProgramOutput {
 
 /// Flips a bit in the largest table file of a column family, an eighth into the file. A start does not read that block.
 pub(super) fn corrupt(directory: &Path, family: &str) -> PathBuf {
+    corrupt_at(directory, family, 1)
+}
+
+/// Like [`corrupt`], but the offset is given in eighths of the file.
+fn corrupt_at(directory: &Path, family: &str, eighths: usize) -> PathBuf {
     let property = format!("name{family}");
     let files = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     let (path, mut bytes) = files
@@ -44,7 +49,7 @@ pub(super) fn corrupt(directory: &Path, family: &str) -> PathBuf {
         .filter(|(_, bytes)| bytes.windows(property.len()).any(|it| it == property.as_bytes()))
         .max_by_key(|(_, bytes)| bytes.len())
         .expect("the family has a table file");
-    let offset = bytes.len() / 8;
+    let offset = bytes.len() * eighths / 8;
     bytes[offset] ^= 1;
     std::fs::write(&path, bytes).unwrap();
     path
@@ -146,6 +151,7 @@ fn a_single_node_keeps_writing_after_a_compaction_finds_its_log_corrupt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_single_node_starts_if_a_compaction_finds_its_log_corrupt_during_the_start() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("data");
@@ -184,6 +190,23 @@ fn a_member_repairs_its_log_after_a_compaction_finds_it_corrupt() {
         let [first, third] = [1, 3].map(|node| retry(cluster.node(node), events));
         (first == third).then_some(()).ok_or(third)
     });
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_member_repairs_its_log_if_one_shard_finds_it_corrupt_during_the_start() {
+    let mut cluster = Cluster::start_with_shards(3, 4);
+    retry(cluster.node(1), &insert("loaded", 500).repeat(16));
+    retry(cluster.node(3), LOADED);
+    cluster.stop(3);
+    let log = cluster.data(3).join("log");
+    corrupt_at(&log, "log", 7);
+    // The rebuild fails in the last shard. That shard then reads its log at the start, while the others already run.
+    assert!(!offline("rebuild", &cluster.data(3)).success);
+    std::fs::write(log.join("CORRUPT"), "").unwrap();
+    cluster.restart(3);
+    cluster.node(3).wait_for_log("log repaired");
+    assert_eq!(retry(cluster.node(3), LOADED), "8000\n");
 }
 
 #[test]

@@ -221,7 +221,9 @@ impl Database {
                     .map_err(|_| error.clone())?;
             }
             if !wait_until_released(&config.path).await {
-                // The corruption is recorded, so the next start repairs it.
+                tracing::warn!(
+                    "the stores are still in use; the next start handles the corruption"
+                );
                 return Err(error);
             }
             repairs += 1;
@@ -273,21 +275,28 @@ impl Database {
             convert_with_archive(&config.path, archive, clock, &*config.random).await?;
             return Self::opening(config, failures).await;
         }
-        let node = match open_node(&config, store, membership.as_ref()).await {
-            Ok(node) => node,
-            Err(error) => {
-                if let Some(membership) = &membership {
-                    // Release the peer port for the next attempt.
-                    membership.close().await;
-                }
-                return Err(error);
+        // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
+        let node = open_node(&config, store, membership.as_ref()).await;
+        let assembled = node.clone().and_then(|node| {
+            let membership = membership.clone();
+            Self::assemble(
+                config,
+                Parts { reserve, failures, replica, membership, log, archive, node },
+            )
+        });
+        if assembled.is_err() {
+            if let Ok(node) = node {
+                node.shutdown().await;
             }
-        };
-        let database = Self::assemble(
-            config,
-            Parts { reserve, failures, replica, membership, log, archive, node },
-        )?;
-        database.begin().await?;
+            if let Some(membership) = membership {
+                membership.close().await;
+            }
+        }
+        let database = assembled?;
+        if let Err(error) = database.begin().await {
+            database.closing().await;
+            return Err(error);
+        }
         Ok(database)
     }
 
