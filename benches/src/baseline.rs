@@ -1,7 +1,7 @@
 //! Compares this build with another Rotabase binary, usually the last release: commands, lookups and SSIM loads.
 //!
-//! The two binaries take turns in every round, and each run gets a new database. The parts in [`PARTS`] can compare
-//! the binaries too.
+//! The two binaries take turns in every round, and each run gets a new database. The parts in [`PARTS`] compare
+//! the binaries in the same way, and the other parts in [passes](crate::passes).
 
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +16,7 @@ use crate::report::Report;
 use crate::season::Season;
 use crate::{Options, pgbench};
 
-/// The parts that `--baseline` can be combined with.
+/// The parts that run the baseline themselves.
 pub(crate) const PARTS: [&str; 5] = ["copy", "statements", "latency", "transactions", "replicated"];
 
 /// The name of the other binary in reports.
@@ -39,7 +39,7 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     report.compare_with(NAME);
     let mut compare_rates = |title: &str, measure: &dyn Fn(String, u32) -> f64| {
         for clients in CLIENT_COUNTS {
-            let [ours, theirs] = alternate(options, |program| {
+            let [ours, theirs] = alternate(options.rounds, options, |program| {
                 let node = start(program);
                 measure(options.conninfo(&node.0), clients)
             });
@@ -64,17 +64,22 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     report.note("legs in the SSIM file", &options.large_legs().to_string());
     for (title, setup) in [("COPY ssim, empty database", ""), ("COPY ssim, other legs", OTHER_LEG)]
     {
-        let [ours, theirs] = alternate(options, |it| load_seconds(&start(it).0, setup, &season));
+        let [ours, theirs] =
+            alternate(options.rounds, options, |it| load_seconds(&start(it).0, setup, &season));
         report.cost(title, "s", ours, Some(theirs));
     }
 }
 
 /// Measures this build and the baseline once per round, in alternating order, and returns their results in that order.
 /// Without `--baseline`, the second list is empty.
-pub(crate) fn alternate<T>(options: &Options, measure: impl Fn(&Path) -> T) -> [Vec<T>; 2] {
+pub(crate) fn alternate<T>(
+    rounds: usize,
+    options: &Options,
+    measure: impl Fn(&Path) -> T,
+) -> [Vec<T>; 2] {
     let programs = [Some(binary()), options.baseline.clone()];
     let mut results = [Vec::new(), Vec::new()];
-    for round in 0..options.rounds {
+    for round in 0..rounds {
         for side in [round % 2, 1 - round % 2] {
             results[side].extend(programs[side].as_deref().map(&measure));
         }

@@ -48,8 +48,9 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     if options.baseline.is_some() {
         report.begin("copy");
         report.compare_with(baseline::NAME);
-        let [ours, theirs] =
-            baseline::alternate(options, |it| load(&baseline::start(it).0, &season));
+        let [ours, theirs] = baseline::alternate(options.rounds, options, |it| {
+            load(&baseline::start(it).0, &season)
+        });
         for (index, (what, unit)) in FIGURES.into_iter().enumerate() {
             let column = |rounds: &[Costs]| rounds.iter().map(|costs| costs[index]).collect();
             report.cost(what, unit, column(&ours), Some(column(&theirs)));

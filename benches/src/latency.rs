@@ -55,7 +55,8 @@ pub(crate) fn run(options: &Options, report: &mut Report) {
     );
     report.compare_with(baseline::NAME);
     for &shards in &options.shards {
-        let rounds = baseline::alternate(options, |program| on_cluster(program, shards));
+        let rounds =
+            baseline::alternate(options.rounds, options, |program| on_cluster(program, shards));
         let mut add = |what: &str, unit, figure: &dyn Fn(&[f64]) -> f64| {
             let [ours, theirs] =
                 rounds.each_ref().map(|side| side.iter().map(|times| figure(times)).collect());

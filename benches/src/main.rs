@@ -49,6 +49,7 @@ mod latency;
 mod leg_feed;
 mod leg_writer;
 mod load;
+mod passes;
 mod pgbench;
 mod planning;
 mod pool;
@@ -175,10 +176,17 @@ struct Options {
     /// to `feed`, except `planning`.
     #[arg(long)]
     tcp: bool,
-    /// Another Rotabase binary to compare with, in `copy`, `statements`, `transactions`, `replicated` and the cluster of `latency`.
-    /// Without `--only`, compares commands, lookups and SSIM loads instead of running the parts.
+    /// Another Rotabase binary to compare with. Without `--only`, compares commands, lookups and SSIM loads instead of
+    /// running the parts.
     #[arg(long, value_name = "BINARY")]
     baseline: Option<PathBuf>,
+    /// Number of times that each binary runs a whole part with `--baseline`. `copy`, `statements`, `transactions`,
+    /// `replicated` and the cluster of `latency` run once instead, and alternate the binaries in every round.
+    #[arg(long, default_value_t = 3, requires = "baseline")]
+    passes: usize,
+    /// Runs one pass of a comparison with `--baseline`, and writes its report to this file.
+    #[arg(long, hide = true)]
+    pass: Option<PathBuf>,
     /// File to which the results are written as JSON.
     #[arg(long)]
     json: Option<PathBuf>,
@@ -232,7 +240,7 @@ impl Options {
         if self.only.is_empty() {
             self.baseline.is_none()
         } else {
-            self.only.iter().any(|it| it == part)
+            self.only.iter().any(|it| it == part) && !self.runs_in_passes(part)
         }
     }
 
@@ -250,16 +258,19 @@ impl Options {
         parts.iter().any(|part| self.wants(part))
     }
 
-    /// Returns a selected part that cannot be combined with `--baseline`, if that option is given.
-    fn part_without_baseline(&self) -> Option<&String> {
-        self.only
-            .iter()
-            .find(|it| self.baseline.is_some() && !baseline::PARTS.contains(&it.as_str()))
+    fn runs_in_passes(&self, part: &str) -> bool {
+        self.baseline.is_some() && !baseline::PARTS.contains(&part)
     }
 
-    /// Applies `--quick`, and finds the default PostgreSQL.
+    /// Applies `--quick` and `--pass`, and finds the default PostgreSQL.
     fn completed(mut self) -> Self {
-        if self.postgres.is_empty() {
+        if self.pass.is_some() {
+            self.only.retain(|it| !baseline::PARTS.contains(&it.as_str()));
+            (self.baseline, self.json) = (None, self.pass.clone());
+        }
+        if self.pass.is_some() && !self.wants_any(&passes::NEED_POSTGRES) {
+            self.postgres.clear();
+        } else if self.postgres.is_empty() {
             self.postgres.extend(Installation::find());
         }
         if self.quick {
@@ -277,10 +288,6 @@ fn main() -> ExitCode {
         Some(directory) if !options.from_json.is_empty() => {
             charts::read_reports(&options.from_json).and_then(|it| charts::write(directory, &it))
         }
-        _ if let Some(part) = options.part_without_baseline() => Err(format!(
-            "--baseline does not apply to {part}, only to {}",
-            baseline::PARTS.join(", ")
-        )),
         _ if options.scaling.is_selected() => {
             scaling::run(&options.scaling, options.seconds, options.quick)
         }
@@ -371,6 +378,9 @@ fn run_parts(options: &Options) -> Report {
     }
     if options.wants_any(&["cluster", "failover"]) {
         cluster::run(options, &mut report);
+    }
+    if options.only.iter().any(|it| options.runs_in_passes(it)) {
+        passes::run(options, &mut report);
     }
     report.note("load average at the end", &disk::load_average());
     report.note("fdatasync at the end, median of 50", &disk::describe());

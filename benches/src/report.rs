@@ -22,7 +22,7 @@ struct Row {
     part: &'static str,
     /// The label. An indented one marks a detail of the last row that is not indented.
     what: String,
-    unit: &'static str,
+    unit: String,
     rotabase: Figure,
     /// The figure of the system that `compared_with` names.
     other: Option<Figure>,
@@ -87,7 +87,7 @@ impl Report {
     pub(crate) fn rate(
         &mut self,
         what: &str,
-        unit: &'static str,
+        unit: &str,
         rotabase: Vec<f64>,
         other: Option<Vec<f64>>,
     ) {
@@ -98,7 +98,7 @@ impl Report {
     pub(crate) fn cost(
         &mut self,
         what: &str,
-        unit: &'static str,
+        unit: &str,
         rotabase: Vec<f64>,
         other: Option<Vec<f64>>,
     ) {
@@ -108,7 +108,7 @@ impl Report {
     fn push(
         &mut self,
         what: &str,
-        unit: &'static str,
+        unit: &str,
         rotabase: Vec<f64>,
         other: Option<Vec<f64>>,
         higher_is_better: bool,
@@ -117,7 +117,7 @@ impl Report {
         let other = other.map(|runs| Figure::of(runs, higher_is_better));
         let compared_with = other.map(|_| self.compared_with.clone());
         let duckdb = None;
-        let (part, what) = (self.part, what.to_owned());
+        let (part, what, unit) = (self.part, what.to_owned(), unit.to_owned());
         self.rows.push(Row {
             part,
             what,
@@ -199,6 +199,7 @@ impl Report {
                     "what": row.what,
                     "detail_of": is_detail.then_some(main_label),
                     "unit": row.unit,
+                    "higher_is_better": row.higher_is_better,
                     "rotabase": row.rotabase.json(),
                     "other": row.other.map(Figure::json),
                     "compared_with": row.compared_with,
