@@ -221,15 +221,20 @@ pub(crate) fn ambiguous_rotation_name(name: &str) -> SqlError {
 /// Returns the exclusion violation for two overlapping legs of a rotation, with both legs in its detail.
 fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     let (label, other) = (added.label(), existing.label());
-    let message = if label == other {
-        format!("leg {label} overlaps a duplicate of itself in its rotation")
+    let (message, hint) = if label == other {
+        (
+            format!("leg {label} overlaps a duplicate of itself in its rotation"),
+            "To change a stored leg, use UPDATE, or COPY with ON_CONFLICT update. Otherwise remove the duplicate.",
+        )
     } else {
-        format!("leg {label} overlaps leg {other} in its rotation")
+        (
+            format!("leg {label} overlaps leg {other} in its rotation"),
+            "Reschedule one of the legs, or remove the other leg from the rotation first.",
+        )
     };
     let detail = format!("Leg {} and leg {} overlap in time.", describe(added), describe(existing));
-    let error = SqlError::new(SqlState::EXCLUSION_VIOLATION, message)
-        .with_detail(detail)
-        .with_hint("Reschedule one of the legs, or remove the other leg from the rotation first.");
+    let error =
+        SqlError::new(SqlState::EXCLUSION_VIOLATION, message).with_detail(detail).with_hint(hint);
     with_names(error, "legs", "legs_rotation_id_block_time_excl")
 }
 
