@@ -154,7 +154,9 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     });
     let mistaken = cluster.command(3, &["remove", "1"]);
     assert!(mistaken.err.contains("did you mean the unreachable node 2?"), "{mistaken:?}");
-    cluster.command(3, &["remove", "2"]).expect_success();
+    let removed = cluster.command(3, &["remove", "2"]);
+    assert!(removed.err.contains("too few for 3 voters per shard"), "{removed:?}");
+    assert_eq!(removed.expect_success(), "done\n");
     cluster.add();
     cluster.wait_for_voters(&[1, 3, 4]);
     assert_eq!(cluster.node(4).run(CONTENTS), cluster.node(1).run(CONTENTS));

@@ -36,7 +36,8 @@ async fn shards_move_to_a_new_node_and_off_a_drained_one_under_load() {
     assert_eq!(cluster.node(4).run(drained), "1|learner|0|0|t\n");
     told.wait_for_more(100).await;
     // A drained node accepts statements until it is removed.
-    cluster.command(2, &["remove", "1"]).expect_success();
+    let removed = cluster.command(2, &["remove", "1"]);
+    assert!(removed.success && removed.err.is_empty(), "three voters remain: {removed:?}");
     let hint = "-v VERBOSITY=verbose".split(' ').chain(["-v", "ON_ERROR_STOP=1", "-At"]);
     let arguments: Vec<&str> = hint.collect();
     for sql in ["SELECT count(*) FROM rotations;", "INSERT INTO airports (code) VALUES ('XXX');"] {

@@ -123,7 +123,10 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         _ => false,
     };
     let answer = runtime::new()?.block_on(async {
-        let answer = put(&peer, Arc::clone(&security), &request).await?;
+        let answer = match request {
+            AdminRequest::Remove(node_id) => remove(&peer, &security, node_id).await?,
+            _ => put(&peer, Arc::clone(&security), &request).await?,
+        };
         if waits {
             wait_until_settled(&peer, &security).await?;
         }
@@ -148,6 +151,27 @@ async fn put(
         .await
         .map_err(|error| CliError::io(format!("send a request to {peer}"), error))?
         .map_err(CliError::Cluster)
+}
+
+/// Removes a node, and warns if the shards then lack voters.
+#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
+async fn remove(
+    peer: &str,
+    security: &Arc<dyn Security>,
+    node_id: NodeId,
+) -> Result<AdminResponse, CliError> {
+    // The contacted node can be the removed one, which may have no status afterwards.
+    let before = put(peer, Arc::clone(security), &AdminRequest::Status).await?;
+    let answer = put(peer, Arc::clone(security), &AdminRequest::Remove(node_id)).await?;
+    if let AdminResponse::Status(ClusterStatus { members, voters, .. }) = before
+        && members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into()
+    {
+        eprintln!(
+            "WARNING: the remaining nodes are too few for {voters} voters per shard. Until another node joins, the \
+             shards have fewer voters, and a failure can stop them or lose acknowledged writes."
+        );
+    }
+    Ok(answer)
 }
 
 /// Waits until voters and leaders match the desired placement.
