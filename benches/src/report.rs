@@ -217,11 +217,12 @@ impl Report {
 }
 
 impl Row {
-    /// Returns the factor by which Rotabase is better than the compared system.
+    /// Returns the factor by which Rotabase is better than the compared system, unless it would divide by zero.
     fn ratio(&self) -> Option<f64> {
         let other = self.other?.median;
         let ours = self.rotabase.median;
-        Some(if self.higher_is_better { ours / other } else { other / ours })
+        let ratio = if self.higher_is_better { ours / other } else { other / ours };
+        ratio.is_finite().then_some(ratio)
     }
 }
 
