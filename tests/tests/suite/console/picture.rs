@@ -149,5 +149,7 @@ fn the_cluster_guide_shows_three_nodes() {
     let browser = framed(enter(cluster.node(1)), 640);
     browser.press("Cluster");
     browser.wait_for_text("3 nodes, and every shard has a leader");
+    // A fast server shows the page before it has taken the samples of its charts.
+    browser.wait("document.querySelector('.chart polyline').points.length > 1");
     capture(&browser, "cluster.png");
 }
