@@ -311,7 +311,8 @@ fn publish(options: &Options, report: &Report) -> Result<(), String> {
     options.charts.as_ref().map_or(Ok(()), |directory| charts::write(directory, &[report.json()]))
 }
 
-fn run_parts(options: &Options) -> Report {
+/// Returns a report with the notes on the host and the binaries.
+fn new_report(options: &Options) -> Report {
     let mut report = Report::default();
     host::describe(options, &mut report);
     build_check::warn_if_unoptimised(options.baseline.as_deref(), &mut report);
@@ -321,6 +322,11 @@ fn run_parts(options: &Options) -> Report {
         "clients of commands to validate",
         if options.tcp { "through TCP" } else { "through Unix sockets" },
     );
+    report
+}
+
+fn run_parts(options: &Options) -> Report {
+    let mut report = new_report(options);
     if options.baseline.is_some() && options.only.is_empty() {
         baseline::run(options, &mut report);
     }
