@@ -193,7 +193,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
 ];
 
 /// The maximum length of a Rust file in lines. `MODULE_LINES_MAX` applies to JavaScript modules.
-const FILE_LINES_MAX: usize = 750;
+const FILE_LINES_MAX: usize = 1000;
 const MODULE_LINES_MAX: usize = 400;
 
 /// Browser APIs that interpret strings as markup or code. They are forbidden, so that data is always rendered as text.

@@ -195,7 +195,6 @@ fn prepared(sql: &str) -> Arc<Prepared<String>> {
 }
 
 impl FakeSession {
-    #[expect(clippy::too_many_lines, reason = "a line or two for each statement")]
     async fn run(&mut self, sql: &str, parameters: &[Datum]) -> Result<Execution> {
         let mut words = sql.split_whitespace();
         let word = words.next().unwrap_or_default();
