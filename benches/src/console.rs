@@ -93,12 +93,15 @@ impl<'a> Bench<'a> {
             self.browser.open(&format!("{}/?from={}T00:00&hour=26", self.base, self.day));
             let times = self.browser.run(
                 "const bars = () => document.querySelector('#board')?.board?.drawn().legs.length;
-                 const look = done => bars() ? done(performance.now()) : requestAnimationFrame(() => look(done));
+                 const look = done => bars() ? done(performance.now()) : \
+                     requestAnimationFrame(() => look(done));
                  return new Promise(look).then(shown => {
-                    const files = performance.getEntriesByType('resource').filter(it => it.name.includes('/assets/'));
+                    const files = performance.getEntriesByType('resource').filter(it => \
+                    it.name.includes('/assets/'));
                     const sum = name => files.reduce((sum, it) => sum + it[name], 0);
                     const [paint] = performance.getEntriesByName('first-contentful-paint');
-                    return [paint?.startTime ?? shown, shown, files.length, sum('encodedBodySize'), sum('transferSize')];
+                    return [paint?.startTime ?? shown, shown, files.length, \
+                    sum('encodedBodySize'), sum('transferSize')];
                  })",
             );
             painted.push(float(&times[0]));
@@ -224,7 +227,8 @@ impl<'a> Bench<'a> {
             std::thread::sleep(Duration::from_millis(400));
             self.browser.drop();
             let times = self.browser.run(
-                "const tried = performance.getEntriesByType('resource').filter(it => it.name.endsWith('/api/change')).at(-1);
+                "const tried = performance.getEntriesByType('resource').filter(it => \
+                     it.name.endsWith('/api/change')).at(-1);
                  return saved.then(at => [dropped, at, tried.responseEnd - tried.requestStart])",
             );
             let dropped = float(&times[0]);
@@ -284,9 +288,9 @@ fn board(port: u16, key: &str, day: &str) -> TcpStream {
     let mut socket = TcpStream::connect(("127.0.0.1", port)).expect("a connection");
     write!(
         socket,
-        "GET /api/live HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nOrigin: http://127.0.0.1:{port}\r\nCookie: {cookie}\r\n\
-         Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n\
-         Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
+        "GET /api/live HTTP/1.1\r\nHost: 127.0.0.1:{port}\r\nOrigin: http://127.0.0.1:{port}\r\n\
+         Cookie: {cookie}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: \
+         13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n"
     )
     .expect("the request is sent");
     let mut begins = [0; 12];

@@ -176,7 +176,11 @@ fn postgres_copy(postgres: &Postgres, csv: &Path) -> f64 {
     let schema = own_file("postgres/schema.sql");
     postgres.psql(&std::fs::read_to_string(schema).expect("a script")).expect_success();
     postgres
-        .psql("CREATE TABLE bare (id uuid PRIMARY KEY, rotation_id uuid, carrier text, flight_number int, suffix text, day_of_origin date, departure_airport text, arrival_airport text, departure_time timestamptz, arrival_time timestamptz)")
+        .psql(
+            "CREATE TABLE bare (id uuid PRIMARY KEY, rotation_id uuid, carrier text, \
+             flight_number int, suffix text, day_of_origin date, departure_airport text, \
+             arrival_airport text, departure_time timestamptz, arrival_time timestamptz)",
+        )
         .expect_success();
     let start = Instant::now();
     postgres
@@ -184,7 +188,11 @@ fn postgres_copy(postgres: &Postgres, csv: &Path) -> f64 {
         .expect_success();
     let elapsed = start.elapsed().as_secs_f64();
     postgres
-        .psql("INSERT INTO rotations SELECT DISTINCT rotation_id FROM bare WHERE rotation_id IS NOT NULL; ALTER TABLE legs DROP CONSTRAINT legs_rotation_id_tstzrange_excl; INSERT INTO legs SELECT * FROM bare; ANALYZE")
+        .psql(
+            "INSERT INTO rotations SELECT DISTINCT rotation_id FROM bare \
+             WHERE rotation_id IS NOT NULL; ALTER TABLE legs DROP CONSTRAINT \
+             legs_rotation_id_tstzrange_excl; INSERT INTO legs SELECT * FROM bare; ANALYZE",
+        )
         .expect_success();
     elapsed
 }

@@ -49,8 +49,8 @@ struct History {
 impl History {
     fn causes(&self, report: &mut Report) {
         let rotation = self.client.value(
-            "SELECT id FROM rotations WHERE name IS NOT NULL AND id IN (SELECT rotation_id FROM continuity_violations) \
-             ORDER BY legs DESC, id LIMIT 1",
+            "SELECT id FROM rotations WHERE name IS NOT NULL AND id IN (SELECT rotation_id FROM \
+             continuity_violations) ORDER BY legs DESC, id LIMIT 1",
         );
         let legs =
             self.client.value(&format!("SELECT legs FROM rotations WHERE id = '{rotation}'"));
@@ -65,7 +65,8 @@ impl History {
         );
         let times = self.rounds.repeat(|_| {
             self.client.query(&format!(
-                "{DELAY} id IN (SELECT id FROM legs WHERE rotation_id = '{rotation}' ORDER BY departure_time LIMIT 100)"
+                "{DELAY} id IN (SELECT id FROM legs WHERE rotation_id = '{rotation}' ORDER BY \
+                 departure_time LIMIT 100)"
             ));
             let change = self.newest_change();
             let time = self.time_rows(&format!("SELECT * FROM violations_of_change('{change}')"));
@@ -87,8 +88,8 @@ impl History {
     fn undo_update(&self, report: &mut Report, legs: u32) {
         let rotations = self.client.value(&format!(
             "SELECT string_agg(quote_literal(id), ', ') \
-             FROM (SELECT id, sum(legs) OVER (ORDER BY id) - legs AS earlier FROM rotations WHERE name IS NOT NULL) r \
-             WHERE earlier < {legs}"
+             FROM (SELECT id, sum(legs) OVER (ORDER BY id) - legs AS earlier FROM rotations WHERE \
+             name IS NOT NULL) r WHERE earlier < {legs}"
         ));
         let update = format!("{DELAY} rotation_id IN ({rotations})");
         self.undo(report, "UPDATE", || self.client.query(&update).count);

@@ -135,9 +135,13 @@ pub(crate) fn tap_script(directory: &Path) -> std::io::Result<String> {
     for leg in legs.lines().skip(1).map(quoted) {
         let _ = writeln!(
             script,
-            "INSERT INTO legs (carrier, flight_number, aircraft_type, departure_airport, arrival_airport, departure_time,
-                 arrival_time, day_of_origin, rotation_id) VALUES ('TP', {}, {}::date, (SELECT id FROM rotations WHERE name = {}));",
-            leg[..6].join(", "), leg[4], leg[6]
+            "INSERT INTO legs (carrier, flight_number, aircraft_type, departure_airport, \
+                 arrival_airport, departure_time,
+                 arrival_time, day_of_origin, rotation_id) VALUES ('TP', {}, {}::date, \
+                 (SELECT id FROM rotations WHERE name = {}));",
+            leg[..6].join(", "),
+            leg[4],
+            leg[6]
         );
     }
     for check in checks.lines().skip(1).map(quoted) {

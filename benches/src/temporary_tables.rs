@@ -37,7 +37,10 @@ fn round(connection: &Connection, csv: &[u8]) -> [f64; 3] {
     let load = start.elapsed().as_secs_f64() * 1000.0;
     connection.query("ANALYZE bookings");
     let [by_id, by_designator] = JOIN_COLUMNS.map(|columns| {
-        let join = format!("SELECT arrival_airport, sum(passengers) FROM bookings JOIN legs USING ({columns}) GROUP BY 1");
+        let join = format!(
+            "SELECT arrival_airport, sum(passengers) FROM bookings JOIN legs USING ({columns}) \
+             GROUP BY 1"
+        );
         connection.milliseconds(&[join])
     });
     connection.query("DROP TABLE bookings");

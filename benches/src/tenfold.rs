@@ -98,11 +98,15 @@ fn on_one_airplane(options: &Options, rounds: Rounds, rotations: u32) -> [Vec<f6
         let server = options.start_server();
         let client = with_round_trips(options, &server, rotations);
         let assignments = (1..=rotations).map(|number| {
-            format!("INSERT INTO airplane_rotations (registration, rotation_id) VALUES ('D-AAAA', md5('{number}')::uuid)")
+            format!(
+                "INSERT INTO airplane_rotations (registration, rotation_id) \
+                 VALUES ('D-AAAA', md5('{number}')::uuid)"
+            )
         });
         let assigning = client.milliseconds(&assignments.chain([READ.into()]).collect::<Vec<_>>());
         let first = client.value("SELECT id FROM legs ORDER BY departure_time LIMIT 1");
-        let delaying = client.milliseconds(&[&format!("CALL delay_leg('{first}', '5 minutes')"), READ]);
+        let delaying =
+            client.milliseconds(&[&format!("CALL delay_leg('{first}', '5 minutes')"), READ]);
         let punctual = "SELECT count(*) FROM legs WHERE extract(minute FROM departure_time) = 0";
         assert_eq!(client.value(punctual), "0", "the delay reaches every leg");
         (assigning, delaying)

@@ -82,8 +82,10 @@ impl Disruption {
         let _ = writeln!(
             sql,
             "INSERT INTO rotations (id) VALUES ({rotation});
-             INSERT INTO airplanes (registration, aircraft_type, rotation_id) VALUES ('N{airplane:03}', '320', {rotation});
-             INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+             INSERT INTO airplanes (registration, aircraft_type, rotation_id) \
+             VALUES ('N{airplane:03}', '320', {rotation});
+             INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, \
+                 departure_airport, arrival_airport,
                  departure_time, arrival_time, aircraft_type) VALUES {};
              INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
                  VALUES ('N{airplane:03}', '{home}', {starts}, {ends});",

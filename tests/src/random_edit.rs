@@ -16,8 +16,10 @@ pub fn random_edit(random: &SplitMix) -> String {
             airport()
         ),
         1 => format!(
-            "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('{airplane}', {minutes})
-             ON CONFLICT (registration) DO UPDATE SET minimum_ground_time = excluded.minimum_ground_time"
+            "INSERT INTO airplanes (registration, minimum_ground_time) \
+             VALUES ('{airplane}', {minutes})
+             ON CONFLICT (registration) DO UPDATE \
+             SET minimum_ground_time = excluded.minimum_ground_time"
         ),
         2 => format!("INSERT INTO airplane_rotations VALUES ('{airplane}', '{rotation}')"),
         3 => format!("DELETE FROM airplane_rotations WHERE rotation_id = '{rotation}'"),
@@ -26,7 +28,10 @@ pub fn random_edit(random: &SplitMix) -> String {
         ),
         5 => format!("DELETE FROM airports WHERE code = '{}'", airport()),
         6 | 7 => {
-            format!("INSERT INTO rotations (id, name) VALUES ('{rotation}', 'R{}')", &rotation[35..])
+            format!(
+                "INSERT INTO rotations (id, name) VALUES ('{rotation}', 'R{}')",
+                &rotation[35..]
+            )
         }
         8 if random.chance(500) => format!("DELETE FROM rotations WHERE id = '{rotation}'"),
         8..=11 => {
@@ -34,7 +39,8 @@ pub fn random_edit(random: &SplitMix) -> String {
             let departure =
                 format!("timestamptz '2026-01-01Z' + {} * interval '30 minutes'", random.below(40));
             format!(
-                "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+                "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, \
+                     arrival_airport,
                      departure_time, arrival_time)
                  VALUES ('{leg}', 'LH', {flight}, '2026-01-0{day}', '{from}', '{to}', {departure},
                      {departure} + interval '30 minutes' + {minutes})"

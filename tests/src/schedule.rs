@@ -74,7 +74,8 @@ pub fn insert_script(rotations: usize, legs: usize, broken: usize) -> String {
             let (day, hour) = (1 + leg / 10, 2 * (leg % 10));
             let number = 1 + (rotation * legs + leg) % 9999;
             values.push(format!(
-                "('{id}', 'LH', {number}, '2026-03-{day:02}', '{from}', '{to}', '2026-03-{day:02} {hour:02}:00Z', '2026-03-{day:02} {:02}:00Z')",
+                "('{id}', 'LH', {number}, '2026-03-{day:02}', '{from}', '{to}', \
+                 '2026-03-{day:02} {hour:02}:00Z', '2026-03-{day:02} {:02}:00Z')",
                 hour + 1
             ));
         }

@@ -17,8 +17,8 @@ pub(crate) fn listening(text: &str, usual_port: u16) -> Result<SocketAddr, Strin
         "*" => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         host => host.parse().map_err(|_| {
             format!(
-                "\"{text}\" is not an address of this host: use 127.0.0.1:{usual_port}, localhost:{usual_port}, or \
-                 0.0.0.0:{usual_port} for all interfaces"
+                "\"{text}\" is not an address of this host: use 127.0.0.1:{usual_port}, \
+                 localhost:{usual_port}, or 0.0.0.0:{usual_port} for all interfaces"
             )
         })?,
     };

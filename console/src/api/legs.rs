@@ -92,8 +92,10 @@ impl LegsRequest {
 
 macro_rules! leg_columns {
     () => {
-        "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, flight_number, departure_airport,
-         arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, service_type FROM legs "
+        "SELECT id, departure_time, arrival_time, day_of_origin, rotation_id, carrier, \
+             flight_number, departure_airport,
+         arrival_airport, aircraft_type, departure_utc_offset, arrival_utc_offset, suffix, \
+             service_type FROM legs "
     };
 }
 
@@ -120,12 +122,17 @@ const DAYS: &str = "SELECT rotation_id, departure_time::date, count(*), extract(
 
 /// Queries for the violations of rotations: their kind, both legs and the details that the board's marker shows.
 const VIOLATIONS: [&str; 3] = [
-    "SELECT 'ground_time', rotation_id, leg_id, next_leg_id, airport, extract(epoch FROM ground_time)::int8 / 60,
-            extract(epoch FROM required)::int8 / 60 FROM ground_time_violations WHERE rotation_id = ANY ($1::uuid[])",
-    "SELECT 'continuity', rotation_id, leg_id, next_leg_id, arrival_airport || ' ' || next_departure_airport, null, null
+    "SELECT 'ground_time', rotation_id, leg_id, next_leg_id, airport, \
+            extract(epoch FROM ground_time)::int8 / 60,
+            extract(epoch FROM required)::int8 / 60 FROM ground_time_violations \
+            WHERE rotation_id = ANY ($1::uuid[])",
+    "SELECT 'continuity', rotation_id, leg_id, next_leg_id, \
+         arrival_airport || ' ' || next_departure_airport, null, null
      FROM continuity_violations WHERE rotation_id = ANY ($1::uuid[])",
-    "SELECT kind, rotation_id, leg_id, other_leg_id, CASE WHEN kind = 'airplane' THEN registration ELSE detail END, null, null
-     FROM schedule_violations WHERE kind IN ('airplane', 'maintenance') AND rotation_id = ANY ($1::uuid[])",
+    "SELECT kind, rotation_id, leg_id, other_leg_id, CASE WHEN kind = 'airplane' \
+         THEN registration ELSE detail END, null, null
+     FROM schedule_violations WHERE kind IN ('airplane', 'maintenance') \
+         AND rotation_id = ANY ($1::uuid[])",
 ];
 const DESIGNATORS: &str =
     "SELECT 'designator', null, leg_id, null, null, null, null FROM designator_violations

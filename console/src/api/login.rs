@@ -17,7 +17,8 @@ pub(crate) async fn log_out(request: AuthenticatedRequest) -> Response {
 /// Handles `/api/me`: returns the current role, its privileges and the server version.
 pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Value>> {
     const SQL: &str = concat!(
-        "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), current_setting('server_version'),
+        "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), \
+            current_setting('server_version'),
         current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
         ",
         may_write!("'legs'", "INSERT"),
@@ -30,7 +31,8 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
         may_write!("'airplane_rotations'", "INSERT"),
         ", ",
         may_write!("'maintenance_periods'", "INSERT"),
-        ", has_table_privilege('scenarios', 'UPDATE'), has_table_privilege('leg_history', 'SELECT'),
+        ", has_table_privilege('scenarios', 'UPDATE'), \
+            has_table_privilege('leg_history', 'SELECT'),
         has_table_privilege('rotations', 'SELECT')"
     );
     let outcome = request
@@ -46,8 +48,15 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
             "version": text(2),
             "read_only": holds(3),
             "grants": {
-                "select": holds(4), "insert": holds(5), "update": holds(6), "delete": holds(7), "assign": holds(8),
-                "maintain": holds(9), "scenarios": holds(10), "history": holds(11), "select_rotations": holds(12),
+                "select": holds(4),
+                "insert": holds(5),
+                "update": holds(6),
+                "delete": holds(7),
+                "assign": holds(8),
+                "maintain": holds(9),
+                "scenarios": holds(10),
+                "history": holds(11),
+                "select_rotations": holds(12),
             },
         })
     }))

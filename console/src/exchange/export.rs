@@ -135,9 +135,12 @@ impl ExportOptions {
             "legs" | "violations" => of_table.extend(of_legs),
             "rotations" => of_table.push(format!("id {rotations}")),
             "timetable" => of_table.push(format!(
-                "EXISTS (SELECT FROM (SELECT carrier AS own_carrier, flight_number AS own_number, suffix AS own_suffix,
-                        min(day_of_origin) AS first_day, max(day_of_origin) AS last_day FROM legs WHERE {} GROUP BY 1, 2, 3) selected
-                    WHERE own_carrier = carrier AND own_number = flight_number AND own_suffix = suffix
+                "EXISTS (SELECT FROM (SELECT carrier AS own_carrier, flight_number AS \
+                        own_number, suffix AS own_suffix,
+                        min(day_of_origin) AS first_day, max(day_of_origin) AS last_day \
+                        FROM legs WHERE {} GROUP BY 1, 2, 3) selected
+                    WHERE own_carrier = carrier AND own_number = flight_number \
+                    AND own_suffix = suffix
                         AND first_day <= period_to AND last_day >= period_from)",
                 of_legs.join(" AND ")
             )),
@@ -189,15 +192,14 @@ impl ExportOptions {
         if table.name != VIOLATIONS.name && !(is_local && table.name == "legs") {
             return Ok(format!("SELECT * FROM {}{}", table.name, self.where_clause(table.name)?));
         }
-        let expression = |column: &Column| {
-            match (column.kind, column.name) {
+        let expression = |column: &Column| match (column.kind, column.name) {
             (Kind::Time(offset), name) if is_local => format!(
-                "({})::text || CASE WHEN {offset} < 0 THEN '-' ELSE '+' END || lpad((abs({offset}) / 60)::text, 2, '0')
+                "({})::text || CASE WHEN {offset} < 0 THEN '-' \
+                    ELSE '+' END || lpad((abs({offset}) / 60)::text, 2, '0')
                     || ':' || lpad((abs({offset}) % 60)::text, 2, '0') AS {name}",
                 local_time(name, offset)
             ),
             (_, name) => name.to_owned(),
-        }
         };
         let stored = table
             .columns

@@ -29,60 +29,92 @@ pub(crate) static REPORTS: [Report; 3] = [
     Report {
         name: "utilisation",
         title: "Utilisation",
-        method: "Legs count on their day of origin. Hours are decimal, and the average is over the days on which the aircraft flies.",
+        method: "Legs count on their day of origin. Hours are decimal, \
+                 and the average is over the days on which the aircraft flies.",
         columns: &[
-            column(&["Aircraft"], Text), column(&["Type"], Text), column(&["Legs"], Number), column(&["Days flown"], Number),
-            column(&["Block hours"], Decimal), column(&["Block hours per day"], Decimal),
+            column(&["Aircraft"], Text),
+            column(&["Type"], Text),
+            column(&["Legs"], Number),
+            column(&["Days flown"], Number),
+            column(&["Block hours"], Decimal),
+            column(&["Block hours per day"], Decimal),
         ],
-        query: "SELECT registration, aircraft_type, coalesce(legs, 0), coalesce(days, 0), round(coalesce(hours, 0), 2), round(hours / days, 2)
+        query: "SELECT registration, aircraft_type, coalesce(legs, 0), coalesce(days, 0), \
+                round(coalesce(hours, 0), 2), round(hours / days, 2)
             FROM airplanes LEFT JOIN (
                 SELECT registration, count(*) AS legs, count(DISTINCT day_of_origin) AS days,
                     extract(epoch FROM sum(arrival_time - departure_time)) / 3600 AS hours
-                FROM legs JOIN airplane_rotations USING (rotation_id) WHERE day_of_origin {days} GROUP BY 1) flown USING (registration)
+                FROM legs JOIN airplane_rotations USING (rotation_id) WHERE day_of_origin {days} \
+                GROUP BY 1) flown USING (registration)
             ORDER BY 1",
     },
     Report {
         name: "fleet",
         title: "Aircraft needed",
-        method: "The peak is the most legs that are flying, or in the airport's minimum ground time, at one time of a UTC day. \
-            It is a lower bound, because an aircraft can be at the wrong station.",
+        method: "The peak is the most legs that are flying, or in the airport's minimum ground \
+                 time, at one time of a UTC day. It is a lower bound, \
+                 because an aircraft can be at the wrong station.",
         columns: &[
-            column(&["Day (UTC)"], Date), column(&["Type"], Text), column(&["Departures"], Number), column(&["Needed at the peak"], Number),
-            column(&["Aircraft flying"], Number), column(&["Legs without an aircraft"], Number),
+            column(&["Day (UTC)"], Date),
+            column(&["Type"], Text),
+            column(&["Departures"], Number),
+            column(&["Needed at the peak"], Number),
+            column(&["Aircraft flying"], Number),
+            column(&["Legs without an aircraft"], Number),
         ],
         query: "WITH flights AS (
                 SELECT l.id, coalesce(l.aircraft_type, '') AS fleet, departure_time, rotation_id,
-                    arrival_time + coalesce(r.minimum_ground_time, a.minimum_ground_time, '0') AS ready
+                    arrival_time + coalesce(r.minimum_ground_time, a.minimum_ground_time, \
+                    '0') AS ready
                 FROM legs l LEFT JOIN airports a ON a.code = arrival_airport
-                LEFT JOIN ground_time_rules r ON r.airport = arrival_airport AND r.aircraft_type = l.aircraft_type
+                LEFT JOIN ground_time_rules r ON r.airport = arrival_airport \
+                    AND r.aircraft_type = l.aircraft_type
                 WHERE operating_carrier IS NULL AND service_type NOT IN ('U', 'V')
-                    AND (departure_time::date {days} OR (arrival_time + interval '1 day')::date {days} OR arrival_time::date {days})),
+                    AND (departure_time::date {days} OR (arrival_time + interval '1 day')::date \
+                    {days} OR arrival_time::date {days})),
             busy AS (
-                SELECT fleet, at, step, sum(step) OVER (PARTITION BY fleet ORDER BY at, step) AS aircraft
-                FROM (SELECT fleet, departure_time AS at, 1 AS step FROM flights UNION ALL SELECT fleet, ready, -1 FROM flights) steps),
-            peaks AS (SELECT at::date AS day, fleet, max(aircraft + (step < 0)::int) AS peak FROM busy GROUP BY 1, 2),
+                SELECT fleet, at, step, sum(step) OVER (PARTITION BY fleet ORDER BY at, \
+                    step) AS aircraft
+                FROM (SELECT fleet, departure_time AS at, 1 AS step FROM flights UNION ALL \
+                SELECT fleet, ready, -1 FROM flights) steps),
+            peaks AS (SELECT at::date AS day, fleet, max(aircraft + (step < 0)::int) AS peak \
+            FROM busy GROUP BY 1, 2),
             days AS (
-                SELECT departure_time::date AS day, fleet, count(DISTINCT id) AS legs, count(DISTINCT registration) AS flying,
+                SELECT departure_time::date AS day, fleet, count(DISTINCT id) AS legs, \
+                    count(DISTINCT registration) AS flying,
                     count(*) FILTER (WHERE registration IS NULL) AS unassigned
                 FROM flights LEFT JOIN airplane_rotations USING (rotation_id) GROUP BY 1, 2)
-            SELECT day, fleet, legs, peak, flying, unassigned FROM days JOIN peaks USING (day, fleet) WHERE day {days} ORDER BY 1, 2",
+            SELECT day, fleet, legs, peak, flying, unassigned \
+            FROM days JOIN peaks USING (day, fleet) WHERE day {days} ORDER BY 1, 2",
     },
     Report {
         name: "station",
         title: "Arrivals and departures",
         method: "Dates and times are local.",
         columns: &[
-            column(&["Date"], Date), column(&["Time"], Text), column(&["Movement"], Text), column(&["Flight"], Text),
-            column(&["From or to"], Text), column(&["Type"], Text), column(&["Aircraft"], Text),
+            column(&["Date"], Date),
+            column(&["Time"], Text),
+            column(&["Movement"], Text),
+            column(&["Flight"], Text),
+            column(&["From or to"], Text),
+            column(&["Type"], Text),
+            column(&["Aircraft"], Text),
         ],
-        query: "SELECT local::date, to_char(local, 'HH24:MI'), movement, flight, other, aircraft_type, registration FROM (
-                SELECT coalesce(at AT TIME ZONE (SELECT time_zone FROM airports WHERE code = {station}),
+        query: "SELECT local::date, to_char(local, 'HH24:MI'), movement, flight, other, \
+                    aircraft_type, registration FROM (
+                SELECT coalesce(at AT TIME ZONE (SELECT time_zone FROM airports WHERE code \
+                    = {station}),
                     at AT TIME ZONE 'UTC' + utc_offset * interval '1 minute') AS local, *
-                FROM (SELECT departure_time AS at, departure_utc_offset AS utc_offset, 'Departure' AS movement, arrival_airport AS other,
-                        carrier || flight_number || suffix AS flight, aircraft_type, rotation_id FROM legs WHERE departure_airport = {station}
-                    UNION ALL SELECT arrival_time, arrival_utc_offset, 'Arrival', departure_airport,
-                        carrier || flight_number || suffix, aircraft_type, rotation_id FROM legs WHERE arrival_airport = {station}) movements) timed
-            LEFT JOIN airplane_rotations USING (rotation_id) WHERE local::date {days} ORDER BY at, movement, flight",
+                FROM (SELECT departure_time AS at, departure_utc_offset AS utc_offset, \
+                    'Departure' AS movement, arrival_airport AS other,
+                        carrier || flight_number || suffix AS flight, aircraft_type, rotation_id \
+                        FROM legs WHERE departure_airport = {station}
+                    UNION ALL SELECT arrival_time, arrival_utc_offset, 'Arrival', \
+                    departure_airport,
+                        carrier || flight_number || suffix, aircraft_type, rotation_id FROM legs \
+                        WHERE arrival_airport = {station}) movements) timed
+            LEFT JOIN airplane_rotations USING (rotation_id) WHERE local::date {days} \
+            ORDER BY at, movement, flight",
     },
 ];
 

@@ -253,13 +253,17 @@ impl Session {
                 query(&mut self.context, bound, statement, parameters).await
             }
             Bound::Temporary(TemporaryStatement::Copy(copy)) => {
-let (input, format) = CopyIn::to_temporary(context, copy);
-self.copy = Some(input);
-Ok(Execution::CopyIn(format))
-}
-Bound::Temporary(_) => Box::pin(temporary::execute(context, bound, &statement, parameters)).await,
-write if write.temporary_target().is_some() => Box::pin(temporary::execute(context, bound, &statement, parameters)).await,
-Bound::Insert(rows) => {
+                let (input, format) = CopyIn::to_temporary(context, copy);
+                self.copy = Some(input);
+                Ok(Execution::CopyIn(format))
+            }
+            Bound::Temporary(_) => {
+                Box::pin(temporary::execute(context, bound, &statement, parameters)).await
+            }
+            write if write.temporary_target().is_some() => {
+                Box::pin(temporary::execute(context, bound, &statement, parameters)).await
+            }
+            Bound::Insert(rows) => {
                 let written = insert(context, rows, bound, &statement, parameters).await;
                 recompute_if_stale(context, bound, &statement, written).await
             }
@@ -267,7 +271,9 @@ Bound::Insert(rows) => {
                 let written = update_or_delete(context, bound, &statement, parameters).await;
                 recompute_if_stale(context, bound, &statement, written).await
             }
-            Bound::With(_) => Box::pin(run_all_parts(context, bound, &parameters, &statement)).await,
+            Bound::With(_) => {
+                Box::pin(run_all_parts(context, bound, &parameters, &statement)).await
+            }
             Bound::CopyFrom(copy) => {
                 let (input, format) = copy_from(context, copy)?;
                 self.copy = Some(input);
@@ -275,7 +281,10 @@ Bound::Insert(rows) => {
             }
             Bound::CopyTo(copy) => Box::pin(copy_to(context, copy, bound, statement)).await,
             Bound::Subscribe(_) => Err(SqlError::unsupported("SUBSCRIBE can only be used in COPY")
-                .with_hint("Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, or subscribe to events.")),
+                .with_hint(
+                    "Use COPY (SUBSCRIBE TO leg_changes) TO STDOUT to follow legs, \
+                     or subscribe to events.",
+                )),
             Bound::Explain(asked) => {
                 drop(statement);
                 Box::pin(self.explain(asked, bound, parameters, in_sequence)).await

@@ -30,40 +30,46 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         WriteError::Unavailable { shard } => {
             error!(CANNOT_CONNECT_NOW, "shard {shard} currently has no leader")
                 .with_detail("Nothing was stored.")
-                .with_hint("Retry. If the error persists, check with \"rotabase cluster status\" that most voters are reachable.")
-        }
-        WriteError::Removed => {
-            error!(CANNOT_CONNECT_NOW, "this node was removed from the cluster")
-                .with_detail(
-                    "Nothing was stored. The node's data has not been updated since its removal.",
+                .with_hint(
+                    "Retry. If the error persists, check with \"rotabase cluster status\" that \
+                     most voters are reachable.",
                 )
-                .with_hint("Connect to a current member of the cluster.")
         }
+        WriteError::Removed => error!(CANNOT_CONNECT_NOW, "this node was removed from the cluster")
+            .with_detail(
+                "Nothing was stored. The node's data has not been updated since its removal.",
+            )
+            .with_hint("Connect to a current member of the cluster."),
         WriteError::Conflict => conflict(),
         WriteError::OutcomeUnknown => SqlError::new(
             SqlState::TRANSACTION_RESOLUTION_UNKNOWN,
-            "the outcome of the statement is unknown: it was submitted to the log, but no leader confirmed it",
+            "the outcome of the statement is unknown: it was submitted to the log, \
+             but no leader confirmed it",
         )
-        .with_hint("Check whether the change was stored before you retry. A retry with the same rotabase.idempotency_key is safe."),
+        .with_hint(
+            "Check whether the change was stored before you retry. \
+             A retry with the same rotabase.idempotency_key is safe.",
+        ),
         WriteError::Deadline => {
             error!(CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
                 .with_detail("Nothing was stored.")
         }
-        WriteError::Overloaded => {
-            error!(TOO_MANY_CONNECTIONS, "too many commands are waiting")
-                .with_detail("Nothing was stored.")
-        }
+        WriteError::Overloaded => error!(TOO_MANY_CONNECTIONS, "too many commands are waiting")
+            .with_detail("Nothing was stored."),
         WriteError::DiskFull => disk_full(),
         WriteError::TooLarge => {
             error!(PROGRAM_LIMIT_EXCEEDED, "the statement writes too much data")
                 .with_detail(format!(
-                    "A transaction's writes, together with all of the rotations, flights and airplanes that it \
-                     changes, may use at most {} MiB of memory. One event, such as the filing of one flight, may \
-                     have at most {} MiB.",
+                    "A transaction's writes, together with all of the rotations, \
+                     flights and airplanes that it changes, may use at most {} MiB of memory. \
+                     One event, such as the filing of one flight, may have at most {} MiB.",
                     STATEMENT_BYTES_MAX >> 20,
                     EVENT_BYTES_MAX >> 20
                 ))
-                .with_hint("Split it into several transactions, each of which changes fewer rotations or flights.")
+                .with_hint(
+                    "Split it into several transactions, each of which changes fewer rotations \
+                     or flights.",
+                )
         }
         WriteError::Store(error) => error.into(),
         WriteError::Key(error) => key_error(error),
@@ -79,7 +85,10 @@ fn key_error(error: KeyError) -> SqlError {
             );
             let error = SqlError::new(SqlState::UNIQUE_VIOLATION, message)
                 .with_detail(format!("Change {change} used this idempotency key at {time}."))
-                .with_hint("If this was a retry, the change is already stored. Use a new key for each new change.");
+                .with_hint(
+                    "If this was a retry, the change is already stored. \
+                     Use a new key for each new change.",
+                );
             with_names(error, "changes", IDEMPOTENCY_CONSTRAINT)
         }
         KeyError::Unsupported => {
@@ -89,7 +98,10 @@ fn key_error(error: KeyError) -> SqlError {
         }
         KeyError::NoFullNode => SqlError::new(SqlState::CANNOT_CONNECT_NOW, error.to_string())
             .with_detail("Nothing was stored.")
-            .with_hint("Retry. If the error persists, check that a full node is running and is not lagging."),
+            .with_hint(
+                "Retry. If the error persists, check that a full node is running and is \
+                 not lagging.",
+            ),
     }
 }
 
@@ -123,9 +135,9 @@ pub(crate) fn disk_full() -> SqlError {
 pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
     let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
-        "The node was started on an empty directory and without --join. Mount its disk. If the disk is lost, \
-         remove the node from the cluster, move this directory aside, and start the node with --join. It may hold \
-         writes that the cluster lacks.",
+        "The node was started on an empty directory and without --join. Mount its disk. \
+         If the disk is lost, remove the node from the cluster, move this directory aside, \
+         and start the node with --join. It may hold writes that the cluster lacks.",
     )
 }
 
@@ -321,7 +333,10 @@ pub(crate) fn sentence(message: &str) -> String {
 pub(crate) fn unconfirmed_catalog(reason: impl Into<String>) -> SqlError {
     error!(CANNOT_CONNECT_NOW, "node cannot confirm that its roles and views are current")
         .with_detail(reason)
-        .with_hint("Retry, or use another node. Queries with rotabase.consistency = eventual use this node's possibly stale data.")
+        .with_hint(
+            "Retry, or use another node. Queries with rotabase.consistency = eventual use this \
+             node's possibly stale data.",
+        )
 }
 
 #[cfg(test)]

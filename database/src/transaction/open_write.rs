@@ -173,7 +173,10 @@ pub(super) async fn decide(
 fn reserve_memory(open: &mut OpenWrite) -> Result<(), SqlError> {
     let bytes = open.write.bytes().saturating_sub(UNPOOLED_WRITE_BYTES);
     open.memory.resize(bytes.saturating_mul(MEMORY_PER_WRITTEN_BYTE)).map_err(|error| {
-        error.with_hint("Nothing was stored. Split the write into several statements, or raise memory_limit_bytes.")
+        error.with_hint(
+            "Nothing was stored. Split the write into several statements, \
+             or raise memory_limit_bytes.",
+        )
     })
 }
 

@@ -23,7 +23,8 @@ pub(super) fn check_rotation_name(command: &Command) -> Result<()> {
     let start: String = name.chars().take(SHOWN_CHARACTERS).collect();
     Err(error!(PROGRAM_LIMIT_EXCEEDED, "rotation name is too long")
         .with_detail(format!(
-            "The name that starts with {start:?} has {} bytes, and the limit is {ROTATION_NAME_BYTES_MAX} bytes.",
+            "The name that starts with {start:?} has {} bytes, \
+             and the limit is {ROTATION_NAME_BYTES_MAX} bytes.",
             name.len()
         ))
         .with_hint("Shorten the name. In a CSV file, look for a stray quotation mark before it."))
@@ -53,8 +54,8 @@ pub(super) fn check_metadata(metadata: &Metadata) -> Result<()> {
     let (bytes, longest) = parts.into_iter().max().unwrap_or_default();
     Err(error!(PROGRAM_LIMIT_EXCEEDED, "{longest} is too long to be stored with the change")
         .with_detail(format!(
-            "It has {bytes} bytes. The metadata of the change has {total} bytes in all, and the limit is \
-             {METADATA_BYTES_MAX} bytes."
+            "It has {bytes} bytes. The metadata of the change has {total} bytes in all, \
+             and the limit is {METADATA_BYTES_MAX} bytes."
         ))
         .with_hint(format!("Shorten {longest}.")))
 }

@@ -229,12 +229,16 @@ impl DurableLengths {
             Ok(bytes) => Self::decode(&bytes).map(Some).ok_or_else(|| {
                 let path = path.display();
                 match record::unseal(NOTE_FILE.as_bytes(), &bytes) {
-                    Some([format, ..]) if *format > ROUTING_NOTE_FORMAT => StoreError::Incompatible(format!(
-                        "the database was written by another version of Rotabase and must be opened with that \
-                         version: \"{path}\" has format {format}, and this version reads formats up to {ROUTING_NOTE_FORMAT}"
-                    )),
+                    Some([format, ..]) if *format > ROUTING_NOTE_FORMAT => {
+                        StoreError::Incompatible(format!(
+                            "the database was written by another version of Rotabase and must be \
+                             opened with that version: \"{path}\" has format {format}, \
+                             and this version reads formats up to {ROUTING_NOTE_FORMAT}"
+                        ))
+                    }
                     _ => StoreError::Corrupted(format!(
-                        "could not read \"{path}\", which records the length of the write-ahead log"
+                        "could not read \"{path}\", which records the length of the \
+                         write-ahead log"
                     )),
                 }
             }),

@@ -298,7 +298,11 @@ impl Grammar {
         let serial = self.serial(record, findings);
         if self.block.is_none() {
             let text = "a flight leg record (type 3) outside a carrier block";
-            findings.allow(Fault::new(1, "E004", text), "legs outside a carrier block are read in the time mode of the file's carrier records")?;
+            findings.allow(
+                Fault::new(1, "E004", text),
+                "legs outside a carrier block are read in the time mode of the file's \
+                 carrier records",
+            )?;
             let mode = self.modes.outside(findings);
             self.blocks.is_cut = true;
             self.block = Some(Block::outside(mode));

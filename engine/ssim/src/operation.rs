@@ -68,8 +68,11 @@ pub(super) fn period(
     if fortnightly && !period.operates(from) {
         let text = "frequency rate: 2, but the first day is not a day of operation";
         let fault = Fault::field(record, 36, 36, "E312", text);
-        findings
-            .allow(fault, "fortnights are counted from the start of the period, although no leg operates on that day")?;
+        findings.allow(
+            fault,
+            "fortnights are counted from the start of the period, \
+             although no leg operates on that day",
+        )?;
     }
     Ok(Some(period))
 }

@@ -153,8 +153,8 @@ impl PlanningBudget {
         self.note_work(bytes);
         if expansions > VIEW_EXPANSIONS_MAX || bytes > VIEW_BYTES_MAX {
             return Err(too_large(format!(
-                "A statement may expand {VIEW_EXPANSIONS_MAX} view references with {VIEW_BYTES_MAX} bytes of \
-                 definitions, including references inside views."
+                "A statement may expand {VIEW_EXPANSIONS_MAX} view references with \
+                 {VIEW_BYTES_MAX} bytes of definitions, including references inside views."
             ))
             .with_hint("Read each view once in a WITH query, and refer to that query."));
         }

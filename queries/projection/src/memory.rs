@@ -165,7 +165,8 @@ impl Reservation {
             return Err(self.budget.pool.exhausted());
         }
         Err(error!(OUT_OF_MEMORY, "out of memory").with_detail(format!(
-            "The statement needs more than the {max} bytes that one statement may hold for sorting, hashing and materialised rows."
+            "The statement needs more than the {max} bytes that one statement may hold for \
+             sorting, hashing and materialised rows."
         )))
     }
 

@@ -51,7 +51,8 @@ impl Report {
             self.add(|| {
                 let (id, hidden, visible) = (hidden.leg.id, describe(&hidden), describe(&visible));
                 format!(
-                    "duplicate leg id {id}: {hidden} is hidden by {visible}; start the server to give it a new id"
+                    "duplicate leg id {id}: {hidden} is hidden by {visible}; \
+                     start the server to give it a new id"
                 )
             });
         }

@@ -381,6 +381,8 @@ fn bad_file(message: impl Into<String>) -> SqlError {
 }
 
 fn unrecognised() -> SqlError {
-    bad_file("the type of the file was not recognised")
-        .with_hint("Use an SSIM file, SSM or ASM messages, a workbook or a CSV file. Extract a compressed file first.")
+    bad_file("the type of the file was not recognised").with_hint(
+        "Use an SSIM file, SSM or ASM messages, a workbook or a CSV file. \
+         Extract a compressed file first.",
+    )
 }

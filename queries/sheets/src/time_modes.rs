@@ -137,7 +137,12 @@ impl Sheet<'_> {
         }
         if field.meaning.base.is_some() {
             if option.is_some_and(|it| it != base) {
-                self.doubt(|| format!("{name} was read in {title}, as its heading states, and not in the given time mode"));
+                self.doubt(|| {
+                    format!(
+                        "{name} was read in {title}, as its heading states, \
+                         and not in the given time mode"
+                    )
+                });
             }
         } else if let Some((text, other)) = stated.iter().find(|(_, it)| it.as_ref() != Some(base))
         {

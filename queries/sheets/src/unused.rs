@@ -229,7 +229,14 @@ impl Sheet<'_> {
                         Kind::AircraftType | Kind::Registration | Kind::BlockTime | Kind::Offset
                     ) && !field.meaning.words.iter().eq(["type"]) =>
                 {
-                    self.doubt(|| format!("{} is ignored, because values such as {example} are not of the kind {}", field.name(), column.title()));
+                    self.doubt(|| {
+                        format!(
+                            "{} is ignored, because values such as {example} are not of \
+                             the kind {}",
+                            field.name(),
+                            column.title()
+                        )
+                    });
                 }
                 Role::Unused(_) | Role::Unfit(_)
                     if asked() < QUESTIONS_MAX

@@ -3,7 +3,8 @@
 /// Returns a hint about `rotabase workload` if `name` is one of pgbench's tables.
 pub fn pgbench_hint(name: &str) -> Option<String> {
     name.starts_with("pgbench_").then(|| {
-        "Rotabase has no pgbench tables. Run \"rotabase workload init\" to load a schedule and write pgbench scripts."
+        "Rotabase has no pgbench tables. Run \"rotabase workload init\" to load a schedule and \
+         write pgbench scripts."
             .to_owned()
     })
 }

@@ -55,7 +55,8 @@ fn columns_have_their_types_and_defaults() {
         "SELECT a.attname, format_type(a.atttypid, a.atttypmod), a.attnotnull,
                 (SELECT pg_get_expr(d.adbin, d.adrelid, true) FROM pg_attrdef d
                  WHERE d.adrelid = a.attrelid AND d.adnum = a.attnum AND a.atthasdef)
-         FROM pg_attribute a WHERE a.attrelid = 'legs'::regclass AND a.attnum > 0 ORDER BY a.attnum LIMIT 5",
+         FROM pg_attribute a WHERE a.attrelid = 'legs'::regclass AND a.attnum > 0 \
+         ORDER BY a.attnum LIMIT 5",
     );
     let expected = [
         "id|uuid|t|gen_random_uuid()",
@@ -71,7 +72,8 @@ fn columns_have_their_types_and_defaults() {
 fn index_and_constraint_definitions_are_generated() {
     let database = Database::new();
     let indexes = database.rows(
-        "SELECT pg_get_indexdef(indexrelid, 0, true) FROM pg_index WHERE indrelid = 'legs'::regclass ORDER BY indexrelid LIMIT 2",
+        "SELECT pg_get_indexdef(indexrelid, 0, true) FROM pg_index \
+         WHERE indrelid = 'legs'::regclass ORDER BY indexrelid LIMIT 2",
     );
     let expected = [
         "CREATE UNIQUE INDEX legs_pkey ON public.legs USING btree (id)",
@@ -92,8 +94,10 @@ fn index_and_constraint_definitions_are_generated() {
 #[test]
 fn a_view_has_columns_and_a_query() {
     let database = Database::new();
-    let columns = database
-        .rows("SELECT attname, atttypid::regtype FROM pg_attribute WHERE attrelid = 'planned'::regclass ORDER BY attnum");
+    let columns = database.rows(
+        "SELECT attname, atttypid::regtype FROM pg_attribute WHERE attrelid = 'planned'::regclass \
+         ORDER BY attnum",
+    );
     assert_eq!(columns, ["id|uuid", "carrier|text"]);
     let query = database.rows("SELECT pg_get_viewdef('planned'::regclass, true)");
     assert_eq!(query, [" SELECT id, carrier FROM legs;"]);

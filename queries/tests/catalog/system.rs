@@ -9,8 +9,10 @@ use super::database::Database;
 fn reg_types_convert_between_names_and_oids() {
     let database = Database::new();
     let rows = database.rows(
-        "SELECT 'legs'::regclass::oid, 16410::regclass, 'pg_catalog.pg_class'::regclass, 'rotabase.shards'::regclass,
-                'legs_pkey'::regclass::oid, 'public'::regnamespace::oid, to_regclass('nothing'), 'rotabase'::regrole::oid, 10::regrole",
+        "SELECT 'legs'::regclass::oid, 16410::regclass, 'pg_catalog.pg_class'::regclass, \
+                'rotabase.shards'::regclass,
+                'legs_pkey'::regclass::oid, 'public'::regnamespace::oid, to_regclass('nothing'), \
+                'rotabase'::regrole::oid, 10::regrole",
     );
     assert_eq!(rows, ["16410|legs|pg_class|rotabase.shards|16411|2200||10|rotabase"]);
     let error = database.query("SELECT 'nothing'::regclass").unwrap_err();
@@ -68,7 +70,8 @@ fn runtime_views_show_shards_sessions_roles_and_settings() {
 fn every_virtual_relation_can_be_read_in_full() {
     let database = Database::new();
     let names = database.rows(
-        "SELECT oid::regclass FROM pg_class WHERE relkind IN ('r', 'v') AND oid < 16384 ORDER BY oid",
+        "SELECT oid::regclass FROM pg_class WHERE relkind IN ('r', 'v') AND oid < 16384 \
+         ORDER BY oid",
     );
     assert!(names.len() > 200);
     for name in names {
@@ -91,7 +94,8 @@ fn type_and_operator_references_resolve() {
     );
     assert_eq!(arrays, Vec::<String>::new());
     let operators = database.rows(
-        "SELECT o.oprname FROM pg_operator o LEFT JOIN pg_proc p ON p.oid = o.oprcode WHERE p.oid IS NULL",
+        "SELECT o.oprname FROM pg_operator o LEFT JOIN pg_proc p ON p.oid = o.oprcode \
+         WHERE p.oid IS NULL",
     );
     assert_eq!(operators, Vec::<String>::new());
 }
@@ -109,9 +113,11 @@ fn every_table_has_system_columns_and_a_row_type() {
         assert!(found.as_ref().is_ok_and(|rows| rows.iter().all(|row| row == "t")), "{found:?}");
     }
     let strange = database.rows(
-        "SELECT c.relname FROM pg_class c LEFT JOIN pg_type t ON t.oid = c.reltype AND t.typrelid = c.oid
+        "SELECT c.relname FROM pg_class c LEFT JOIN pg_type t ON t.oid = c.reltype \
+             AND t.typrelid = c.oid
          LEFT JOIN pg_type a ON a.oid = t.typarray AND a.typelem = t.oid
-         WHERE c.relkind IN ('r', 'v') AND (a.oid IS NULL OR c.oid::regclass::text::regtype <> t.oid)",
+         WHERE c.relkind IN ('r', 'v') \
+             AND (a.oid IS NULL OR c.oid::regclass::text::regtype <> t.oid)",
     );
     assert_eq!(strange, Vec::<String>::new());
 }

@@ -122,7 +122,11 @@ impl<D: Domain> ManagedNode for Node<D> {
                 if let Some(other) = other.filter(|_| leads)
                     && let Err(error) = self.transfer_local(status.shard, other).await
                 {
-                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
+                    tracing::info!(
+                        shard = status.shard.0,
+                        %error,
+                        "could not transfer leadership of a shard"
+                    );
                 }
             }
         }
@@ -160,7 +164,11 @@ impl<D: Domain> ManagedNode for Node<D> {
                 if let Some(other) = other.filter(|_| led)
                     && let Err(error) = self.transfer_leader(status.shard, other).await
                 {
-                    tracing::info!(shard = status.shard.0, %error, "could not transfer leadership of a shard");
+                    tracing::info!(
+                        shard = status.shard.0,
+                        %error,
+                        "could not transfer leadership of a shard"
+                    );
                 }
             }
         }

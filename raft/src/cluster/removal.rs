@@ -35,7 +35,9 @@ impl Inner {
             return Err("the node is starting".to_owned());
         }
         if status.shards.iter().any(|shard| !shard.stored && shard.voters.is_empty()) {
-            return Err("this write node does not know the voters of all shards yet: retry, or use another node".to_owned());
+            return Err("this write node does not know the voters of all shards yet: retry, \
+                 or use another node"
+                .to_owned());
         }
         check_quorums(&status, node_id)?;
         let reachable = status.members.iter().filter(|it| it.connected);

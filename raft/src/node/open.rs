@@ -131,7 +131,11 @@ impl<D: Domain> Common<D> {
         refuse_follower(&*log)?;
         let node_type = NodeType::of(&*log)?;
         if node_type == NodeType::Write && !config.joins {
-            return Err(NodeError::Config("the data directory belongs to a write node, which can only run as a cluster member".to_owned()));
+            return Err(NodeError::Config(
+                "the data directory belongs to a write node, \
+                 which can only run as a cluster member"
+                    .to_owned(),
+            ));
         }
         let clock = Arc::new(HybridClock::of(&config, clock));
         if config.fitness.is_none() {

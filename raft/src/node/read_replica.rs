@@ -284,7 +284,8 @@ async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
     }
     if identity::recorded(log, first)?.is_some() || log.last(first).is_some() {
         return Err(NodeError::Config(
-            "the data directory belongs to a writable database, not a read replica: start it without --replica-of"
+            "the data directory belongs to a writable database, not a read replica: \
+             start it without --replica-of"
                 .to_owned(),
         ));
     }

@@ -20,9 +20,11 @@ use crate::values::{self, SAMPLES};
 
 /// Conversations, with `|` between their parts.
 const CONVERSATIONS: [&[u8]; 6] = [
-    b"\0\x03\0\x02user\0a\0options\0-c a=b --c=d\\ e\0_pq_.x\0y\0\0|Qecho;x\0|F\0\0\0\x01|X\0\0\0\x04",
+    b"\0\x03\0\x02user\0a\0options\0-c a=b --c=d\\ \
+         e\0_pq_.x\0y\0\0|Qecho;x\0|F\0\0\0\x01|X\0\0\0\x04",
     b"\0\x03\0\0user\0a\0client_encoding\0sjis\0\0|Qcopy\0|d\x93\x8c\n|c|Qcopy\0|fno\0|",
-    b"\0\x03\0\0user\0a\0\0|Ps\0insert\0\0\0|B\0s\0\0\0\0\0\0\0|E\0\0\0\0\0|B\0s\0\0\0\0\0\0\0|E\0\0\0\0\0|DSs\0|CSs\0|H|S|",
+    b"\0\x03\0\0user\0a\0\0|Ps\0insert\0\0\0|B\0s\0\0\0\0\0\0\0|E\0\0\0\0\0|\
+      B\0s\0\0\0\0\0\0\0|E\0\0\0\0\0|DSs\0|CSs\0|H|S|",
     b"\0\x03\0\0user\0scram\0\0|pSCRAM-SHA-256\0\0\0\0\x0bn,,n=,r=abc|pc=biws,r=abc,p=eA==|",
     b"\x04\xd2\x16\x2f|",
     b"\x04\xd2\x16\x2e\0\0\0\x01\0\0\0\x02|",

@@ -37,26 +37,46 @@ const TIME_KEYS: [&str; 17] = [
 /// Queries in which `$` is replaced by the block time.
 const QUERIES: [&str; 21] = [
     "SELECT aircraft_type, sum($), avg($), min($), max($), count($) FROM legs GROUP BY 1",
-    "SELECT carrier, sum(extract(epoch FROM $)), avg(extract(epoch FROM $) / 7), stddev(extract(epoch FROM $)) FROM legs GROUP BY 1",
-    "SELECT variance(flight_number), sum(flight_number::int8), bit_or(flight_number), sum(date_part('epoch', $)) FROM legs",
-    "SELECT CASE WHEN $ < '2 hours' THEN 'short' WHEN flight_number > 100 THEN aircraft_type END, count(*) FROM legs GROUP BY 1",
-    "SELECT $, departure_time < '2023-03-01 00:00Z', departure_time >= arrival_time, count(*) FROM legs GROUP BY 1, 2, 3",
-    "SELECT flight_number, bool_or(aircraft_type = '320'), bool_and(aircraft_type IS NULL), max(carrier || aircraft_type) FROM legs GROUP BY 1",
-    "SELECT carrier, sum(1000 / (flight_number - 3)) FILTER (WHERE flight_number <> 3), avg($) FILTER (WHERE $ > '1 day') FROM legs GROUP BY 1",
-    "SELECT sum(CASE WHEN flight_number <> 3 THEN 1000 / (flight_number - 3) END), min($) FILTER (WHERE false) FROM legs",
-    "SELECT carrier, count(DISTINCT $), count(DISTINCT aircraft_type || '-'), count(DISTINCT id), sum(DISTINCT flight_number) FROM legs GROUP BY 1",
-    "SELECT carrier, string_agg(DISTINCT aircraft_type, ',' ORDER BY aircraft_type DESC), array_agg(DISTINCT $) FROM legs GROUP BY 1",
-    "SELECT flight_number, md5(array_agg(id ORDER BY aircraft_type NULLS FIRST, departure_time DESC)::text) FROM legs GROUP BY 1",
-    "SELECT carrier, md5(array_agg(flight_number ORDER BY nullif(departure_time, '2023-01-01 00:07Z') DESC)::text) FROM legs GROUP BY 1",
-    "SELECT carrier, md5(json_agg(json_build_object('t', departure_time, 'a', aircraft_type) ORDER BY id)::text) FROM legs GROUP BY 1",
-    "SELECT carrier, percentile_cont(ARRAY[0.1, 0.5]) WITHIN GROUP (ORDER BY $), mode() WITHIN GROUP (ORDER BY aircraft_type),
-         percentile_disc(0.3) WITHIN GROUP (ORDER BY (flight_number - 50) / 7.0 DESC), rank(9) WITHIN GROUP (ORDER BY flight_number) FROM legs GROUP BY 1",
-    "SELECT aircraft_type, lower(carrier), grouping(aircraft_type, lower(carrier)), count(*), sum($), count(DISTINCT flight_number),
-         percentile_disc(0.5) WITHIN GROUP (ORDER BY departure_time) FROM legs GROUP BY CUBE (1, 2)",
-    "SELECT carrier, count(*), sum($), array_agg(id) FROM legs WHERE flight_number < 0 GROUP BY ROLLUP (1)",
-    "SELECT count(*), sum(n) FROM (SELECT count(*) AS n FROM legs GROUP BY ROLLUP (carrier, id::text)) AS groups",
-    "SELECT DISTINCT departure_airport || '-' || arrival_airport, extract(month FROM day_of_origin), ARRAY[carrier, aircraft_type] FROM legs",
-    "SELECT hours, count(*), max(block) FROM (SELECT $ AS block, extract(hour FROM $) AS hours FROM legs) AS timed GROUP BY 1",
+    "SELECT carrier, sum(extract(epoch FROM $)), avg(extract(epoch FROM $) / 7), \
+     stddev(extract(epoch FROM $)) FROM legs GROUP BY 1",
+    "SELECT variance(flight_number), sum(flight_number::int8), bit_or(flight_number), \
+     sum(date_part('epoch', $)) FROM legs",
+    "SELECT CASE WHEN $ < '2 hours' THEN 'short' WHEN flight_number > 100 THEN aircraft_type END, \
+     count(*) FROM legs GROUP BY 1",
+    "SELECT $, departure_time < '2023-03-01 00:00Z', departure_time >= arrival_time, count(*) \
+     FROM legs GROUP BY 1, 2, 3",
+    "SELECT flight_number, bool_or(aircraft_type = '320'), bool_and(aircraft_type IS NULL), \
+     max(carrier || aircraft_type) FROM legs GROUP BY 1",
+    "SELECT carrier, sum(1000 / (flight_number - 3)) FILTER (WHERE flight_number <> 3), \
+     avg($) FILTER (WHERE $ > '1 day') FROM legs GROUP BY 1",
+    "SELECT sum(CASE WHEN flight_number <> 3 THEN 1000 / (flight_number - 3) END), \
+     min($) FILTER (WHERE false) FROM legs",
+    "SELECT carrier, count(DISTINCT $), count(DISTINCT aircraft_type || '-'), count(DISTINCT id), \
+     sum(DISTINCT flight_number) FROM legs GROUP BY 1",
+    "SELECT carrier, string_agg(DISTINCT aircraft_type, ',' ORDER BY aircraft_type DESC), \
+     array_agg(DISTINCT $) FROM legs GROUP BY 1",
+    "SELECT flight_number, md5(array_agg(id ORDER BY aircraft_type NULLS FIRST, departure_time \
+     DESC)::text) FROM legs GROUP BY 1",
+    "SELECT carrier, md5(array_agg(flight_number ORDER BY nullif(departure_time, \
+     '2023-01-01 00:07Z') DESC)::text) FROM legs GROUP BY 1",
+    "SELECT carrier, md5(json_agg(json_build_object('t', departure_time, 'a', aircraft_type) ORDER \
+     BY id)::text) FROM legs GROUP BY 1",
+    "SELECT carrier, percentile_cont(ARRAY[0.1, 0.5]) WITHIN GROUP (ORDER BY $), mode() WITHIN \
+         GROUP (ORDER BY aircraft_type),
+         percentile_disc(0.3) WITHIN GROUP (ORDER BY (flight_number - 50) / 7.0 DESC), \
+         rank(9) WITHIN GROUP (ORDER BY flight_number) FROM legs GROUP BY 1",
+    "SELECT aircraft_type, lower(carrier), grouping(aircraft_type, lower(carrier)), count(*), \
+         sum($), count(DISTINCT flight_number),
+         percentile_disc(0.5) WITHIN GROUP (ORDER BY departure_time) FROM legs \
+         GROUP BY CUBE (1, 2)",
+    "SELECT carrier, count(*), sum($), array_agg(id) FROM legs WHERE flight_number < 0 \
+     GROUP BY ROLLUP (1)",
+    "SELECT count(*), sum(n) FROM (SELECT count(*) AS n FROM legs GROUP BY ROLLUP (carrier, \
+     id::text)) AS groups",
+    "SELECT DISTINCT departure_airport || '-' || arrival_airport, \
+     extract(month FROM day_of_origin), ARRAY[carrier, aircraft_type] FROM legs",
+    "SELECT hours, count(*), max(block) FROM (SELECT $ AS block, extract(hour FROM $) AS hours \
+     FROM legs) AS timed GROUP BY 1",
     // The key 1 has a different scale for each carrier.
     "SELECT carrier, round(1.0, ascii(carrier) % 5), count(*) FROM legs GROUP BY 1, 2",
     "SELECT count(*) FROM (SELECT repeat(id::text, 40) FROM legs GROUP BY 1) AS long_keys",

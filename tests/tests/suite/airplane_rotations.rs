@@ -14,10 +14,12 @@ fn rotation(number: u8, legs: &[(&str, &str, i32, i32)]) -> String {
         let flight = u32::from(number) * 100 + u32::try_from(place).unwrap();
         let _ = write!(
             sql,
-            "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+            "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, \
+               departure_airport, arrival_airport,
                departure_time, arrival_time)
              VALUES ('{id}', 'LH', {flight}, '2026-11-02', '{from}', '{to}',
-               {NOVEMBER} + interval '{departure} hours', {NOVEMBER} + interval '{arrival} hours');"
+               {NOVEMBER} + interval '{departure} hours', \
+               {NOVEMBER} + interval '{arrival} hours');"
         );
     }
     sql
@@ -28,7 +30,8 @@ const NOVEMBER: &str = "timestamptz '2026-11-02 00:00Z'";
 /// Returns SQL for three one-day rotations. The second starts where the first ends, but the third starts elsewhere.
 fn three_days() -> String {
     [
-        "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZA', '1 hour'), ('D-AIZB', '0');"
+        "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZA', '1 hour'), \
+         ('D-AIZB', '0');"
             .to_owned(),
         rotation(1, &[("FRA", "JFK", 0, 8), ("JFK", "FRA", 10, 18)]),
         rotation(2, &[("FRA", "MUC", 24, 25), ("MUC", "FRA", 27, 28)]),
@@ -108,7 +111,8 @@ async fn concurrent_assignments_to_one_airplane_are_not_lost() {
                 // Two sessions insert each assignment, and exactly one succeeds.
                 if number % 2 == session % 2 {
                     let sql = format!(
-                        "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-AIZA', 'N{number}')
+                        "INSERT INTO airplane_rotations (registration, rotation) \
+                         VALUES ('D-AIZA', 'N{number}')
                          ON CONFLICT DO NOTHING RETURNING rotation"
                     );
                     added += own.rows(&sql).await.len();

@@ -156,7 +156,8 @@ async fn short_turns_get_the_fast_airplane_or_an_explanation() {
     client
         .run(
             "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time)
-             VALUES ('D-A', '320', '30 minutes'), ('D-B', '320', '50 minutes'), ('D-C', '320', '50 minutes')",
+             VALUES ('D-A', '320', '30 minutes'), ('D-B', '320', '50 minutes'), \
+                 ('D-C', '320', '50 minutes')",
         )
         .await;
     let mut legs = Vec::new();
@@ -197,7 +198,8 @@ async fn assigning_conflicts_with_concurrent_changes_that_would_add_violations()
         client
             .run_all(&[
                 "INSERT INTO airports (code) VALUES ('FRA')",
-                "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), ('D-B', '320')",
+                "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), \
+                 ('D-B', '320')",
                 "INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'flown')",
                 "BEGIN",
                 "CALL assign_open_rotations()",

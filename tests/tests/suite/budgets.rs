@@ -390,7 +390,12 @@ async fn calls_with_long_arguments_finish_or_can_be_interrupted() {
         (format!("{numbers} @> {numbers}"), "t"),
         (format!("{numbers} @> ({numbers} || NULL::int)"), "f"),
         (format!("{numbers} && array(SELECT -generate_series(1, 300000))"), "f"),
-        ("translate(repeat('ab', 1000000), repeat('c', 1000000) || 'bb', 'd') = repeat('a', 1000000)".into(), "t"),
+        (
+            "translate(repeat('ab', 1000000), repeat('c', 1000000) || 'bb', 'd') = \
+             repeat('a', 1000000)"
+                .into(),
+            "t",
+        ),
         ("btrim(repeat('a', 3000000) || 'c', repeat('b', 3000000) || 'a')".into(), "c"),
     ] {
         capped.expect(&format!("SELECT {call}"), expected).await;

@@ -111,7 +111,13 @@ fn timestamps_recover_after_the_clock_is_corrected() {
         // An aggregate changed under the wrong clock keeps future timestamps, because its timestamps never decrease.
         server.run("UPDATE airports SET minimum_ground_time = '40 minutes' WHERE code = 'FRA';");
         assert_eq!(server.rows(&format!("{NEWEST}'FRA';")), "f");
-        assert_eq!(server.rows("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT minimum_ground_time FROM airports WHERE code = 'FRA'; COMMIT;"), "00:40:00");
+        assert_eq!(
+            server.rows(
+                "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT minimum_ground_time FROM airports \
+                 WHERE code = 'FRA'; COMMIT;"
+            ),
+            "00:40:00"
+        );
         server.run("UPDATE airports SET minimum_ground_time = '50 minutes' WHERE code = 'MUC';");
         assert_eq!(server.rows(&format!("{NEWEST}'MUC';")), "t");
     }

@@ -48,7 +48,8 @@ fn roles_and_views_are_the_same_on_all_nodes() {
     for node in 1..=3 {
         eventually("the view and the role are there", || {
             let looked = cluster.node(node).psql(
-                "SELECT has_table_privilege('planner', 'legs', 'SELECT'); SELECT count(*) FROM names;",
+                "SELECT has_table_privilege('planner', 'legs', 'SELECT'); SELECT count(*) \
+                 FROM names;",
             );
             if looked.out == "t\n0\n" { Ok(()) } else { Err(format!("{looked:?}")) }
         });

@@ -24,9 +24,9 @@ async fn check_single_writes(cluster: &Cluster) {
         "SELECT 1 FROM legs WHERE flight_number = @ FOR UPDATE",
     ];
     let insert = first.prepare(
-        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
-         arrival_time) VALUES ('XX', $1, '2027-03-01', 'MUC', 'HAM', '2027-03-01 06:00Z', '2027-03-01 07:15Z') \
-         RETURNING id::text",
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time) VALUES ('XX', $1, '2027-03-01', 'MUC', \
+         'HAM', '2027-03-01 06:00Z', '2027-03-01 07:15Z') RETURNING id::text",
     );
     let insert = insert.await.unwrap();
     for (number, statement) in (1..=140_i32).zip(statements.iter().cycle()) {

@@ -176,12 +176,18 @@ fn columns_and_rows_give_the_same_answers_while_legs_change() {
     let server = load(3_000);
     compare(&server, 1);
     let changes = [
-        "UPDATE legs SET rotation_id = md5((flight_number % 20 + 1)::text)::uuid WHERE flight_number <= 20 AND day_of_origin < '2026-01-04'",
-        "UPDATE legs SET arrival_airport = 'HAJ', aircraft_type = NULL WHERE flight_number BETWEEN 30 AND 40",
-        "DELETE FROM legs WHERE flight_number = 2 OR day_of_origin = '2026-01-05' AND carrier = 'BA'",
-        "UPDATE legs SET departure_time = departure_time + interval '5 minutes' WHERE flight_number = 7",
-        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-         SELECT 'XY', n, '2026-02-01', 'FRA', 'JFK', '2026-02-01 10:00Z', '2026-02-01 20:00Z' FROM generate_series(1, 700) AS n",
+        "UPDATE legs SET rotation_id = md5((flight_number % 20 + 1)::text)::uuid \
+         WHERE flight_number <= 20 AND day_of_origin < '2026-01-04'",
+        "UPDATE legs SET arrival_airport = 'HAJ', aircraft_type = NULL \
+         WHERE flight_number BETWEEN 30 AND 40",
+        "DELETE FROM legs WHERE flight_number = 2 OR day_of_origin = '2026-01-05' \
+         AND carrier = 'BA'",
+        "UPDATE legs SET departure_time = departure_time + interval '5 minutes' \
+         WHERE flight_number = 7",
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+             arrival_airport, departure_time, arrival_time)
+         SELECT 'XY', n, '2026-02-01', 'FRA', 'JFK', '2026-02-01 10:00Z', '2026-02-01 20:00Z' \
+         FROM generate_series(1, 700) AS n",
         "DELETE FROM legs WHERE carrier = 'XY' AND flight_number % 2 = 0",
     ];
     for change in changes {

@@ -151,13 +151,13 @@ fn leg_moved_during_a_kill_exists_exactly_once() {
     server::make_sharded(&data);
     let mut server = Server::start_on(&data, &[]);
     create_rotations(&server);
-    server
-        .run(
-            "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
-             departure_time, arrival_time) SELECT ('00000000-0000-4000-9000-' || lpad(n::text, 12, '0'))::uuid, 'LH', \
-             n + 1, '2026-01-01', 'FRA', 'MUC', timestamptz '2026-01-01Z' + n * interval '1 hour', \
-             timestamptz '2026-01-01 00:59Z' + n * interval '1 hour' FROM generate_series(0, 39) n;",
-        );
+    server.run(
+        "INSERT INTO legs (id, carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time) \
+         SELECT ('00000000-0000-4000-9000-' || lpad(n::text, 12, '0'))::uuid, 'LH', n + 1, \
+         '2026-01-01', 'FRA', 'MUC', timestamptz '2026-01-01Z' + n * interval '1 hour', \
+         timestamptz '2026-01-01 00:59Z' + n * interval '1 hour' FROM generate_series(0, 39) n;",
+    );
     for round in 0..6_u64 {
         let moving: Vec<_> = (0..4)
             .map(|own| runtime.spawn(move_legs(runtime.block_on(server.connect()), own)))
@@ -168,14 +168,16 @@ fn leg_moved_during_a_kill_exists_exactly_once() {
         assert!(moved > 0, "clients were moving legs");
         verify(&data);
         server = Server::start_on(&data, &[]);
-        let found = server
-            .run("SELECT count(*), count(DISTINCT id), min(departure_time), max(arrival_time) FROM legs;");
+        let found = server.run(
+            "SELECT count(*), count(DISTINCT id), min(departure_time), max(arrival_time) \
+             FROM legs;",
+        );
         assert!(found.starts_with("40|40|"), "round {round}: {found}");
         // Each rotation's leg count matches the `legs` table.
-        let differ = server
-            .run(
-                "SELECT count(*) FROM rotations r WHERE legs <> (SELECT count(*) FROM legs WHERE rotation_id = r.id);",
-            );
+        let differ = server.run(
+            "SELECT count(*) FROM rotations r \
+             WHERE legs <> (SELECT count(*) FROM legs WHERE rotation_id = r.id);",
+        );
         assert_eq!(differ.trim(), "0", "round {round}");
     }
     assert!(server.terminate().success());

@@ -186,7 +186,10 @@ async fn tokio_postgres_prepares_copies_and_pipelines() {
     let server = filled();
     let mut client = server.connect().await;
     let statement = client
-        .prepare("SELECT id, flight_number, departure_airport, version FROM legs WHERE flight_number = $1")
+        .prepare(
+            "SELECT id, flight_number, departure_airport, version FROM legs \
+             WHERE flight_number = $1",
+        )
         .await
         .unwrap();
     // Pipeline several queries on one connection.

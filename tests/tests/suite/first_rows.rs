@@ -15,23 +15,30 @@ const FILL: &str = "
 
 /// Queries that need few legs. `@` is replaced by the table.
 const REDUCED: [&str; 18] = [
-    "SELECT id, count(*) OVER (ORDER BY departure_time RANGE BETWEEN CURRENT ROW AND '1 hour' FOLLOWING) FROM @ l
+    "SELECT id, count(*) OVER (ORDER BY departure_time RANGE BETWEEN CURRENT ROW AND '1 hour' \
+         FOLLOWING) FROM @ l
      ORDER BY departure_time, id LIMIT 6",
     "SELECT count(*) OVER (w RANGE BETWEEN '10 min' FOLLOWING AND '1 day' FOLLOWING),
         count(*) OVER (w RANGE BETWEEN CURRENT ROW AND '20 min' FOLLOWING)
      FROM @ l WINDOW w AS (ORDER BY departure_time DESC) LIMIT 6",
-    "SELECT id, count(*) OVER (ORDER BY departure_time GROUPS BETWEEN 1 PRECEDING AND 2 FOLLOWING) FROM @ l
+    "SELECT id, count(*) OVER (ORDER BY departure_time GROUPS BETWEEN 1 PRECEDING AND 2 \
+         FOLLOWING) FROM @ l
      ORDER BY departure_time, id LIMIT 5",
-    "SELECT id, lead(id) OVER (ORDER BY departure_time, id), rank() OVER (ORDER BY departure_time) FROM @ l
+    "SELECT id, lead(id) OVER (ORDER BY departure_time, id), \
+         rank() OVER (ORDER BY departure_time) FROM @ l
      ORDER BY departure_time, id LIMIT 4",
-    "SELECT rank() OVER (ORDER BY departure_time, id DESC), row_number() OVER (ORDER BY departure_time, id) n FROM @ l
+    "SELECT rank() OVER (ORDER BY departure_time, id DESC), \
+         row_number() OVER (ORDER BY departure_time, id) n FROM @ l
      ORDER BY n LIMIT 6",
     "SELECT count(*) FROM @ a JOIN @ b USING (rotation_id)
      WHERE (a.id = md5('leg1')::uuid AND b.id = (SELECT md5('leg101')::uuid))
         OR (b.id = md5('leg2')::uuid AND a.id = (SELECT md5('leg102')::uuid))",
-    "SELECT id, row_number() OVER (ORDER BY departure_time, id) n FROM @ l ORDER BY n LIMIT 5 OFFSET 2",
-    "SELECT id, sum(flight_number) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id DESC LIMIT 6",
-    "SELECT lead(id, 2) OVER w, count(*) OVER (w ROWS 3 PRECEDING) FROM @ l WINDOW w AS (ORDER BY id) LIMIT 5",
+    "SELECT id, row_number() OVER (ORDER BY departure_time, id) n FROM @ l \
+     ORDER BY n LIMIT 5 OFFSET 2",
+    "SELECT id, sum(flight_number) OVER (ORDER BY departure_time) FROM @ l \
+     ORDER BY departure_time, id DESC LIMIT 6",
+    "SELECT lead(id, 2) OVER w, count(*) OVER (w ROWS 3 PRECEDING) \
+     FROM @ l WINDOW w AS (ORDER BY id) LIMIT 5",
     "SELECT row_number() OVER () FROM @ l LIMIT 5",
     "SELECT DISTINCT rotation_id FROM @ l ORDER BY 1 LIMIT 2",
     "SELECT count(*) FROM (SELECT DISTINCT flight_number FROM @ l LIMIT 5) x",
@@ -40,43 +47,61 @@ const REDUCED: [&str; 18] = [
     "SELECT carrier, flight_number, suffix, departure_airport, day_of_origin, count(*) FROM @ l
      GROUP BY 1, 2, 3, 4, 5 ORDER BY 1, 2, 3, 4, 5 LIMIT 5",
     "SELECT DISTINCT departure_time FROM @ l ORDER BY 1 DESC LIMIT 2",
-    "SELECT * FROM (SELECT departure_time, row_number() OVER (ORDER BY departure_time) n FROM @ l) x WHERE n <= 10",
-    "SELECT * FROM (SELECT id, rank() OVER w n, count(*) OVER w FROM @ l WINDOW w AS (ORDER BY departure_time DESC)) x
+    "SELECT * FROM (SELECT departure_time, row_number() OVER (ORDER BY departure_time) n FROM @ l) \
+     x WHERE n <= 10",
+    "SELECT * FROM (SELECT id, rank() OVER w n, count(*) OVER w FROM @ l WINDOW w AS \
+         (ORDER BY departure_time DESC)) x
      WHERE 6 > n ORDER BY id",
-    "SELECT rotation_id, departure_time, lead(departure_time) OVER w, count(*) OVER (PARTITION BY rotation_id)
-     FROM @ l WINDOW w AS (PARTITION BY rotation_id ORDER BY departure_time) ORDER BY 1, 2 LIMIT 10 OFFSET 35",
+    "SELECT rotation_id, departure_time, lead(departure_time) OVER w, \
+         count(*) OVER (PARTITION BY rotation_id)
+     FROM @ l WINDOW w AS (PARTITION BY rotation_id ORDER BY departure_time) ORDER BY 1, \
+         2 LIMIT 10 OFFSET 35",
 ];
 
 /// Queries whose results a careless reduction would change.
 const OTHERS: [&str; 23] = [
-    "SELECT count(*) OVER (ORDER BY day_of_origin RANGE BETWEEN CURRENT ROW AND '36 hours' FOLLOWING) FROM @ l LIMIT 2",
-    "SELECT count(*) OVER (ORDER BY rotation_id DESC GROUPS BETWEEN CURRENT ROW AND 1 FOLLOWING) FROM @ l LIMIT 2",
-    "SELECT lead(departure_time, 30) OVER w, count(*) OVER (w RANGE BETWEEN CURRENT ROW AND '10 min' FOLLOWING) FROM @ l
+    "SELECT count(*) OVER (ORDER BY day_of_origin RANGE BETWEEN CURRENT ROW AND '36 hours' \
+     FOLLOWING) FROM @ l LIMIT 2",
+    "SELECT count(*) OVER (ORDER BY rotation_id DESC GROUPS BETWEEN CURRENT ROW AND 1 FOLLOWING) \
+     FROM @ l LIMIT 2",
+    "SELECT lead(departure_time, 30) OVER w, count(*) OVER (w RANGE BETWEEN CURRENT ROW AND \
+         '10 min' FOLLOWING) FROM @ l
      WINDOW w AS (ORDER BY departure_time) LIMIT 2",
-    "SELECT rank() OVER (ORDER BY departure_time), rank() OVER (ORDER BY id) n FROM @ l ORDER BY n LIMIT 2",
+    "SELECT rank() OVER (ORDER BY departure_time), rank() OVER (ORDER BY id) n FROM @ l \
+     ORDER BY n LIMIT 2",
     "SELECT count(*) OVER (), ntile(9) OVER () FROM @ l LIMIT 2",
-    "SELECT lead(departure_time, 4) OVER (ORDER BY departure_time) FROM @ l ORDER BY departure_time, id LIMIT 3",
+    "SELECT lead(departure_time, 4) OVER (ORDER BY departure_time) FROM @ l \
+     ORDER BY departure_time, id LIMIT 3",
     "SELECT row_number() OVER (ORDER BY id) n FROM @ l ORDER BY n DESC LIMIT 2",
-    "SELECT departure_time, count(*) FROM @ l WHERE departure_time > '2026-01-03' GROUP BY 1 ORDER BY 1 LIMIT 3",
-    "SELECT departure_time, flight_number, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1, 3, 2 DESC LIMIT 6",
-    "SELECT departure_time, count(*) FROM @ l GROUP BY 1 HAVING min(flight_number) > 20 ORDER BY 1 LIMIT 2",
+    "SELECT departure_time, count(*) FROM @ l WHERE departure_time > '2026-01-03' GROUP BY 1 \
+     ORDER BY 1 LIMIT 3",
+    "SELECT departure_time, flight_number, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1, 3, \
+     2 DESC LIMIT 6",
+    "SELECT departure_time, count(*) FROM @ l GROUP BY 1 HAVING min(flight_number) > 20 \
+     ORDER BY 1 LIMIT 2",
     "SELECT departure_time, count(*) FROM @ l GROUP BY ROLLUP (1) ORDER BY 1 DESC LIMIT 2",
     "SELECT id, count(*) FROM @ l GROUP BY id ORDER BY id LIMIT 0",
     "SELECT departure_time, count(*) FROM @ l GROUP BY 1 ORDER BY 1 LIMIT NULL",
     "SELECT departure_time, id FROM @ l GROUP BY 1, 2 ORDER BY 1, 2 FETCH FIRST 3 ROWS WITH TIES",
-    "SELECT rotation_id, day_of_origin, count(*) FROM @ l GROUP BY 1, 2 ORDER BY 1 DESC, 2 LIMIT 3",
+    "SELECT rotation_id, day_of_origin, count(*) FROM @ l GROUP BY 1, 2 \
+     ORDER BY 1 DESC, 2 LIMIT 3",
     "SELECT l.id, count(*) FROM @ l JOIN rotations r ON r.id = l.rotation_id WHERE r.name < 'R5'
      GROUP BY l.id ORDER BY l.id DESC LIMIT 4",
-    "SELECT l.id, count(*) FROM rotations r LEFT JOIN @ l ON r.id = l.rotation_id AND flight_number > 9
+    "SELECT l.id, count(*) FROM rotations r LEFT JOIN @ l ON r.id = l.rotation_id \
+         AND flight_number > 9
      GROUP BY l.id ORDER BY l.id DESC LIMIT 3",
-    "SELECT n, ARRAY(SELECT departure_time FROM @ l WHERE flight_number > n GROUP BY 1 ORDER BY 1 LIMIT 2)
+    "SELECT n, ARRAY(SELECT departure_time FROM @ l WHERE flight_number > n GROUP BY 1 ORDER \
+         BY 1 LIMIT 2)
      FROM generate_series(75, 77) n",
-    "SELECT * FROM (SELECT row_number() OVER (ORDER BY id) n, count(*) OVER () FROM @ l) x WHERE n <= 3",
+    "SELECT * FROM (SELECT row_number() OVER (ORDER BY id) n, count(*) OVER () FROM @ l) x \
+     WHERE n <= 3",
     "SELECT * FROM (SELECT row_number() OVER w n, lead(id) OVER w, lag(id, -1) OVER w FROM @ l
      WINDOW w AS (ORDER BY id)) x WHERE n <= 3",
-    "SELECT count(*) FROM (SELECT dense_rank() OVER (ORDER BY departure_time) n FROM @ l) x WHERE n <= 3",
+    "SELECT count(*) FROM (SELECT dense_rank() OVER (ORDER BY departure_time) n FROM @ l) x \
+     WHERE n <= 3",
     "SELECT * FROM (SELECT row_number() OVER (ORDER BY id) n FROM @ l) x WHERE n <= -1",
-    "SELECT rotation_id, count(*) OVER (PARTITION BY rotation_id) FROM @ l ORDER BY 1 DESC LIMIT 2",
+    "SELECT rotation_id, count(*) OVER (PARTITION BY rotation_id) FROM @ l \
+     ORDER BY 1 DESC LIMIT 2",
 ];
 
 /// Compares each query with a version in which `OFFSET` hides the scan from the optimiser.

@@ -98,7 +98,11 @@ fn conditions() -> Vec<(&'static str, String, String)> {
         leg(None, 7, hour, from, "MUC").replace("'LH'", &format!("'{carrier}'"))
     };
     vec![
-        ("SELECT count(*) FROM legs WHERE carrier = 'XX'", add("XX", "FRA", 8), add("YY", "FRA", 8)),
+        (
+            "SELECT count(*) FROM legs WHERE carrier = 'XX'",
+            add("XX", "FRA", 8),
+            add("YY", "FRA", 8),
+        ),
         (
             "SELECT count(*) FROM legs WHERE departure_airport = 'HAM'",
             add("XX", "HAM", 8),
@@ -110,7 +114,8 @@ fn conditions() -> Vec<(&'static str, String, String)> {
             add("XX", "FRA", 8).replace("'2026-03-01',", "'2026-03-02',"),
         ),
         (
-            "SELECT carrier, count(*) FROM legs WHERE departure_time >= '2026-03-02 02:00Z' GROUP BY 1",
+            "SELECT carrier, count(*) FROM legs WHERE departure_time >= '2026-03-02 02:00Z' \
+             GROUP BY 1",
             add("XX", "FRA", 30),
             add("XX", "FRA", 8),
         ),
@@ -126,7 +131,8 @@ fn conditions() -> Vec<(&'static str, String, String)> {
         ),
         (
             "SELECT sum(minimum_ground_time) FROM airports",
-            "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'"
+            "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' \
+             WHERE code = 'FRA'"
                 .to_owned(),
             add("XX", "FRA", 8),
         ),

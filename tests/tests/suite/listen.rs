@@ -86,7 +86,11 @@ async fn listener_is_notified_of_new_violations_only() {
     let told = listener.violation().await;
     let shown = planner
         .client
-        .query_one("SELECT kind, rotation_id::text, leg_id::text, other_leg_id::text, detail FROM schedule_violations", &[])
+        .query_one(
+            "SELECT kind, rotation_id::text, leg_id::text, other_leg_id::text, detail \
+             FROM schedule_violations",
+            &[],
+        )
         .await
         .unwrap();
     for (at, name) in ["kind", "rotation_id", "leg_id", "other_leg_id", "detail"].iter().enumerate()
@@ -110,8 +114,11 @@ async fn listener_is_notified_of_new_violations_only() {
     // Both legs of a shared designator are in violation.
     planner.run("INSERT INTO rotations (name) VALUES ('other')").await;
     planner
-        .run("INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
-              arrival_time) VALUES ('LH', 402, '2026-03-29', 'JFK', 'MUC', '2026-03-29 14:00Z', '2026-03-29 15:00Z')")
+        .run(
+            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+             arrival_airport, departure_time, arrival_time) VALUES ('LH', 402, '2026-03-29', \
+             'JFK', 'MUC', '2026-03-29 14:00Z', '2026-03-29 15:00Z')",
+        )
         .await;
     let mut rotations = [listener.violation().await, listener.violation().await].map(|told| {
         assert_eq!(told["kind"], "designator", "{told}");

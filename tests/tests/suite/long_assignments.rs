@@ -39,11 +39,13 @@ async fn violations_follow_single_changes_to_a_long_list_of_rotations() {
             format!("DELETE FROM airplane_rotations WHERE rotation = 'R{number}'"),
             format!("DELETE FROM rotations WHERE name = 'R{number}'"),
             format!("DELETE FROM legs WHERE flight_number = {number}"),
-            "INSERT INTO airplane_rotations (registration, rotation_id) SELECT 'D-A', id FROM rotations
+            "INSERT INTO airplane_rotations (registration, rotation_id) SELECT 'D-A', id \
+             FROM rotations
              WHERE id NOT IN (SELECT rotation_id FROM airplane_rotations)"
                 .to_owned(),
             format!(
-                "UPDATE legs SET departure_time = departure_time + {shift}, arrival_time = arrival_time + {shift}
+                "UPDATE legs SET departure_time = departure_time + {shift}, \
+                     arrival_time = arrival_time + {shift}
                  WHERE flight_number = {number}"
             ),
         ];

@@ -21,11 +21,11 @@ fn load_tour(server: &Server) {
     copy_in(server, "airplanes", "tour/airplanes.csv", csv);
     copy_in(server, "leg_rotations", "tour/leg_rotations.csv", csv);
     copy_in(server, "airplane_rotations", "tour/airplane_rotations.csv", csv);
-    server
-        .run(
-            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, \
-             arrival_time) VALUES ('RB', 905, '2026-11-02', 'FRA', 'MUC', '2026-11-02 21:15Z', '2026-11-02 22:10Z');",
-        );
+    server.run(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time) VALUES ('RB', 905, '2026-11-02', 'FRA', \
+         'MUC', '2026-11-02 21:15Z', '2026-11-02 22:10Z');",
+    );
 }
 
 fn violations(server: &Server) -> String {
@@ -42,8 +42,8 @@ fn violations_appear_are_fixed_and_survive_a_kill() {
 
     let repaired = server.psql(
         "UPDATE legs SET departure_time = departure_time + interval '30 minutes', \
-         arrival_time = arrival_time + interval '30 minutes' WHERE carrier = 'RB' AND flight_number = 145 \
-         AND departure_airport = 'DEL' AND day_of_origin = '2026-11-02';",
+         arrival_time = arrival_time + interval '30 minutes' WHERE carrier = 'RB' \
+         AND flight_number = 145 AND departure_airport = 'DEL' AND day_of_origin = '2026-11-02';",
     );
     assert_eq!(repaired.expect_success(), "UPDATE 1\n");
     assert_eq!(violations(&server), "continuity|2\ndesignator|2\nground_time|1\n");
@@ -101,12 +101,12 @@ fn both_time_modes_give_the_legs_that_the_example_lists() {
     for file in ["example_local.ssim", "example_utc.ssim"] {
         let server = Server::start();
         copy_in(&server, "ssim", &format!("data/ssim/{file}"), "");
-        let found = server
-            .run(
-                "SELECT carrier || ',' || flight_number || ',' || suffix || ',' || leg_sequence || ',' || departure_airport \
-                 || ',' || arrival_airport || ',' || day_of_origin || ',' || to_char(departure_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') \
-                 || ',' || to_char(arrival_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') FROM legs;",
-            );
+        let found = server.run(
+            "SELECT carrier || ',' || flight_number || ',' || suffix || ',' || leg_sequence || ',' \
+             || departure_airport || ',' || arrival_airport || ',' || day_of_origin || ',' || \
+             to_char(departure_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') || ',' || \
+             to_char(arrival_time, 'YYYY-MM-DD\"T\"HH24:MI\"Z\"') FROM legs;",
+        );
         let mut found: Vec<&str> = found.lines().collect();
         found.sort_unstable();
         let prefix = format!("{file},");

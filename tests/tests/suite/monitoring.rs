@@ -10,13 +10,14 @@ fn statements(server: &Server, command: &str) -> String {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn statements_are_counted_by_command_in_both_protocols() {
     let server = Server::start();
-    server
-        .run(
-            "SELECT 1; INSERT INTO airports (code) VALUES ('AAA'); UPDATE airports SET minimum_ground_time = '1 hour';
-             PREPARE one AS SELECT 1; EXECUTE one; EXECUTE one; SHOW work_mem; SET work_mem = '1MB';
+    server.run(
+        "SELECT 1; INSERT INTO airports (code) VALUES ('AAA'); UPDATE airports \
+             SET minimum_ground_time = '1 hour';
+             PREPARE one AS SELECT 1; EXECUTE one; EXECUTE one; SHOW work_mem; \
+             SET work_mem = '1MB';
              BEGIN; DECLARE c CURSOR FOR SELECT 1; FETCH c; COMMIT; START TRANSACTION; ROLLBACK;
              COPY (SELECT 1) TO STDOUT; EXPLAIN SELECT 1; DELETE FROM airports;",
-        );
+    );
     let simple = [
         ("SELECT", "3"),
         ("INSERT", "1"),

@@ -120,7 +120,8 @@ fn restore_before_faulty_change(arguments: &[&str]) {
         ));
     }
     let faulty = server.rows(
-        "SELECT DISTINCT transaction_id, changed_at::timestamp, changed_at::timestamp - interval '1 microsecond'
+        "SELECT DISTINCT transaction_id, changed_at::timestamp, changed_at::timestamp - interval \
+             '1 microsecond'
          FROM rotation_history WHERE after ->> 'name' = 'faulty'",
     );
     let [id, time, before] = faulty.split('|').collect::<Vec<_>>()[..] else { panic!("{faulty}") };

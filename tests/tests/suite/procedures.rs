@@ -18,8 +18,10 @@ fn tools_show_procedures() {
         "{listed}"
     );
     let known = server.psql(
-        "SELECT prokind, obj_description(oid, 'pg_proc') IS NOT NULL FROM pg_proc WHERE proname = 'undo';
-         SELECT routine_type, data_type FROM information_schema.routines WHERE routine_name = 'undo';
+        "SELECT prokind, obj_description(oid, 'pg_proc') IS NOT NULL FROM pg_proc \
+         WHERE proname = 'undo';
+         SELECT routine_type, data_type FROM information_schema.routines \
+         WHERE routine_name = 'undo';
          SELECT 'undo'::regproc::oid = 'public.undo(uuid[])'::regprocedure::oid;",
     );
     assert_eq!(known.expect_success(), "p|t\nPROCEDURE|\nt\n");

@@ -19,12 +19,15 @@ const SCHEDULE: &str = "
 /// state.
 const COUNTED: &[(&str, &str)] = &[
     (
-        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'FRA'",
+        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' \
+         WHERE code = 'FRA'",
         "SELECT extract(minutes FROM minimum_ground_time)::int8 FROM airports WHERE code = 'FRA'",
     ),
     (
-        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code IN ('MUC', 'HAM')",
-        "SELECT sum(extract(minutes FROM minimum_ground_time))::int8 FROM airports WHERE code IN ('MUC', 'HAM')",
+        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' \
+         WHERE code IN ('MUC', 'HAM')",
+        "SELECT sum(extract(minutes FROM minimum_ground_time))::int8 FROM airports \
+         WHERE code IN ('MUC', 'HAM')",
     ),
     (
         "INSERT INTO airports VALUES ('NUE', '1 minute') ON CONFLICT (code) DO UPDATE
@@ -32,20 +35,27 @@ const COUNTED: &[(&str, &str)] = &[
         "SELECT extract(minutes FROM minimum_ground_time)::int8 FROM airports WHERE code = 'NUE'",
     ),
     (
-        "INSERT INTO airplanes (registration, minimum_ground_time) VALUES ('D-AIZN', '1 minute'), ('D-AIZO', '1 minute')
-            ON CONFLICT (registration) DO UPDATE SET minimum_ground_time = airplanes.minimum_ground_time + interval '1 minute'",
-        "SELECT sum(extract(minutes FROM minimum_ground_time))::int8 FROM airplanes WHERE registration IN ('D-AIZN', 'D-AIZO')",
+        "INSERT INTO airplanes (registration, minimum_ground_time) \
+            VALUES ('D-AIZN', '1 minute'), ('D-AIZO', '1 minute')
+            ON CONFLICT (registration) DO UPDATE \
+            SET minimum_ground_time = airplanes.minimum_ground_time + interval '1 minute'",
+        "SELECT sum(extract(minutes FROM minimum_ground_time))::int8 FROM airplanes \
+         WHERE registration IN ('D-AIZN', 'D-AIZO')",
     ),
     (
-        "UPDATE airplanes SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE registration = 'D-AIZA'",
-        "SELECT extract(minutes FROM minimum_ground_time)::int8 FROM airplanes WHERE registration = 'D-AIZA'",
+        "UPDATE airplanes SET minimum_ground_time = minimum_ground_time + interval '1 minute' \
+         WHERE registration = 'D-AIZA'",
+        "SELECT extract(minutes FROM minimum_ground_time)::int8 FROM airplanes \
+         WHERE registration = 'D-AIZA'",
     ),
     (
-        "UPDATE rotations SET name = name || '.' WHERE id = '00000000-0000-4000-8000-000000000001'",
+        "UPDATE rotations SET name = name || '.' \
+         WHERE id = '00000000-0000-4000-8000-000000000001'",
         "SELECT length(name) - 2 FROM rotations WHERE id = '00000000-0000-4000-8000-000000000001'",
     ),
     (
-        "UPDATE legs SET leg_sequence = leg_sequence + 1, departure_time = departure_time + interval '1 second' WHERE flight_number = 1",
+        "UPDATE legs SET leg_sequence = leg_sequence + 1, departure_time = departure_time + \
+         interval '1 second' WHERE flight_number = 1",
         "SELECT leg_sequence - 1 FROM legs WHERE flight_number = 1",
     ),
     (
@@ -54,20 +64,25 @@ const COUNTED: &[(&str, &str)] = &[
     ),
     // A computed RETURNING value makes the statement decide before it commits.
     (
-        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'CGN'
+        "UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' \
+            WHERE code = 'CGN'
             RETURNING extract(minutes FROM minimum_ground_time)::int8 / 1",
         "SELECT extract(minutes FROM minimum_ground_time)::int8 FROM airports WHERE code = 'CGN'",
     ),
     (
-        "WITH one AS (UPDATE airports SET minimum_ground_time = minimum_ground_time + interval '1 minute' WHERE code = 'TXL'
+        "WITH one AS (UPDATE airports SET minimum_ground_time = minimum_ground_time + interval \
+            '1 minute' WHERE code = 'TXL'
             RETURNING minimum_ground_time)
-         UPDATE airplanes SET minimum_ground_time = one.minimum_ground_time FROM one WHERE registration = 'D-AIZB'",
-        "SELECT extract(minutes FROM a.minimum_ground_time)::int8 FROM airports a JOIN airplanes p USING (minimum_ground_time)
+         UPDATE airplanes SET minimum_ground_time = one.minimum_ground_time FROM one \
+         WHERE registration = 'D-AIZB'",
+        "SELECT extract(minutes FROM a.minimum_ground_time)::int8 FROM airports a \
+            JOIN airplanes p USING (minimum_ground_time)
             WHERE code = 'TXL' AND registration = 'D-AIZB'",
     ),
     // Only one execution of each of the following statements may succeed.
     (
-        "UPDATE airports SET minimum_ground_time = '7 minutes' WHERE code = 'STR' AND minimum_ground_time = '0'",
+        "UPDATE airports SET minimum_ground_time = '7 minutes' WHERE code = 'STR' \
+         AND minimum_ground_time = '0'",
         "SELECT count(*) FROM airports WHERE code = 'STR' AND minimum_ground_time = '7 minutes'",
     ),
     (
@@ -75,9 +90,11 @@ const COUNTED: &[(&str, &str)] = &[
         "SELECT 1 - count(*) FROM legs WHERE flight_number = 4",
     ),
     (
-        "UPDATE legs SET rotation_id = '00000000-0000-4000-8000-000000000002' WHERE flight_number = 5
+        "UPDATE legs SET rotation_id = '00000000-0000-4000-8000-000000000002' \
+            WHERE flight_number = 5
             AND rotation_id = '00000000-0000-4000-8000-000000000001'",
-        "SELECT count(*) FROM legs WHERE flight_number = 5 AND rotation_id = '00000000-0000-4000-8000-000000000002'",
+        "SELECT count(*) FROM legs WHERE flight_number = 5 \
+         AND rotation_id = '00000000-0000-4000-8000-000000000002'",
     ),
 ];
 

@@ -8,13 +8,16 @@ use rotabase_tests::server::Server;
 
 /// Queries for the session of role `anna`. They return only values that are equal on both servers.
 const ACTIVITY: [&str; 5] = [
-    "SELECT usename, datname, state, query, backend_type, wait_event, client_addr, client_port IS NULL,
+    "SELECT usename, datname, state, query, backend_type, wait_event, client_addr, \
+            client_port IS NULL,
             backend_start IS NULL, query_start IS NULL, state_change IS NULL
      FROM pg_stat_activity WHERE usename = 'anna'",
     "SELECT state, query FROM pg_stat_get_activity(NULL) WHERE pg_get_userbyid(usesysid) = 'anna'",
-    "SELECT pg_stat_get_backend_activity(n), pg_stat_get_backend_wait_event(n), pg_stat_get_backend_client_addr(n),
+    "SELECT pg_stat_get_backend_activity(n), pg_stat_get_backend_wait_event(n), \
+            pg_stat_get_backend_client_addr(n),
             pg_stat_get_backend_start(n) IS NULL
-     FROM pg_stat_get_backend_idset() n WHERE pg_get_userbyid(pg_stat_get_backend_userid(n)) = 'anna'",
+     FROM pg_stat_get_backend_idset() n WHERE pg_get_userbyid(pg_stat_get_backend_userid(n)) = \
+         'anna'",
     "SELECT count(*) FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename = 'anna'",
     "SELECT query FROM activity WHERE usename = 'anna'",
 ];

@@ -62,8 +62,10 @@ async fn replica_mirrors_the_primary_and_rejects_writes() {
     let world = World::new();
     let primary = world.primary();
     primary.run(&schedule::insert_script(6, 6, 2));
-    primary
-        .run("CREATE ROLE planner LOGIN PASSWORD 'secret'; CREATE VIEW long AS SELECT id FROM rotations WHERE legs > 3;");
+    primary.run(
+        "CREATE ROLE planner LOGIN PASSWORD 'secret'; CREATE VIEW long AS SELECT id FROM rotations \
+         WHERE legs > 3;",
+    );
     // A new replica catches up before it starts serving.
     let replica = world.replica("replica", &[&primary]);
     let eventual = "SET rotabase.consistency = eventual; SELECT count(*) FROM legs; SELECT count(*) FROM long;";
@@ -79,7 +81,11 @@ async fn replica_mirrors_the_primary_and_rejects_writes() {
 
     let client = replica.connect().await;
     let shown = client
-        .query_one("SELECT current_setting('in_hot_standby'), current_setting('transaction_read_only'), pg_is_in_recovery()", &[])
+        .query_one(
+            "SELECT current_setting('in_hot_standby'), current_setting('transaction_read_only'), \
+             pg_is_in_recovery()",
+            &[],
+        )
         .await
         .unwrap();
     assert_eq!((shown.get(0), shown.get(1), shown.get(2)), ("on", "on", true));
@@ -241,7 +247,14 @@ async fn replicas_cascade_and_report_their_lag() {
     drop(second);
     primary.run("INSERT INTO rotations (name) VALUES ('late');");
     eventually("following the other", || {
-        third.psql_with(&["-At"], "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations WHERE name = 'late';").out.ends_with("1\n")
+        third
+            .psql_with(
+                &["-At"],
+                "SET rotabase.consistency = eventual; SELECT count(*) FROM rotations \
+                 WHERE name = 'late';",
+            )
+            .out
+            .ends_with("1\n")
     });
 }
 

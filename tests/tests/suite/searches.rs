@@ -48,11 +48,15 @@ const QUERIES: [&str; 7] = [
 ];
 
 const CHANGES: [&str; 4] = [
-    "UPDATE legs SET arrival_airport = 'ZRH', aircraft_type = NULL WHERE flight_number = 7 AND day_of_origin < '2026-01-09'",
+    "UPDATE legs SET arrival_airport = 'ZRH', aircraft_type = NULL WHERE flight_number = 7 \
+     AND day_of_origin < '2026-01-09'",
     "DELETE FROM legs WHERE day_of_origin = '2026-01-21' OR flight_number = 3",
-    "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-     SELECT 'XY', n, '2026-01-07', 'FRA', 'JFK', '2026-01-21 10:00Z', '2026-04-01 20:00Z' FROM generate_series(1, 200) AS n",
-    "UPDATE legs SET departure_time = departure_time - interval '5 minutes' WHERE flight_number BETWEEN 70 AND 90",
+    "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time)
+     SELECT 'XY', n, '2026-01-07', 'FRA', 'JFK', '2026-01-21 10:00Z', '2026-04-01 20:00Z' \
+     FROM generate_series(1, 200) AS n",
+    "UPDATE legs SET departure_time = departure_time - interval '5 minutes' \
+     WHERE flight_number BETWEEN 70 AND 90",
 ];
 
 async fn filled() -> (Server, TestClient) {
@@ -182,8 +186,10 @@ async fn a_scan_beyond_the_row_limit_conflicts_with_changes_to_its_aggregates() 
     let (reader, writer) = (TestClient::to(&server).await, TestClient::to(&server).await);
     reader
         .run(
-            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-             SELECT 'LH', n % 600 + 1, date '2026-01-01' + n / 600, 'FRA', 'MUC', '2026-01-01 10:00Z', '2026-01-01 11:00Z'
+            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+                 arrival_airport, departure_time, arrival_time)
+             SELECT 'LH', n % 600 + 1, date '2026-01-01' + n / 600, 'FRA', 'MUC', \
+                 '2026-01-01 10:00Z', '2026-01-01 11:00Z'
              FROM generate_series(0, 59999) AS n",
         )
         .await;

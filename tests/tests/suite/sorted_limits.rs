@@ -21,16 +21,23 @@ const UNORDERED_LEGS: &str = "(SELECT * FROM legs OFFSET 0)";
 /// Queries that need few legs. `$` is replaced by the legs.
 const QUERIES: [&str; 11] = [
     "SELECT 'x' k, id FROM $ l ORDER BY k, 1 + 1, departure_time, id LIMIT 9",
-    "SELECT id FROM $ l ORDER BY CASE WHEN 'a' = 'b' THEN id END, CASE WHEN 'a' = 'a' THEN arrival_time END, id LIMIT 9",
+    "SELECT id FROM $ l ORDER BY CASE WHEN 'a' = 'b' THEN id END, CASE WHEN 'a' = 'a' \
+     THEN arrival_time END, id LIMIT 9",
     "SELECT u.* FROM (SELECT 1 k, id, rotation_id, departure_time t FROM $ l UNION ALL
-     SELECT 2, id, rotation_id, arrival_time FROM $ l) u JOIN rotations r ON r.id = rotation_id ORDER BY t, k, u.id LIMIT 9",
+     SELECT 2, id, rotation_id, arrival_time FROM $ l) u JOIN rotations r ON r.id = rotation_id \
+     ORDER BY t, k, u.id LIMIT 9",
     "SELECT id FROM $ l ORDER BY departure_time, carrier || flight_number, id LIMIT 21",
-    "SELECT id FROM $ l ORDER BY day_of_origin DESC, arrival_time - departure_time, id LIMIT 5 OFFSET 7",
-    "SELECT id, (SELECT name FROM rotations WHERE id = l.rotation_id) n FROM $ l ORDER BY departure_time, n, id LIMIT 9",
+    "SELECT id FROM $ l ORDER BY day_of_origin DESC, arrival_time - departure_time, \
+     id LIMIT 5 OFFSET 7",
+    "SELECT id, (SELECT name FROM rotations WHERE id = l.rotation_id) n FROM $ l \
+     ORDER BY departure_time, n, id LIMIT 9",
     "SELECT id, version FROM $ l ORDER BY departure_time, version, id LIMIT 9",
-    "SELECT l.id FROM $ l JOIN rotations r ON r.id = l.rotation_id ORDER BY r.id, departure_time LIMIT 9",
-    "SELECT l.id FROM $ l JOIN rotations r ON r.id = l.rotation_id ORDER BY r.id DESC, departure_time LIMIT 9",
-    "SELECT l.id FROM rotations r JOIN $ l ON r.id = l.rotation_id ORDER BY r.name, departure_time LIMIT 9",
+    "SELECT l.id FROM $ l JOIN rotations r ON r.id = l.rotation_id ORDER BY r.id, \
+     departure_time LIMIT 9",
+    "SELECT l.id FROM $ l JOIN rotations r ON r.id = l.rotation_id ORDER BY r.id DESC, \
+     departure_time LIMIT 9",
+    "SELECT l.id FROM rotations r JOIN $ l ON r.id = l.rotation_id ORDER BY r.name, \
+     departure_time LIMIT 9",
     "SELECT day_of_origin FROM $ l ORDER BY day_of_origin FETCH FIRST 3 ROWS WITH TIES",
 ];
 

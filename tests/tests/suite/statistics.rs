@@ -90,7 +90,8 @@ async fn planning_views_return_the_same_rows_with_either_plan() {
     assert_eq!(expected.len(), 3980);
     for view in [
         "SELECT registration, leg_id, next_leg_id, ground_time FROM ground_times",
-        "SELECT registration, previous, id, ground_time_before FROM (SELECT *, lag(id) OVER (PARTITION BY registration ORDER BY departure_time) previous FROM airplane_legs) l
+        "SELECT registration, previous, id, ground_time_before FROM (SELECT *, lag(id) OVER \
+             (PARTITION BY registration ORDER BY departure_time) previous FROM airplane_legs) l
          WHERE ground_time_before IS NOT NULL",
     ] {
         assert_eq!(client.rows(&format!("{view} ORDER BY 2")).await, expected, "{view}");

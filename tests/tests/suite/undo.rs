@@ -64,7 +64,10 @@ async fn undo_at_once(talks: Vec<TestClient>) {
             let value = ["32N", "C", "LX"][at % 3];
             talk.run(&format!("UPDATE legs SET {column} = '{value}'")).await;
             let id = talk
-                .one(&format!("SELECT id FROM changes WHERE note = 'session {at}' ORDER BY changed_at DESC LIMIT 1"))
+                .one(&format!(
+                    "SELECT id FROM changes WHERE note = 'session {at}' \
+                     ORDER BY changed_at DESC LIMIT 1"
+                ))
                 .await;
             assert!(!id.is_empty(), "turn {turn}");
             talk.run(&undo(&[&id])).await;

@@ -107,12 +107,11 @@ fn init_completes_its_own_season_and_refuses_other_legs() {
         assert!(count(&server, "events") == events && !unused.exists());
     };
     assert_refused("2", 1500);
-    server
-        .run(
-            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
-             departure_time, arrival_time) \
-             VALUES ('LH', 1, '2026-01-01', 'FRA', 'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')",
-        );
+    server.run(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time) VALUES ('LH', 1, '2026-01-01', 'FRA', \
+         'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')",
+    );
     assert_refused("1", 1);
 }
 

@@ -223,7 +223,8 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         match done.losses.len() {
             0 => Ok(()),
             losses => Err(CliError::Directory(format!(
-                "the backup lacks log entries, so {losses} transactions were not restored whole; all others were"
+                "the backup lacks log entries, so {losses} transactions were not restored whole; \
+                 all others were"
             ))),
         }
     })

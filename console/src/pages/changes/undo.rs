@@ -64,11 +64,14 @@ async fn respond(
         Ok(Outcome::Saved(undo)) => return undone(&change.id, &undo),
         Ok(Outcome::Previewed(preview)) => preview.form(&html! {
             h2 { "Preview" @if preview.facts.is_empty() { ": the undo reverts " (change.extent) } }
-            p { "Later changes to other legs or fields are kept. The undo is itself a change and can be undone." }
+            p { "Later changes to other legs or fields are kept. \
+                 The undo is itself a change and can be undone." }
             (preview.controls("Undo this change", false, "", &Address::of_change(&change.id, "")))
         }),
         Err(refusal) if is_confirmed => return not_undone(request, id, &refusal).await,
-        Err(refusal) => html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(refusal)) } },
+        Err(refusal) => {
+            html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(refusal)) } }
+        }
     };
     let body = html! { main.page { (facts(request, &change, &html! {}).await) (form) } };
     layout::page(request, "/changes", "Undo", html! {}, body).await

@@ -26,9 +26,15 @@ pub(super) async fn page(Reader(request): Reader, headers: HeaderMap) -> Respons
 }
 
 async fn body(request: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result<Markup> {
-    const STATE: &str =
-        concat!("SELECT ", may_write!("'legs'", "INSERT"), " AND ", may_write!("'legs'", "UPDATE"), ",
-        pg_is_in_recovery(), current_setting('port', true), has_table_privilege('scenarios', 'INSERT')");
+    const STATE: &str = concat!(
+        "SELECT ",
+        may_write!("'legs'", "INSERT"),
+        " AND ",
+        may_write!("'legs'", "UPDATE"),
+        ",
+        pg_is_in_recovery(), current_setting('port', true), \
+            has_table_privilege('scenarios', 'INSERT')"
+    );
     let [may_load, is_replica, port, may_start] = request.row(STATE, &[]).await?;
     let is_empty = request.has_no_legs().await?;
     let connection = format!("host={host} port={port} user={} dbname=rotabase", request.login.role);

@@ -235,13 +235,18 @@ async fn next_step(request: &AuthenticatedRequest) -> Markup {
 /// Returns the query for the values that a field suggests.
 fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
     match (table.name, column.name) {
-        ("airports", "time_zone") => Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'"),
+        ("airports", "time_zone") => {
+            Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'")
+        }
         ("ground_time_rules", "airport") => Some("SELECT code FROM airports"),
-        ("airplanes" | "ground_time_rules", "aircraft_type") => Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL"),
+        ("airplanes" | "ground_time_rules", "aircraft_type") => {
+            Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL")
+        }
         ("airplane_rotations", "registration") => Some("SELECT registration FROM airplanes"),
         ("airplane_rotations", "rotation") => Some(
             "SELECT name FROM rotations r
-            WHERE name IS NOT NULL AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
+            WHERE name IS NOT NULL AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE \
+                a.rotation_id = r.id)",
         ),
         _ => None,
     }

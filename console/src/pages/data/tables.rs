@@ -87,10 +87,13 @@ pub(super) static TABLES: [Table; 5] = [
             column("time_zone", "Time zone", Kind::Text, "Europe/Berlin"),
         ],
         select: "SELECT code, revision, code, minimum_ground_time, time_zone FROM airports
-            WHERE CASE WHEN $2 <> '' THEN code = $2 ELSE strpos(upper(concat_ws(' ', code, time_zone)), upper($1)) > 0 END",
+            WHERE CASE WHEN $2 <> '' THEN code = $2 \
+                ELSE strpos(upper(concat_ws(' ', code, time_zone)), upper($1)) > 0 END",
         order: "code",
-        insert: "INSERT INTO airports (code, minimum_ground_time, time_zone) VALUES (upper($1), coalesce($2::interval, '0'), $3)",
-        update: "UPDATE airports SET minimum_ground_time = coalesce($3::interval, '0'), time_zone = $4 WHERE code = $1 AND revision = $2",
+        insert: "INSERT INTO airports (code, minimum_ground_time, time_zone) \
+                 VALUES (upper($1), coalesce($2::interval, '0'), $3)",
+        update: "UPDATE airports SET minimum_ground_time = coalesce($3::interval, '0'), \
+                 time_zone = $4 WHERE code = $1 AND revision = $2",
         delete: "DELETE FROM airports WHERE code = $1 AND revision = $2",
         link: Some(("/violations?airport=", "Violations")),
     },
@@ -102,15 +105,19 @@ pub(super) static TABLES: [Table; 5] = [
             column("aircraft_type", "Arriving type", Kind::Key, "359"),
             column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "1:30"),
         ],
-        select: "SELECT airport || ' ' || aircraft_type, revision, airport, aircraft_type, minimum_ground_time FROM ground_time_rules
+        select: "SELECT airport || ' ' || aircraft_type, revision, airport, aircraft_type, \
+                minimum_ground_time FROM ground_time_rules
             WHERE CASE WHEN $2 <> '' THEN airport || ' ' || aircraft_type = $2
                 ELSE strpos(airport || ' ' || aircraft_type, upper($1)) > 0 END",
         order: "airport, aircraft_type",
-        insert: "INSERT INTO ground_time_rules (airport, aircraft_type, minimum_ground_time) VALUES (upper($1), upper($2), $3::interval)",
+        insert: "INSERT INTO ground_time_rules (airport, aircraft_type, minimum_ground_time) \
+                 VALUES (upper($1), upper($2), $3::interval)",
         update: "UPDATE ground_time_rules SET minimum_ground_time = $3::interval
-            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) AND revision = $2",
+            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) \
+                AND revision = $2",
         delete: "DELETE FROM ground_time_rules
-            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) AND revision = $2",
+            WHERE airport = split_part($1, ' ', 1) AND aircraft_type = split_part($1, ' ', 2) \
+                AND revision = $2",
         link: None,
     },
     Table {
@@ -121,14 +128,17 @@ pub(super) static TABLES: [Table; 5] = [
             column("aircraft_type", "Type", Kind::Text, "359"),
             column("minimum_ground_time", "Minimum ground time", Kind::Minutes, "0:45"),
         ],
-        select: "SELECT registration, revision, registration, aircraft_type, minimum_ground_time FROM airplanes
+        select: "SELECT registration, revision, registration, aircraft_type, minimum_ground_time \
+            FROM airplanes
             WHERE CASE WHEN $2 <> '' THEN registration = $2
-                ELSE strpos(upper(concat_ws(' ', registration, aircraft_type)), upper($1)) > 0 END",
+                ELSE strpos(upper(concat_ws(' ', registration, aircraft_type)), \
+                    upper($1)) > 0 END",
         order: "registration",
         insert: "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time)
             SELECT upper(trim(entered)), $2::text, coalesce($3::interval, '0')
             FROM unnest(string_to_array(coalesce(nullif(rtrim($1, ', '), ''), ' '), ',')) entered",
-        update: "UPDATE airplanes SET aircraft_type = $3, minimum_ground_time = coalesce($4::interval, '0')
+        update: "UPDATE airplanes SET aircraft_type = $3, \
+                minimum_ground_time = coalesce($4::interval, '0')
             WHERE registration = $1 AND revision = $2",
         delete: "DELETE FROM airplanes WHERE registration = $1 AND revision = $2",
         link: Some(("/data/airplane_rotations?find=", "Rotations")),
@@ -143,10 +153,13 @@ pub(super) static TABLES: [Table; 5] = [
             column("first_departure", "First departure (UTC)", Kind::Instant, ""),
             column("last_arrival", "Last arrival (UTC)", Kind::Instant, ""),
         ],
-        select: "SELECT id, revision, name, aircraft, legs, first_departure, last_arrival FROM rotations
-            LEFT JOIN (SELECT rotation_id, string_agg(registration, ', ' ORDER BY registration) AS aircraft
+        select: "SELECT id, revision, name, aircraft, legs, first_departure, last_arrival \
+            FROM rotations
+            LEFT JOIN (SELECT rotation_id, string_agg(registration, ', ' ORDER BY registration) \
+                AS aircraft
                 FROM airplane_rotations GROUP BY 1) assigned ON rotation_id = id
-            WHERE CASE WHEN $2 <> '' THEN id = nullif($2, '')::uuid ELSE strpos(upper(concat_ws(' ', name, aircraft)), upper($1)) > 0 END",
+            WHERE CASE WHEN $2 <> '' THEN id = nullif($2, '')::uuid \
+                ELSE strpos(upper(concat_ws(' ', name, aircraft)), upper($1)) > 0 END",
         order: "name, first_departure, id",
         insert: "INSERT INTO rotations (name) VALUES ($1)",
         update: "UPDATE rotations SET name = $3 WHERE id = $1::uuid AND revision = $2",
@@ -162,13 +175,16 @@ pub(super) static TABLES: [Table; 5] = [
             column("first_departure", "First departure (UTC)", Kind::Instant, ""),
             column("last_arrival", "Last arrival (UTC)", Kind::Instant, ""),
         ],
-        select: "SELECT registration || ' ' || rotation_id, 0, registration, rotation, first_departure, last_arrival FROM airplane_rotations
-            WHERE $2 = '' AND strpos(upper(concat_ws(' ', registration, rotation)), upper($1)) > 0",
+        select: "SELECT registration || ' ' || rotation_id, 0, registration, rotation, \
+                first_departure, last_arrival FROM airplane_rotations
+            WHERE $2 = '' AND strpos(upper(concat_ws(' ', registration, rotation)), \
+                upper($1)) > 0",
         order: "registration, first_departure, rotation_id",
         insert: "INSERT INTO airplane_rotations (registration, rotation) VALUES (upper($1), $2)",
         update: "",
         delete: "DELETE FROM airplane_rotations
-            WHERE registration = split_part($1, ' ', 1) AND rotation_id = split_part($1, ' ', 2)::uuid AND $2 = 0",
+            WHERE registration = split_part($1, ' ', 1) AND rotation_id = split_part($1, ' ', \
+                2)::uuid AND $2 = 0",
         link: None,
     },
 ];

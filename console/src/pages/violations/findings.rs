@@ -270,8 +270,10 @@ pub(super) async fn series(
     );
     let each = if lists_each { ", leg_id, other_leg_id, registration" } else { "" };
     let sql = format!(
-        "SELECT {nearest}, concat_ws('-', {PATTERN}), count(*), min({date}), max({date}), bit_or(1 << (date_part('isodow', {date})::int - 1)),
-            min(registration), count(DISTINCT registration), min(rotation_name), count(DISTINCT rotation_id),
+        "SELECT {nearest}, concat_ws('-', {PATTERN}), count(*), min({date}), max({date}), \
+            bit_or(1 << (date_part('isodow', {date})::int - 1)),
+            min(registration), count(DISTINCT registration), min(rotation_name), \
+            count(DISTINCT rotation_id),
             {PATTERN}, min(ground), min(minimum), max(ground), max(minimum)
         {source} GROUP BY {PATTERN}{each} ORDER BY {} {}",
         listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),

@@ -34,7 +34,8 @@ const GAPS: [Gap; 8] = [
         sql: "SELECT count(*) FROM open_legs WHERE NOT EXISTS (SELECT 1 FROM airplane_rotations)
             AND EXISTS (SELECT 1 FROM rotations WHERE legs > 0)",
         subject: ("unassigned leg", ""),
-        consequence: "stations and ground times are checked only in rotations. Fit the legs once the rotations have aircraft",
+        consequence: "stations and ground times are checked only in rotations. \
+                      Fit the legs once the rotations have aircraft",
         remedy: ASSIGN_AIRCRAFT,
     },
     Gap {
@@ -46,9 +47,11 @@ const GAPS: [Gap; 8] = [
     },
     Gap {
         sql: "SELECT count(*) FROM rotations r
-            LEFT JOIN (SELECT rotation_id, count(*) AS legs FROM legs WHERE service_type IN ('U', 'V') GROUP BY 1) surface
+            LEFT JOIN (SELECT rotation_id, count(*) AS legs FROM legs WHERE service_type IN \
+                ('U', 'V') GROUP BY 1) surface
                 ON surface.rotation_id = r.id
-            WHERE r.legs > coalesce(surface.legs, 0) AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
+            WHERE r.legs > coalesce(surface.legs, 0) \
+                AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE a.rotation_id = r.id)",
         subject: ("rotation", " without an aircraft"),
         consequence: "overlaps and the aircraft's minimum ground time are not checked",
         remedy: ASSIGN_AIRCRAFT,
@@ -62,7 +65,8 @@ const GAPS: [Gap; 8] = [
     // A ground time is unchecked only if neither the airport nor the aircraft has a minimum.
     Gap {
         sql: "SELECT count(*) FROM airports a WHERE minimum_ground_time = interval '0'
-            AND coalesce((SELECT min(minimum_ground_time) FROM airplanes), interval '0') = interval '0'
+            AND coalesce((SELECT min(minimum_ground_time) FROM airplanes), interval '0') = \
+                interval '0'
             AND (SELECT true FROM legs l WHERE l.departure_airport = a.code LIMIT 1)",
         subject: ("airport", " without a minimum ground time"),
         consequence: "any ground time passes there, unless the aircraft has a minimum",
@@ -75,7 +79,8 @@ const GAPS: [Gap; 8] = [
         remedy: ("/data/airplanes?sort=-aircraft_type", "Set types", "airplanes"),
     },
     Gap {
-        sql: "SELECT count(*) FROM legs WHERE aircraft_type IS NULL AND operating_carrier IS NULL AND service_type NOT IN ('U', 'V')",
+        sql: "SELECT count(*) FROM legs WHERE aircraft_type IS NULL AND operating_carrier IS NULL \
+              AND service_type NOT IN ('U', 'V')",
         subject: ("leg", " without an aircraft type"),
         consequence: "type mismatches are not detected",
         remedy: ("/flights?sort=-type", "Show flights", "legs"),
@@ -106,7 +111,8 @@ pub(super) async fn status(request: &AuthenticatedRequest, has_violations: bool)
             Ok(number) => {
                 let may_close = request.rights(table).await.is_ok_and(|it| it.insert || it.update);
                 items.push(html! {
-                    b { (counted(number, noun)) (rest) } ": " (consequence) ". " @if may_close { a href=(request.link(url)) { (label) } }
+                    b { (counted(number, noun)) (rest) } ": " (consequence) ". "
+                    @if may_close { a href=(request.link(url)) { (label) } }
                 });
             }
             Err(message) => {

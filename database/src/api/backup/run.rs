@@ -85,9 +85,11 @@ impl From<StreamError> for SqlError {
             StreamError::Backup(error @ BackupError::Foreign { .. }) => {
                 backup_error(error).with_hint("Use a separate backup location for each database.")
             }
-            StreamError::Backup(error @ BackupError::OtherHistory(_)) => backup_error(error).with_hint(
-                "If the database was restored from a disk snapshot, back it up to a new location.",
-            ),
+            StreamError::Backup(error @ BackupError::OtherHistory(_)) => backup_error(error)
+                .with_hint(
+                    "If the database was restored from a disk snapshot, \
+                     back it up to a new location.",
+                ),
             StreamError::Backup(error) => backup_error(error),
             StreamError::Other(error) => error,
         }

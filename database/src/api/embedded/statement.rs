@@ -72,7 +72,8 @@ fn conversion_error(number: usize, error: &(dyn std::error::Error + 'static)) ->
         return SqlError::new(SqlState::DATA_EXCEPTION, message);
     }
     SqlError::new(SqlState::DATATYPE_MISMATCH, message).with_hint(format!(
-        "Use the matching Rust type, or declare the parameter's type with a cast, as in ${number}::text."
+        "Use the matching Rust type, or declare the parameter's type with a cast, \
+         as in ${number}::text."
     ))
 }
 

@@ -67,7 +67,8 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     let backed_up = weak.clone();
     metrics.gauges(
         "rotabase_backup_age_seconds",
-        "Seconds since the last completed backup from this node. Absent if there was none since startup.",
+        "Seconds since the last completed backup from this node. \
+         Absent if there was none since startup.",
         move || {
             let age = backed_up.upgrade().and_then(|watched| watched.database.backup_age());
             age.map(|age| (String::new(), age.as_secs_f64())).into_iter().collect()
@@ -75,8 +76,8 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_clock_offset_seconds",
-        "Seconds by which this node's clock is ahead of the other members' clocks or of future timestamps in the \
-         log. Negative if it is behind.",
+        "Seconds by which this node's clock is ahead of the other members' clocks or of future \
+         timestamps in the log. Negative if it is behind.",
         read(|watched| seconds(watched.database.clock_offset())),
     );
     metrics.gauge(
@@ -134,7 +135,8 @@ fn register_projections(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_projection_open_transactions",
-        "Transactions that are not yet visible because the projections are waiting for their remaining log entries.",
+        "Transactions that are not yet visible because the projections are waiting for their \
+         remaining log entries.",
         read(|watched| {
             let open = watched.database.projections().status().open_transactions;
             float(u64::try_from(open).unwrap_or(u64::MAX))
@@ -164,7 +166,8 @@ fn register_storage(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     );
     metrics.gauge(
         "rotabase_disk_free_bytes",
-        "Free space on the data directory's disk, in bytes. Writes are rejected when only disk_reserve remains.",
+        "Free space on the data directory's disk, in bytes. \
+         Writes are rejected when only disk_reserve remains.",
         reading(watched, |watched| float(watched.database.shared().reserve.free_bytes())),
     );
 }

@@ -170,7 +170,8 @@ fn replication_error(error: &WriteError<Control>) -> SqlError {
         .with_hint("Check whether the change was stored before you retry."),
         WriteError::TooLarge => error!(PROGRAM_LIMIT_EXCEEDED, "roles and views are too large")
             .with_detail(format!(
-                "While a node runs an earlier release, all of them together can have at most {} MiB.",
+                "While a node runs an earlier release, all of them together can have at \
+                 most {} MiB.",
                 EVENT_BYTES_MAX >> 20
             ))
             .with_hint("Finish the rolling upgrade, and retry when all nodes are connected."),

@@ -137,9 +137,10 @@ async fn copy(
         let error = SqlError::from(error);
         let message = format!("could not repair the log: {}", error.message);
         SqlError::new(error.state, message).with_detail(
-            "Keep the data directory, which may hold the only copy of some writes. If the other nodes serve all \
-             data, remove this node with `rotabase cluster remove`, move its directory aside, and start it with \
-             --join. Otherwise start the other nodes first, or restore a backup into a new directory.",
+            "Keep the data directory, which may hold the only copy of some writes. \
+             If the other nodes serve all data, remove this node with `rotabase cluster remove`, \
+             move its directory aside, and start it with --join. \
+             Otherwise start the other nodes first, or restore a backup into a new directory.",
         )
     })
 }

@@ -129,12 +129,11 @@ async fn open_data(
     if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
         let message = format!("data directory \"{data}\" already contains a database");
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message)
-            .with_hint(
-                "Start the node without --join to serve this database, as after `rotabase recover` or a restore. \
-                 The directory may hold the only copy of its data, so do not delete it. To add a node to another \
-                 cluster, pass a new directory with --data.",
-            ));
+        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, message).with_hint(
+            "Start the node without --join to serve this database, as after `rotabase recover` or \
+             a restore. The directory may hold the only copy of its data, so do not delete it. \
+             To add a node to another cluster, pass a new directory with --data.",
+        ));
     }
     // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
     // that is worth serving at another member's address.
@@ -154,12 +153,17 @@ fn check_cluster_state(store: &DirectoryStore, data: &Path, node_id: NodeId) -> 
         return Ok(());
     }
     let missing = data.join(CLUSTER_DIRECTORY);
-    Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the cluster state in \"{}\" is missing", missing.display())
-        .with_detail(format!("The log belongs to node {node_id} of a cluster with other members."))
-        .with_hint(format!(
-            "If its disk is not mounted, mount it. Otherwise run `rotabase cluster remove {node_id}`, and join with a \
-             new data directory. If the cluster has lost its quorum for good, use `rotabase recover`."
-        )))
+    Err(error!(
+        OBJECT_NOT_IN_PREREQUISITE_STATE,
+        "the cluster state in \"{}\" is missing",
+        missing.display()
+    )
+    .with_detail(format!("The log belongs to node {node_id} of a cluster with other members."))
+    .with_hint(format!(
+        "If its disk is not mounted, mount it. Otherwise run `rotabase cluster remove {node_id}`, \
+         and join with a new data directory. If the cluster has lost its quorum for good, \
+         use `rotabase recover`."
+    )))
 }
 
 /// Requests admission from `seed`, retrying until it accepts or rejects this node.
@@ -211,9 +215,14 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
     let seconds = config.clock_offset_max.as_secs();
     Err(SqlError::new(
         SqlState::CANNOT_CONNECT_NOW,
-        format!("cannot join the cluster: this node's clock reads {here}, but the clock of {seed} reads {there}"),
+        format!(
+            "cannot join the cluster: this node's clock reads {here}, \
+             but the clock of {seed} reads {there}"
+        ),
     )
-    .with_hint(format!("Synchronize the clocks. They may differ by at most {seconds} seconds (clock_offset_max).")))
+    .with_hint(format!(
+        "Synchronize the clocks. They may differ by at most {seconds} seconds (clock_offset_max)."
+    )))
 }
 
 /// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.

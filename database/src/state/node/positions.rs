@@ -119,8 +119,10 @@ fn internal_position(feed: &dyn Feed, shard: ShardId, public: Position) -> Resul
 
 fn other_history(detail: String) -> SqlError {
     let message = "position belongs to another history of this database";
-    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message).with_detail(detail).with_hint(
-        "The database was probably restored, promoted or recovered. Discard the position and start from a snapshot, \
-         for example with SUBSCRIBE TO leg_changes WITH SNAPSHOT.",
-    )
+    SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
+        .with_detail(detail)
+        .with_hint(
+            "The database was probably restored, promoted or recovered. Discard the position and \
+             start from a snapshot, for example with SUBSCRIBE TO leg_changes WITH SNAPSHOT.",
+        )
 }

@@ -113,7 +113,8 @@ impl FailurePolicy {
         Err(error!(IO_ERROR, "database is poisoned by a storage failure")
             .with_detail(format!("The failure was: {cause}."))
             .with_hint(
-                "Close the database, fix the cause and open it again. Acknowledged changes are preserved.",
+                "Close the database, fix the cause and open it again. \
+                 Acknowledged changes are preserved.",
             ))
     }
 
@@ -142,8 +143,8 @@ fn poisoned_by_panic(cause: &str) -> SqlError {
     error!(IO_ERROR, "database is poisoned by an internal error")
         .with_detail(format!("This is a bug in Rotabase. The failure was: {cause}."))
         .with_hint(
-            "Close the database and open it again. Acknowledged changes are preserved. Writes in flight may or may \
-             not be stored.",
+            "Close the database and open it again. Acknowledged changes are preserved. \
+             Writes in flight may or may not be stored.",
         )
 }
 

@@ -196,9 +196,15 @@ async fn store(cluster: &Cluster, positions: &Positions) -> Result<Arc<ClusterSt
 }
 
 fn unannounced() -> SqlError {
-    error!(TRANSACTION_RESOLUTION_UNKNOWN, "could not announce the change of time zones to the other nodes")
-        .with_detail("The transaction was committed, but a node that is behind may still use the former time zones.")
-        .with_hint("Wait until all nodes are ready before you write legs at the changed airports.")
+    error!(
+        TRANSACTION_RESOLUTION_UNKNOWN,
+        "could not announce the change of time zones to the other nodes"
+    )
+    .with_detail(
+        "The transaction was committed, but a node that is behind may still use the former \
+         time zones.",
+    )
+    .with_hint("Wait until all nodes are ready before you write legs at the changed airports.")
 }
 
 /// Records another member's [`Notice`], and returns the response. Returns `None` for any other message.

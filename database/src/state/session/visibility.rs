@@ -291,8 +291,14 @@ impl Visibility {
 }
 
 fn unreachable_data() -> SqlError {
-    error!(CANNOT_CONNECT_NOW, "node cannot reach the data that the requested read consistency requires")
-        .with_hint("Read from another node, or set rotabase.consistency = eventual to read this node's possibly stale data.")
+    error!(
+        CANNOT_CONNECT_NOW,
+        "node cannot reach the data that the requested read consistency requires"
+    )
+    .with_hint(
+        "Read from another node, or set rotabase.consistency = eventual to read this node's \
+         possibly stale data.",
+    )
 }
 
 fn outdated_time_zones() -> SqlError {

@@ -146,7 +146,10 @@ fn ferry_cost(argument: Option<&Datum>) -> Result<i64> {
     match argument {
         Some(Datum::Int4(cost)) if *cost <= 0 => Err(invalid("ferry_cost must be positive")
             .with_detail(format!("The argument is {cost}."))
-            .with_hint("Pass 100 for each leg that a repair may open to avoid a ferry flight, such as 500.")),
+            .with_hint(
+                "Pass 100 for each leg that a repair may open to avoid a ferry flight, \
+                 such as 500.",
+            )),
         Some(Datum::Int4(cost)) => Ok(i64::from(*cost)),
         _ => Ok(FERRY_COST_DEFAULT),
     }

@@ -176,7 +176,8 @@ fn check_conflicts(name: &str, entries: &[AppliedEntry], readable: &[&str]) -> R
         }
     });
     Err(not_merged(name).with_detail(lines.join("\n")).with_hint(format!(
-        "scenario_changes() lists {}. Edit each row again in the scenario, or call drop_scenario_change().",
+        "scenario_changes() lists {}. Edit each row again in the scenario, \
+         or call drop_scenario_change().",
         counted(conflicts.count, "conflict", "conflicts")
     )))
 }

@@ -125,9 +125,10 @@ fn refused(change: &Uuid, detail: &str) -> SqlError {
 /// Converts the obstacle to an undo into the error for the client.
 fn explain(obstacle: &Obstacle, ids: &[Uuid], cause: &LastCause) -> SqlError {
     match obstacle {
-        Obstacle::Unknown(id) => error!(NO_DATA_FOUND, "change {id} does not exist")
-            .with_hint("Change ids are listed in the relation changes, and in the column transaction_id of the history \
-             functions."),
+        Obstacle::Unknown(id) => error!(NO_DATA_FOUND, "change {id} does not exist").with_hint(
+            "Change ids are listed in the relation changes, and in the column transaction_id of \
+             the history functions.",
+        ),
         Obstacle::Undone { change, by } => {
             refused(change, &format!("It was undone by change {by}."))
                 .with_hint(format!("Use CALL undo('{by}') to redo it."))
@@ -136,14 +137,17 @@ fn explain(obstacle: &Obstacle, ids: &[Uuid], cause: &LastCause) -> SqlError {
             let error = match ids {
                 [id] => refused(id, &changed.to_string()),
                 _ => error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "these changes cannot be undone")
-                .with_detail(changed.to_string()),
+                    .with_detail(changed.to_string()),
             };
             let later = changed.by.as_ref().and_then(|by| by.change);
             match later.filter(|later| !ids.contains(later)) {
                 Some(later) => {
                     let all: Vec<String> =
                         ids.iter().chain([&later]).map(|id| format!("'{id}'")).collect();
-                    let hint = format!("To undo the conflicting change as well, use CALL undo({}).", all.join(", "));
+                    let hint = format!(
+                        "To undo the conflicting change as well, use CALL undo({}).",
+                        all.join(", ")
+                    );
                     let error = error.with_hint(hint).with_remedy(Remedy::UndoLaterChange);
                     cause.record(error, Cause::LaterChange { change: later.to_string() })
                 }

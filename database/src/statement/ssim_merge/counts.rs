@@ -51,7 +51,10 @@ impl ImportCounts {
             let (deleted, legs) = (grouped(self.deleted), counted(legs, "leg", "legs"));
             error!(WARNING, "the import did not restore {deleted} of the file's {legs}")
                 .with_detail("A leg that was deleted after an earlier import stays deleted.")
-                .with_hint("Import the file with OVERWRITE to restore its legs. To start afresh, use TRUNCATE legs instead of DELETE.")
+                .with_hint(
+                    "Import the file with OVERWRITE to restore its legs. \
+                     To start afresh, use TRUNCATE legs instead of DELETE.",
+                )
         })
     }
 

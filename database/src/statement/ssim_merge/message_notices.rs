@@ -29,7 +29,10 @@ pub(super) fn notify(
     };
     let ignored = messages.ignored.iter().take(ERRORS_MAX);
     let ignored = ignored.map(|(number, code)| match messages.repeated.get(number) {
-        Some(line) => format!("message {number}: {code} changes nothing; the message that it repeats from line {line} is skipped"),
+        Some(line) => format!(
+            "message {number}: {code} changes nothing; \
+             the message that it repeats from line {line} is skipped"
+        ),
         None => format!("message {number}: {code} changes nothing"),
     });
     report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
@@ -73,7 +76,10 @@ pub(super) fn notify_moves(moves: &DistantMoves, may_read: bool, output: &mut Co
     let lines = moves.first.iter().map(describe).collect();
     let warning = error!(WARNING, "{subject} moved by more than 12 hours to a time without a day")
         .with_detail(first_lines(lines, moves.first.len() + omitted))
-        .with_hint("Check these days. A departure after the flight's date needs its day, as in FRA030020 in an ASM or FRA0020/1 in an SSM.");
+        .with_hint(
+            "Check these days. A departure after the flight's date needs its day, \
+             as in FRA030020 in an ASM or FRA0020/1 in an SSM.",
+        );
     output.notice(Severity::Warning, warning);
 }
 

@@ -175,7 +175,8 @@ fn refusal(refused: &SsimRefused, head: &[u8]) -> SqlError {
     let mut error = SqlError::new(SqlState::BAD_COPY_FILE_FORMAT, refused.to_string());
     if refused.errors.iter().any(|error| error.code == "E326") {
         error = error.with_remedy(Remedy::SetHorizon).with_hint(
-            "Specify the last day of operation, as in COPY ssim FROM STDIN WITH (HORIZON '2027-03-27').",
+            "Specify the last day of operation, as in COPY ssim \
+             FROM STDIN WITH (HORIZON '2027-03-27').",
         );
     }
     if refused.errors.len() < 2 {

@@ -85,7 +85,8 @@ fn set_within_limit(role: &mut Role, setting: &str, value: &str, is_superuser: b
     if !is_superuser && bytes(role) > before.max(UNPRIVILEGED_BYTES_MAX) {
         return Err(error!(PROGRAM_LIMIT_EXCEEDED, "stored settings of the role are too long")
             .with_detail(format!(
-                "Only a superuser can store more than {UNPRIVILEGED_BYTES_MAX} bytes of setting names and values for a role."
+                "Only a superuser can store more than {UNPRIVILEGED_BYTES_MAX} bytes of setting \
+                 names and values for a role."
             ))
             .with_hint("Remove settings with the RESET clause of ALTER ROLE."));
     }

@@ -37,12 +37,19 @@ const UTC_OFFSET_DEFAULT: &str = "COALESCE(NULL::integer, 0)";
 
 pub(super) static COLUMNS: [Column<LegValue>; 19] = [
     Column {
-        definition: defaulted("id", Uuid, super::NEW_ID, "").once(super::IDENTITY).kept(ColumnKind::Uuid),
+        definition: defaulted("id", Uuid, super::NEW_ID, "")
+            .once(super::IDENTITY)
+            .kept(ColumnKind::Uuid),
         stored: |key, _, _| Ok(Datum::Uuid(Fields(&key[1..]).uuid()?)),
         value: |leg, _| Datum::Uuid(leg.id.0),
     },
     Column {
-        definition: nullable("rotation_id", Uuid, "Rotation that the leg belongs to. Null for an open leg.").kept(ColumnKind::Uuid),
+        definition: nullable(
+            "rotation_id",
+            Uuid,
+            "Rotation that the leg belongs to. Null for an open leg.",
+        )
+        .kept(ColumnKind::Uuid),
         stored: |_, value, _| {
             let rotation = Fields::at(value, leg::OWNER).owner()?.rotation();
             Ok(rotation.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)))
@@ -55,27 +62,45 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::text(leg.carrier().as_str()),
     },
     Column {
-        definition: required("flight_number", Int4, "Flight number, from 1 to 9999.").kept(ColumnKind::Int4),
+        definition: required("flight_number", Int4, "Flight number, from 1 to 9999.")
+            .kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::FLIGHT_NUMBER),
         value: |leg, _| Datum::Int4(i32::from(leg.flight_number().get())),
     },
     Column {
-        definition: defaulted("suffix", Text, "''::text", "Operational suffix; empty if there is none.").kept(ColumnKind::Code),
+        definition: defaulted(
+            "suffix",
+            Text,
+            "''::text",
+            "Operational suffix; empty if there is none.",
+        )
+        .kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::SUFFIX, 1),
         value: |leg, _| Datum::text(leg.suffix().to_string()),
     },
     Column {
-        definition: required("day_of_origin", Date, "Local date on which the first leg of the flight departs.").kept(ColumnKind::Date),
+        definition: required(
+            "day_of_origin",
+            Date,
+            "Local date on which the first leg of the flight departs.",
+        )
+        .kept(ColumnKind::Date),
         stored: |_, value, _| Ok(Datum::Date(Fields::at(value, leg::DAY_OF_ORIGIN).int4()?)),
         value: |leg, _| Datum::Date(leg.designator.day_of_origin.0),
     },
     Column {
-        definition: required("departure_airport", Text, "IATA code of the departure airport. Part of the flight designator.").kept(ColumnKind::Code),
+        definition: required(
+            "departure_airport",
+            Text,
+            "IATA code of the departure airport. Part of the flight designator.",
+        )
+        .kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::DEPARTURE_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.designator.departure_airport.as_str()),
     },
     Column {
-        definition: required("arrival_airport", Text, "IATA code of the arrival airport.").kept(ColumnKind::Code),
+        definition: required("arrival_airport", Text, "IATA code of the arrival airport.")
+            .kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::ARRIVAL_AIRPORT, 3),
         value: |leg, _| Datum::text(leg.arrival_airport.as_str()),
     },
@@ -90,44 +115,89 @@ pub(super) static COLUMNS: [Column<LegValue>; 19] = [
         value: |leg, _| Datum::TimestampTz(leg.block.arrival().0),
     },
     Column {
-        definition: defaulted("departure_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at departure.").kept(ColumnKind::Int4),
+        definition: defaulted(
+            "departure_utc_offset",
+            Int4,
+            UTC_OFFSET_DEFAULT,
+            "Minutes that local time is ahead of UTC at departure.",
+        )
+        .kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::DEPARTURE_OFFSET),
         value: |leg, _| Datum::Int4(leg.departure_utc_offset_minutes),
     },
     Column {
-        definition: defaulted("arrival_utc_offset", Int4, UTC_OFFSET_DEFAULT, "Minutes that local time is ahead of UTC at arrival.").kept(ColumnKind::Int4),
+        definition: defaulted(
+            "arrival_utc_offset",
+            Int4,
+            UTC_OFFSET_DEFAULT,
+            "Minutes that local time is ahead of UTC at arrival.",
+        )
+        .kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::ARRIVAL_OFFSET),
         value: |leg, _| Datum::Int4(leg.arrival_utc_offset_minutes),
     },
     Column {
-        definition: defaulted("leg_sequence", Int4, "1", "Position of the leg in its flight, starting at 1.").kept(ColumnKind::Int4),
+        definition: defaulted(
+            "leg_sequence",
+            Int4,
+            "1",
+            "Position of the leg in its flight, starting at 1.",
+        )
+        .kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::SEQUENCE),
         value: |leg, _| Datum::Int4(leg.leg_sequence),
     },
     Column {
-        definition: defaulted("itinerary_variation", Int4, "1", "SSIM itinerary variation, starting at 1.").kept(ColumnKind::Int4),
+        definition: defaulted(
+            "itinerary_variation",
+            Int4,
+            "1",
+            "SSIM itinerary variation, starting at 1.",
+        )
+        .kept(ColumnKind::Int4),
         stored: |_, value, _| int4(value, leg::VARIATION),
         value: |leg, _| Datum::Int4(leg.itinerary_variation),
     },
     Column {
-        definition: defaulted("service_type", Text, "'J'::text", "IATA service type.").kept(ColumnKind::Code),
+        definition: defaulted("service_type", Text, "'J'::text", "IATA service type.")
+            .kept(ColumnKind::Code),
         stored: |_, value, _| code(value, leg::SERVICE_TYPE, 1),
         value: |leg, _| Datum::text(leg.service_type.as_str()),
     },
     Column {
         definition: nullable("aircraft_type", Text, super::AIRCRAFT_TYPE).kept(ColumnKind::Code),
-        stored: |_, value, _| Ok(optional_text(Fields::at(value, leg::AIRCRAFT_TYPE).code_text(4)?)),
+        stored: |_, value, _| {
+            Ok(optional_text(Fields::at(value, leg::AIRCRAFT_TYPE).code_text(4)?))
+        },
         value: |leg, _| leg.aircraft_type.map_or(Datum::Null, |code| Datum::text(code.as_str())),
     },
     Column {
-        definition: required("version", Int8, "Version of the leg's rotation or, for an open leg, of its flight.").maintained().kept(ColumnKind::Int8),
-        stored: |_, value, versions| versions.of(Fields::at(value, leg::OWNER).owner()?.aggregate()),
+        definition: required(
+            "version",
+            Int8,
+            "Version of the leg's rotation or, for an open leg, of its flight.",
+        )
+        .maintained()
+        .kept(ColumnKind::Int8),
+        stored: |_, value, versions| {
+            versions.of(Fields::at(value, leg::OWNER).owner()?.aggregate())
+        },
         value: |_, _| Datum::Null,
     },
     Column {
-        definition: nullable("operating_carrier", Text, "Airline that operates the leg, if it differs from the carrier. Such a leg needs no rotation.").kept(ColumnKind::Code),
-        stored: |_, value, _| Ok(optional_text(Fields::at(value, leg::OPERATING_CARRIER).code_text(3)?)),
-        value: |leg, _| leg.operating_carrier.map_or(Datum::Null, |code| Datum::text(code.as_str())),
+        definition: nullable(
+            "operating_carrier",
+            Text,
+            "Airline that operates the leg, if it differs from the carrier. \
+             Such a leg needs no rotation.",
+        )
+        .kept(ColumnKind::Code),
+        stored: |_, value, _| {
+            Ok(optional_text(Fields::at(value, leg::OPERATING_CARRIER).code_text(3)?))
+        },
+        value: |leg, _| {
+            leg.operating_carrier.map_or(Datum::Null, |code| Datum::text(code.as_str()))
+        },
     },
     Column {
         definition: defaulted("revision", Int8, "1", super::REVISION).kept(ColumnKind::Int8),

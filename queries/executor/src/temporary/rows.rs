@@ -32,9 +32,14 @@ impl RowBatch {
         ctids.shrink_to_fit();
         values.shrink_to_fit();
         let mut memory = PoolShare::new(pool);
-        memory.grow(size_of::<Self>() + size_of_val(&*ctids) + bytes_of(&values)).map_err(|error| {
-            error.with_hint("Temporary tables are kept in memory. Drop or truncate some, or raise memory_limit_bytes.")
-        })?;
+        memory.grow(size_of::<Self>() + size_of_val(&*ctids) + bytes_of(&values)).map_err(
+            |error| {
+                error.with_hint(
+                    "Temporary tables are kept in memory. Drop or truncate some, \
+                     or raise memory_limit_bytes.",
+                )
+            },
+        )?;
         Ok(Arc::new(Self { width: values.len() / ctids.len(), ctids, values, memory }))
     }
 

@@ -145,7 +145,10 @@ impl Fleet {
             .collect();
         let types = Vec::from_iter(types).join(", ");
         Err(error!(PROGRAM_LIMIT_EXCEEDED, "the window has too many legs to {verb}")
-            .with_detail(format!("The fleet of type {types} has {airplanes} airplanes, and can have at most {most} legs in the window."))
+            .with_detail(format!(
+                "The fleet of type {types} has {airplanes} airplanes, \
+                 and can have at most {most} legs in the window."
+            ))
             .with_hint("Shorten the window."))
     }
 }

@@ -56,7 +56,10 @@ const ENTRY_BYTES: usize = 1536;
 pub fn find(snapshot: &Snapshot, name: &str) -> Result<ScenarioRow> {
     snapshot.scenario(ScenarioId::of(name))?.ok_or_else(|| {
         SqlError::new(SqlState::UNDEFINED_OBJECT, format!("scenario \"{name}\" does not exist"))
-            .with_hint("The relation scenarios lists the names. An empty rotabase.scenario selects the plan.")
+            .with_hint(
+                "The relation scenarios lists the names. \
+                 An empty rotabase.scenario selects the plan.",
+            )
     })
 }
 

@@ -58,9 +58,10 @@ impl Replay {
             let error = SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message);
             return Err(match self {
                 Self::Revert { .. } => error.with_detail(conflict.describe("A later change")),
-                Self::Prevail(_) => error
-                    .with_detail(conflict.to_string())
-                    .with_hint("Add the missing airplane or airport to the scenario, or keep the plan's values."),
+                Self::Prevail(_) => error.with_detail(conflict.to_string()).with_hint(
+                    "Add the missing airplane or airport to the scenario, \
+                     or keep the plan's values.",
+                ),
             });
         }
         applied.commands(view, limits)

@@ -294,7 +294,8 @@ pub(crate) fn leg_of(back: &PlacedLeg) -> std::result::Result<Leg, String> {
     let block = BlockTime::new(back.departure, back.arrival).ok_or_else(|| {
         let leg = obstacle::leg(&leg);
         format!(
-            "Restoring {leg} would make it arrive no later than it departs, because its times were changed later"
+            "Restoring {leg} would make it arrive no later than it departs, \
+             because its times were changed later"
         )
     })?;
     Ok(Leg {

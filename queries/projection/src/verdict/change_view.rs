@@ -92,7 +92,10 @@ impl TouchedSubjects {
 fn too_large() -> SqlError {
     error!(PROGRAM_LIMIT_EXCEEDED, "the change is too large to compute its effect on violations")
         .with_detail(format!("The change has more than {EVENTS_MAX} events."))
-        .with_hint("Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a time just before the change.")
+        .with_hint(
+            "Compare schedule_violations with schedule_violations FOR SYSTEM_TIME AS OF a time \
+             just before the change.",
+        )
 }
 
 /// Reads the schedule as it was immediately before and after a change.

@@ -121,7 +121,12 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
 fn warn_of_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
     if !airports.is_empty() {
         let airports = listed(airports.iter());
-        sheet.doubt(|| format!("no time zone is known for {airports}, so the day of origin there is the date of the written time"));
+        sheet.doubt(|| {
+            format!(
+                "no time zone is known for {airports}, so the day of origin there is the date of \
+                 the written time"
+            )
+        });
     }
 }
 

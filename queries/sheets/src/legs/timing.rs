@@ -422,8 +422,15 @@ impl<'s> TimeColumns<'s> {
             );
             self.offsets[end].doubt(row, || {
                 let used = if uses_zone { other } else { own };
-                let usage = if keeps_filed { "applies only if the leg is new or moves" } else { "was used" };
-                format!("the offset {own} contradicts the {source} of {airport}, which has {other}, and {used} {usage}")
+                let usage = if keeps_filed {
+                    "applies only if the leg is new or moves"
+                } else {
+                    "was used"
+                };
+                format!(
+                    "the offset {own} contradicts the {source} of {airport}, which has {other}, \
+                     and {used} {usage}"
+                )
             });
         }
         let offset = if uses_zone { by_zone } else { place.offset.or(by_zone) };

@@ -324,7 +324,10 @@ fn time_cell(time: &ExcelDateTime) -> OwnedCell {
 fn unreadable(cause: impl std::fmt::Display) -> SqlError {
     bad_file("the file is not a readable Excel or OpenDocument workbook")
         .with_detail(format!("The cause is: {cause}."))
-        .with_hint("Save it as .xlsx, .xls or .ods without a password. If it is a ZIP archive, extract it.")
+        .with_hint(
+            "Save it as .xlsx, .xls or .ods without a password. If it is a ZIP archive, \
+             extract it.",
+        )
 }
 
 /// Returns the error for a workbook that exceeds a limit. `cause` completes the sentence "the workbook …".

@@ -140,7 +140,10 @@ impl Binder<'_> {
             }
             ScheduleFormat::Messages if options.messages.since.is_none() => {
                 return Err(error!(SYNTAX_ERROR, "COPY {name} TO requires SINCE")
-                    .with_hint("Specify the time of the receiver's schedule, as in WITH (SINCE '2026-10-01 12:00Z').")
+                    .with_hint(
+                        "Specify the time of the receiver's schedule, \
+                         as in WITH (SINCE '2026-10-01 12:00Z').",
+                    )
                     .at(self.text.at_name(name)));
             }
             ScheduleFormat::Messages => CopySource::Messages(filter),

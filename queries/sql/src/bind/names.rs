@@ -153,8 +153,8 @@ impl Binder<'_> {
             for column in &relation.columns {
                 if column.name == *name && penalty == 0 {
                     return error.with_hint(format!(
-                        "There is a column named \"{name}\" in table \"{}\", but it cannot be referenced from this \
-                         part of the query.",
+                        "There is a column named \"{name}\" in table \"{}\", \
+                         but it cannot be referenced from this part of the query.",
                         relation.name
                     ));
                 }

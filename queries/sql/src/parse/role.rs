@@ -227,8 +227,9 @@ pub(crate) fn grant(cursor: &mut TokenCursor<'_>) -> Result<Utility> {
     }
     let grant_option = !grant && cursor.take_all(&["grant", "option", "for"]);
     let admin_option = !grant && cursor.take_all(&["admin", "option", "for"]);
-    let on = cursor.rest().iter().any(|it| {
-        matches!(&it.token, Token::Word(word) if word.quote_style.is_none() && word.value == "on")
+    let on = cursor.rest().iter().any(|it| match &it.token {
+        Token::Word(word) => word.quote_style.is_none() && word.value == "on",
+        _ => false,
     });
     let utility = if on && !admin_option {
         grant_privileges(cursor, grant, grant_option)?

@@ -192,7 +192,9 @@ fn column(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<ColumnNode> {
     let name = cursor.name()?;
     if let Some(serial) = cursor.word().filter(|word| SERIAL_TYPES.contains(word)) {
         return Err(cursor.unsupported(format!("type {serial} is not supported")).with_hint(
-            "There are no sequences. Number the rows with row_number(), or use DEFAULT gen_random_uuid()."));
+            "There are no sequences. Number the rows with row_number(), \
+             or use DEFAULT gen_random_uuid().",
+        ));
     }
     let ty = parse_type(&take_until_clause(cursor)?)?;
     let (mut not_null, mut default) = (None, None);

@@ -76,7 +76,8 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         }
         "lock" => {
             return cursor.unsupported("LOCK TABLE is not supported").with_hint(
-                "Add a condition on the column \"version\" to the UPDATE or DELETE instead. A temporary table needs no lock.",
+                "Add a condition on the column \"version\" to the UPDATE or DELETE instead. \
+                 A temporary table needs no lock.",
             );
         }
         "create" | "alter" | "drop" => {
@@ -102,8 +103,11 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
     }
     let tables = Target::list(Target::ALL);
     if (verb, noun) == ("create", "table") {
-        return error.with_hint(format!("The tables are fixed: {tables}. Stage data in a temporary table with CREATE TEMP TABLE, \
-or keep it in PostgreSQL and read the schedule there through postgres_fdw. Define views with CREATE VIEW."));
+        return error.with_hint(format!(
+            "The tables are fixed: {tables}. Stage data in a temporary table with CREATE TEMP \
+             TABLE, or keep it in PostgreSQL and read the schedule there through postgres_fdw. \
+             Define views with CREATE VIEW."
+        ));
     }
     error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW. Temporary tables cannot be altered or indexed."))
 }

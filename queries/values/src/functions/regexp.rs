@@ -155,10 +155,17 @@ fn positive(a: &[Datum], place: usize, name: &str, least: i32) -> Result<usize> 
 
 fn replace_simple(c: &EvalContext, a: &[Datum]) -> Result<Datum> {
     if a.len() > 3 && a.text(3)?.starts_with(|it: char| it.is_ascii_digit()) {
-        return Err(SqlError::new(SqlState::INVALID_PARAMETER_VALUE, format!(
-            "invalid regular expression option: \"{}\"",
-            a.text(3)?.chars().next().unwrap_or(' ')
-        )).with_hint("If you meant to use regexp_replace() with a start parameter, cast the fourth argument to integer explicitly."));
+        return Err(SqlError::new(
+            SqlState::INVALID_PARAMETER_VALUE,
+            format!(
+                "invalid regular expression option: \"{}\"",
+                a.text(3)?.chars().next().unwrap_or(' ')
+            ),
+        )
+        .with_hint(
+            "If you meant to use regexp_replace() with a start parameter, \
+             cast the fourth argument to integer explicitly.",
+        ));
     }
     let options = options(a, 3)?;
     let number = if options.global { None } else { Some(1) };

@@ -364,22 +364,26 @@ fn controls_have_names_and_valid_roles() {
 fn preload_list_equals_the_modules_that_the_browser_imports() {
     let (server, browser) = board(ROTATION, "from=2026-11-03T00:00");
     let page = browser.run(
-        "const all = (selector, name) => [...document.querySelectorAll(selector)].map(it => it[name]).sort();
+        "const all = (selector, name) => [...document.querySelectorAll(selector)].map(it => \
+             it[name]).sort();
          return [all('script[type=module]', 'src'), all('link[rel=modulepreload]', 'href')]",
     );
     // In a document without preload links, import an export that does not exist. The browser then fetches all static
     // imports but runs no module, so no dynamic import starts.
     open_page(&server, &browser, "/healthz");
     let imported = browser.run_with(
-        "const source = arguments[0].map((it, at) => `import { absent as a${at} } from '${it}';`).join('');
-         return import(URL.createObjectURL(new Blob([source], { type: 'text/javascript' }))).catch(error => error.name)",
+        "const source = arguments[0].map((it, at) => `import { absent as a${at} } from \
+             '${it}';`).join('');
+         return import(URL.createObjectURL(new Blob([source], { type: 'text/javascript' \
+             }))).catch(error => error.name)",
         &[page[0].clone()],
     );
     assert_eq!(imported, "SyntaxError");
     let count = page[1].as_array().unwrap().len();
     let requested = browser.wait(&format!(
         "(names => names.length >= {count} && names.sort())(
-            performance.getEntriesByType('resource').map(it => it.name).filter(it => it.endsWith('.js')))"
+            performance.getEntriesByType('resource').map(it => it.name).filter(it => \
+            it.endsWith('.js')))"
     ));
     assert_eq!(requested, page[1]);
 }

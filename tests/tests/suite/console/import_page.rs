@@ -44,7 +44,8 @@ fn set_horizon(browser: &Browser) {
 fn series(browser: &Browser) -> Vec<String> {
     let rows = browser.wait(
         "document.querySelector('#decision:not([hidden])') &&
-            [...document.querySelectorAll('.series-changes tbody tr')].map(row => [...row.cells].map(it => it.textContent).join('|'))",
+            [...document.querySelectorAll('.series-changes tbody tr')].map(row => \
+            [...row.cells].map(it => it.textContent).join('|'))",
     );
     rows.as_array().unwrap().iter().map(|row| row.as_str().unwrap().to_owned()).collect()
 }

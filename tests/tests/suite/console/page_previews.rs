@@ -177,7 +177,8 @@ fn a_swap_and_its_undo_count_the_legs_that_change_aircraft() {
     let (server, client) = shuttle();
     let change = asked(
         &server,
-        "BEGIN; DELETE FROM airplane_rotations; INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Shuttle');
+        "BEGIN; DELETE FROM airplane_rotations; INSERT INTO airplane_rotations (registration, \
+             rotation) VALUES ('D-BBBB', 'Shuttle');
          COMMIT; SELECT id FROM changes ORDER BY changed_at DESC LIMIT 1",
     );
     client.open("/changes").shows(&["28 legs change aircraft (D-AAAA → D-BBBB)"]);

@@ -191,7 +191,8 @@ pub(super) fn place_open_legs(server: &Server, browser: &Browser) {
         let free = asked(
             server,
             &format!(
-                "SELECT registration FROM airplanes a WHERE aircraft_type = '320' AND registration LIKE 'D-RBC%'
+                "SELECT registration FROM airplanes a WHERE aircraft_type = '320' \
+                     AND registration LIKE 'D-RBC%'
                  AND NOT EXISTS (SELECT FROM airplane_legs l WHERE l.registration = a.registration
                      AND service_type <> 'G' AND departure_time::date = '{day}')"
             ),

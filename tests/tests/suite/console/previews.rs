@@ -152,7 +152,8 @@ fn swap_previews_the_legs_of_later_rotations() {
     let (server, browser) = demo_as("anna");
     let [one, two] = ["D-RBCA", "D-RBCC"].map(|airplane| {
         let sql = format!(
-            "SELECT id FROM airplane_legs WHERE registration = '{airplane}' AND departure_airport = 'FRA'
+            "SELECT id FROM airplane_legs WHERE registration = '{airplane}' \
+                 AND departure_airport = 'FRA'
              AND departure_time >= '2026-11-03 11:00Z' ORDER BY departure_time LIMIT 1"
         );
         asked(&server, &sql)

@@ -51,9 +51,12 @@ fn week_of_fifteen_aircraft_shows_destinations() {
     let (_server, browser) = board_with(
         "INSERT INTO airplanes (registration) SELECT 'D-X' || n FROM generate_series(1, 14) n;
          INSERT INTO rotations (name) SELECT 'X' || n FROM generate_series(1, 14) n;
-         INSERT INTO airplane_rotations (registration, rotation) SELECT 'D-' || name, name FROM rotations WHERE name LIKE 'X%';
-         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-         SELECT id, 'RB', 900 + substr(name, 2)::int, '2026-11-03', 'FRA', 'HAM', '2026-11-03 08:00Z', '2026-11-03 09:00Z'
+         INSERT INTO airplane_rotations (registration, rotation) SELECT 'D-' || name, name \
+         FROM rotations WHERE name LIKE 'X%';
+         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, \
+             departure_airport, arrival_airport, departure_time, arrival_time)
+         SELECT id, 'RB', 900 + substr(name, 2)::int, '2026-11-03', 'FRA', 'HAM', \
+             '2026-11-03 08:00Z', '2026-11-03 09:00Z'
          FROM rotations WHERE name LIKE 'X%'",
         "from=2026-11-02T00:00",
     );
@@ -81,10 +84,14 @@ fn week_starts_on_the_monday_of_the_first_legs_in_the_month() {
 #[ignore = "slow"]
 fn a_drag_warns_of_an_idle_aircraft_at_another_station() {
     let (server, browser) = board_with(
-        "UPDATE airplanes SET aircraft_type = '320'; INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-CCCC', '320');
-         INSERT INTO rotations (name) VALUES ('Idle'); INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Idle');
-         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
-         SELECT id, 'RB', 9, '2026-09-01', 'FRA', 'HAM', '2026-09-01 08:00Z', '2026-09-01 09:00Z' FROM rotations WHERE name = 'Idle'",
+        "UPDATE airplanes SET aircraft_type = '320'; \
+         INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-CCCC', '320');
+         INSERT INTO rotations (name) VALUES ('Idle'); \
+         INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Idle');
+         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, \
+             departure_airport, arrival_airport, departure_time, arrival_time)
+         SELECT id, 'RB', 9, '2026-09-01', 'FRA', 'HAM', '2026-09-01 08:00Z', \
+             '2026-09-01 09:00Z' FROM rotations WHERE name = 'Idle'",
         "from=2026-11-02T00:00",
     );
     select(&server, &browser, 100);

@@ -130,9 +130,15 @@ fn a_weekly_short_turn_is_one_row_with_one_fix() {
 #[test]
 fn the_fix_of_a_series_reports_the_days_that_it_leaves() {
     let (server, client) = weekly_turn();
-    asked(&server, "CALL create_scenario('s'); UPDATE airplanes SET minimum_ground_time = '1:35' WHERE registration = 'D-A1';
-        UPDATE legs SET day_of_origin = day_of_origin - 35000, departure_time = departure_time - interval '35000 days',
-            arrival_time = arrival_time - interval '35000 days' WHERE day_of_origin = '2099-03-16'");
+    asked(
+        &server,
+        "CALL create_scenario('s'); UPDATE airplanes SET minimum_ground_time = '1:35' \
+        WHERE registration = 'D-A1';
+        UPDATE legs SET day_of_origin = day_of_origin - 35000, departure_time = departure_time - \
+            interval '35000 days',
+            arrival_time = arrival_time - interval '35000 days' \
+            WHERE day_of_origin = '2099-03-16'",
+    );
     let path = client.open("/scenario:s/violations").link("/violations/series");
     let preview = client.open(&path).shows(&[
         "1 of 3 violations cannot be fixed",
@@ -151,8 +157,12 @@ fn the_fix_of_a_series_reports_the_days_that_it_leaves() {
 #[test]
 fn the_fix_of_one_day_can_resolve_later_days() {
     let (server, client) = shuttle();
-    asked(&server, "DELETE FROM legs WHERE day_of_origin > '2026-11-04';
-        UPDATE airports SET minimum_ground_time = CASE code WHEN 'FRA' THEN interval '21:05' ELSE '1:00' END");
+    asked(
+        &server,
+        "DELETE FROM legs WHERE day_of_origin > '2026-11-04';
+        UPDATE airports SET minimum_ground_time = CASE code WHEN 'FRA' THEN interval '21:05' \
+            ELSE '1:00' END",
+    );
     let path = client.open("/violations").link("/violations/series");
     let preview = client.open(&path).shows(&["Resolved by the fix of an earlier day"]);
     client.submit_form(&path, &preview.confirmation()).shows(&["Saved:"]);
@@ -181,12 +191,19 @@ fn changes_are_described() {
     let (server, client) = shuttle_on(Server::start_sharded());
     let changes = [
         (
-            "UPDATE legs SET departure_time = departure_time + interval '10 min', arrival_time = arrival_time + interval '10 min'
+            "UPDATE legs SET departure_time = departure_time + interval '10 min', \
+                arrival_time = arrival_time + interval '10 min'
             WHERE flight_number = 100 AND day_of_origin < '2026-11-11'",
             "RB100 retimed +0:10, 9 days",
         ),
-        ("UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-15'", "RB100, RB101 unassigned on Sun 15 Nov"),
-        ("UPDATE legs SET flight_number = 7 WHERE flight_number = 101", "RB101 renumbered to RB7, 14 days"),
+        (
+            "UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-15'",
+            "RB100, RB101 unassigned on Sun 15 Nov",
+        ),
+        (
+            "UPDATE legs SET flight_number = 7 WHERE flight_number = 101",
+            "RB101 renumbered to RB7, 14 days",
+        ),
         (LONG_TURN, "MUC minimum ground time set to 1:30"),
         ("UPDATE rotations SET name = 'Bavaria'", "rotation Shuttle name set to Bavaria"),
         ("DELETE FROM airplane_rotations", "D-AAAA unassigned from 1 rotation"),

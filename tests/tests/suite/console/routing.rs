@@ -128,10 +128,13 @@ fn taking_an_aircraft_out_of_service_delays_flights_and_offers_a_ferry_flight() 
     // D-B is away. Its short turn is not a consequence of the breakdown.
     let (server, browser) = board_with(
         "UPDATE legs SET departure_airport = 'LHR' WHERE flight_number = 5;
-         UPDATE legs SET arrival_airport = 'LHR', departure_time = '2026-11-02 14:05Z' WHERE flight_number = 6;
+         UPDATE legs SET arrival_airport = 'LHR', departure_time = '2026-11-02 14:05Z' \
+         WHERE flight_number = 6;
          UPDATE airplanes SET minimum_ground_time = '30 minutes';
-         UPDATE legs SET departure_time = departure_time + interval '5 days', arrival_time = arrival_time + interval '5 days' WHERE flight_number = 4;
-         INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ('D-A', 'HAM', '2026-11-02 21:45Z', '2026-11-02 23:00Z');",
+         UPDATE legs SET departure_time = departure_time + interval '5 days', \
+             arrival_time = arrival_time + interval '5 days' WHERE flight_number = 4;
+         INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) \
+         VALUES ('D-A', 'HAM', '2026-11-02 21:45Z', '2026-11-02 23:00Z');",
     );
     select(&server, &browser, 3);
     open_with(&browser, "a");
@@ -179,10 +182,14 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
 fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
     // 500 airplanes times 600 legs exceed the limit of one window.
     let (server, browser) = board_with(
-        "INSERT INTO airplanes (registration, aircraft_type) SELECT 'N' || g, '320' FROM generate_series(1, 498) g;
-         INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
-         SELECT 'RB', 10 + g % 2, at::date, (ARRAY['FRA', 'MUC'])[1 + g % 2], (ARRAY['MUC', 'FRA'])[1 + g % 2], at, at + interval '1 hour', '320'
-         FROM generate_series(0, 599) g, LATERAL (SELECT timestamptz '2026-11-02 19:00Z' + g / 2 * interval '1 day' + g % 2 * interval '2 hours' AS at) t;",
+        "INSERT INTO airplanes (registration, aircraft_type) SELECT 'N' || g, '320' \
+         FROM generate_series(1, 498) g;
+         INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+             arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT 'RB', 10 + g % 2, at::date, (ARRAY['FRA', 'MUC'])[1 + g % 2], \
+             (ARRAY['MUC', 'FRA'])[1 + g % 2], at, at + interval '1 hour', '320'
+         FROM generate_series(0, 599) g, LATERAL (SELECT timestamptz '2026-11-02 19:00Z' + g / 2 \
+             * interval '1 day' + g % 2 * interval '2 hours' AS at) t;",
     );
     let changes = asked(&server, "SELECT count(*) + 1 FROM changes");
     browser.press("Fit unassigned legs");

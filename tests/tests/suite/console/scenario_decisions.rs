@@ -204,8 +204,12 @@ fn a_series_and_its_conflict_are_shown_in_the_time_mode() {
 #[test]
 fn conflicts_of_all_tables_show_both_versions() {
     let (server, client) = shuttle();
-    asked(&server, "CALL create_scenario('s');
-        INSERT INTO maintenance_periods (registration, starts_at, ends_at) VALUES ('D-BBBB', '2026-11-02Z', '2026-11-03Z')");
+    asked(
+        &server,
+        "CALL create_scenario('s');
+        INSERT INTO maintenance_periods (registration, starts_at, ends_at) \
+        VALUES ('D-BBBB', '2026-11-02Z', '2026-11-03Z')",
+    );
     let edits = |digit: u32, cancelled: u32| {
         format!(
         "UPDATE airports SET minimum_ground_time = '0:3{digit}'; UPDATE airplanes SET aircraft_type = '32{digit}';
@@ -244,8 +248,13 @@ fn generated_rotation_names_are_not_listed() {
 #[test]
 fn each_role_sees_only_its_commands() {
     let (server, planner) = weekly_turn();
-    asked(&server, "CALL create_scenario('s'); CREATE ROLE viewer LOGIN; CREATE ROLE analyst LOGIN; DELETE FROM airports WHERE code = 'FRA';
-        GRANT SELECT ON ALL TABLES IN SCHEMA public TO viewer, analyst; GRANT ALL ON scenarios TO analyst");
+    asked(
+        &server,
+        "CALL create_scenario('s'); CREATE ROLE viewer LOGIN; CREATE ROLE analyst LOGIN; \
+        DELETE FROM airports WHERE code = 'FRA';
+        GRANT SELECT ON ALL TABLES IN SCHEMA public TO viewer, analyst; \
+            GRANT ALL ON scenarios TO analyst",
+    );
     asked_in(&server, "s", &retime(5));
     let clients =
         [planner, Client::with_key(&server, "analyst"), Client::with_key(&server, "viewer")];

@@ -28,7 +28,8 @@ pub(super) fn asked_in(server: &Server, scenario: &str, sql: &str) -> String {
 fn rows(browser: &Browser, table: &str, columns: usize) -> Vec<String> {
     let rows = browser.wait(&format!(
         "document.querySelector('{table}') && [...document.querySelectorAll('{table} tbody tr')]
-            .map(row => [...row.cells].slice(0, {columns}).map(it => it.innerText.trim()).join('|'))"
+            .map(row => [...row.cells].slice(0, {columns}).map(it => \
+            it.innerText.trim()).join('|'))"
     ));
     rows.as_array().unwrap().iter().map(|row| row.as_str().unwrap().to_owned()).collect()
 }

@@ -40,7 +40,8 @@ fn select_trip(server: &Server, browser: &Browser, flight: u32) {
 #[ignore = "slow"]
 fn a_series_has_only_the_legs_with_the_same_timing() {
     let (server, browser) = board_with(
-        "UPDATE legs SET departure_time = departure_time + '7:15', arrival_time = arrival_time + '7:15'
+        "UPDATE legs SET departure_time = departure_time + '7:15', \
+             arrival_time = arrival_time + '7:15'
          WHERE extract(isodow FROM day_of_origin) > 5",
     );
     select(&server, &browser, 101);
@@ -103,12 +104,16 @@ fn an_edit_stores_the_sta_of_its_form_after_a_colleague_has_moved_the_std() {
 #[ignore = "slow"]
 fn an_edit_warns_of_gaps_on_a_new_weekday_and_of_contradicting_offsets() {
     let (server, browser) = board_with(
-        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time)
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+             arrival_airport, departure_time, arrival_time)
          SELECT 'RB', 7, at::date, 'FRA', 'MUC', at, at + interval '1 hour'
-         FROM unnest(ARRAY[0, 7, 35]) g, LATERAL (SELECT timestamptz '2026-11-02 12:00Z' + g * interval '1 day' AS at) t;
-         UPDATE legs SET departure_time = departure_time + '1 hour', arrival_time = arrival_time + '1 hour'
+         FROM unnest(ARRAY[0, 7, 35]) g, \
+             LATERAL (SELECT timestamptz '2026-11-02 12:00Z' + g * interval '1 day' AS at) t;
+         UPDATE legs SET departure_time = departure_time + '1 hour', \
+             arrival_time = arrival_time + '1 hour'
          WHERE flight_number = 7 AND day_of_origin = '2026-11-09';
-         UPDATE legs SET departure_utc_offset = 0 WHERE flight_number = 7 AND day_of_origin = '2026-11-09'",
+         UPDATE legs SET departure_utc_offset = 0 WHERE flight_number = 7 \
+             AND day_of_origin = '2026-11-09'",
     );
     select(&server, &browser, 7);
     open_with(&browser, "e");
@@ -268,9 +273,12 @@ fn a_round_trip_is_retimed_assigned_unassigned_copied_and_cancelled_for_a_period
 #[ignore = "slow"]
 fn a_series_retime_lists_all_overlaps_and_offers_three_ways_to_make_room() {
     let (server, browser) = board_with(
-        "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
-         SELECT rotation_id, carrier, flight_number + 100, day_of_origin, departure_airport, arrival_airport,
-            departure_time + '4 hours', arrival_time + '4 hours', aircraft_type FROM legs WHERE extract(isodow FROM day_of_origin) = 3",
+        "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, \
+             departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT rotation_id, carrier, flight_number + 100, day_of_origin, departure_airport, \
+             arrival_airport,
+            departure_time + '4 hours', arrival_time + '4 hours', aircraft_type FROM legs \
+            WHERE extract(isodow FROM day_of_origin) = 3",
     );
     for (choice, headline, expected) in [
         (
@@ -328,9 +336,12 @@ fn a_return_flight_follows_its_leg_after_the_minimum_ground_time() {
 #[ignore = "slow"]
 fn an_edit_extends_a_series_and_a_swap_ends_on_its_last_day() {
     let (server, browser) = board_with(
-        "INSERT INTO rotations (name) VALUES ('Late'); INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
-         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
-         SELECT (SELECT id FROM rotations WHERE name = 'Late'), carrier, flight_number + 100, day_of_origin, departure_airport, arrival_airport,
+        "INSERT INTO rotations (name) VALUES ('Late'); \
+         INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-BBBB', 'Late');
+         INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, \
+             departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type)
+         SELECT (SELECT id FROM rotations WHERE name = 'Late'), carrier, flight_number + 100, \
+             day_of_origin, departure_airport, arrival_airport,
             departure_time + '4 hours', arrival_time + '4 hours', aircraft_type FROM legs",
     );
     look(
@@ -479,8 +490,10 @@ fn a_series_has_the_same_local_std_and_the_same_sta_or_block_time() {
     let (server, client) = shuttle();
     let changes = [
         // A clock change at both airports, and at the destination only.
-        "departure_time = departure_time - '1 hour'::interval, arrival_time = arrival_time - '1 hour'::interval,
-            departure_utc_offset = departure_utc_offset + 60, arrival_utc_offset = arrival_utc_offset + 60",
+        "departure_time = departure_time - '1 hour'::interval, arrival_time = arrival_time - \
+            '1 hour'::interval,
+            departure_utc_offset = departure_utc_offset + 60, \
+            arrival_utc_offset = arrival_utc_offset + 60",
         "arrival_utc_offset = arrival_utc_offset + 60",
         "departure_time = departure_time + '5 min'",
         "arrival_time = arrival_time + '5 min'",

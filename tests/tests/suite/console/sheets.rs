@@ -15,7 +15,11 @@ const LEGS: &str = "SELECT carrier || flight_number || suffix, day_of_origin, to
 
 fn with_airports() -> (Server, Client) {
     let (server, client) = empty();
-    import(&client, b"Airport,Time zone\nFRA,Europe/Berlin\nMUC,Europe/Berlin\nAKL,Pacific/Auckland\nHNL,Pacific/Honolulu");
+    import(
+        &client,
+        b"Airport,Time zone\nFRA,Europe/Berlin\nMUC,Europe/Berlin\nAKL,Pacific/Auckland\n\
+             HNL,Pacific/Honolulu",
+    );
     (server, client)
 }
 
@@ -64,7 +68,12 @@ fn workbook(sheets: &[(&str, &str, &[&str])]) -> Vec<u8> {
         );
         write!(list, "<sheet name=\"{name}\" sheetId=\"{at}\" state=\"{state}\" r:id=\"r{at}\"/>")
             .unwrap();
-        write!(links, "<Relationship Id=\"r{at}\" Type=\"{OFFICE}/worksheet\" Target=\"worksheets/sheet{at}.xml\"/>").unwrap();
+        write!(
+            links,
+            "<Relationship Id=\"r{at}\" Type=\"{OFFICE}/worksheet\" \
+             Target=\"worksheets/sheet{at}.xml\"/>"
+        )
+        .unwrap();
         let rows = rows
             .lines()
             .map(|row| row.split(',').map(cell).collect::<String>())

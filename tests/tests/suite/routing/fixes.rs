@@ -106,7 +106,8 @@ async fn a_search_among_many_legs_and_periods_obeys_the_timeout() {
     client
         .run(&format!(
             "BEGIN; INSERT INTO maintenance_periods (registration, starts_at, ends_at)
-         SELECT 'D-A', {start}, {start} + interval '1 second' FROM generate_series(1, 20000) g; COMMIT"
+         SELECT 'D-A', {start}, {start} + interval '1 second' FROM generate_series(1, 20000) g; \
+             COMMIT"
         ))
         .await;
     client.run("SET statement_timeout = '2s'").await;

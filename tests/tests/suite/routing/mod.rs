@@ -37,10 +37,16 @@ pub(super) fn leg(
     (number, airplane, route, [departure, arrival]): (u32, &str, &str, [u32; 2]),
 ) -> String {
     format!(
-        "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+        "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, \
+             departure_airport, arrival_airport,
              departure_time, arrival_time, aircraft_type)
-         VALUES ({}, (SELECT id FROM rotations WHERE name = '{airplane}'), 'RB', {number}, '2026-11-02', '{}', '{}', {}, {}, '320');",
-        id(number), &route[..3], &route[4..], hour(departure), hour(arrival)
+         VALUES ({}, (SELECT id FROM rotations WHERE name = '{airplane}'), 'RB', {number}, \
+             '2026-11-02', '{}', '{}', {}, {}, '320');",
+        id(number),
+        &route[..3],
+        &route[4..],
+        hour(departure),
+        hour(arrival)
     )
 }
 
@@ -55,10 +61,12 @@ pub(super) fn period(airplane: &str, airport: &str, [start, end]: [u32; 2]) -> S
 
 /// Returns the SQL that stores two airplanes with [`LEGS`].
 pub(super) fn schedule() -> String {
-    "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '30 minutes'), ('MUC', '30 minutes');
+    "INSERT INTO airports (code, minimum_ground_time) VALUES ('FRA', '30 minutes'), \
+         ('MUC', '30 minutes');
      INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'), ('D-B', '320');
      INSERT INTO rotations (name) VALUES ('D-A'), ('D-B');
-     INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'D-A'), ('D-B', 'D-B');"
+     INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'D-A'), \
+         ('D-B', 'D-B');"
         .to_owned()
         + &LEGS.map(leg).concat()
 }

@@ -47,7 +47,8 @@ impl Timetable {
                     "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time)
                          VALUES ('D-{airplane}', '320', '30 minutes') ON CONFLICT DO NOTHING;
                      INSERT INTO rotations (name) VALUES ('{name}');
-                     INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-{airplane}', '{name}');"
+                     INSERT INTO airplane_rotations (registration, rotation) \
+                     VALUES ('D-{airplane}', '{name}');"
                 );
             }
             for leg in legs.split_terminator(',') {
@@ -55,10 +56,14 @@ impl Timetable {
                     leg.split_whitespace().collect::<Vec<_>>().try_into().unwrap();
                 let _ = write!(
                     sql,
-                    "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+                    "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin, \
+                         departure_airport, arrival_airport,
                          departure_time, arrival_time, aircraft_type)
-                     VALUES ({}, (SELECT id FROM rotations WHERE name = '{name}'), 'RB', {number}, '2026-11-02', '{from}', '{to}', {}, {}, '320');",
-                    leg_id(number, departure), at(departure), at(arrival)
+                     VALUES ({}, (SELECT id FROM rotations WHERE name = '{name}'), 'RB', \
+                         {number}, '2026-11-02', '{from}', '{to}', {}, {}, '320');",
+                    leg_id(number, departure),
+                    at(departure),
+                    at(arrival)
                 );
             }
         }
@@ -72,8 +77,11 @@ impl Timetable {
         let fields: Vec<&str> = period.split(' ').collect();
         let airport = fields.get(3).map_or("NULL".to_owned(), |code| format!("'{code}'"));
         self.run(&format!(
-            "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) VALUES ('D-{}', {airport}, {}, {})",
-            fields[0], at(fields[1]), at(fields[2])
+            "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at) \
+             VALUES ('D-{}', {airport}, {}, {})",
+            fields[0],
+            at(fields[1]),
+            at(fields[2])
         ));
         self
     }

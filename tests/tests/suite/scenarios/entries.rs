@@ -24,10 +24,14 @@ fn imports_and_procedures_give_the_rows_of_a_second_database() {
         SELECT * FROM filed_legs ORDER BY flight_number, day_of_origin; SELECT kind, detail FROM schedule_violations ORDER BY 1, 2;";
     let (first, second) = (Server::start_sharded(), Server::start());
     let steps = [
-        "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'); CALL chain_open_legs(); CALL assign_open_rotations();".to_owned(),
+        "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '320'); \
+         CALL chain_open_legs(); CALL assign_open_rotations();"
+            .to_owned(),
         "DELETE FROM legs WHERE flight_number = 101 AND day_of_origin = '2027-03-03';".to_owned(),
         import(101..105, &[102]),
-        "SELECT id FROM legs WHERE flight_number = 102 AND day_of_origin = '2027-03-02' \\gset\nCALL delay_leg(:'id', '3 hours');".to_owned(),
+        "SELECT id FROM legs WHERE flight_number = 102 AND day_of_origin = '2027-03-02' \\gset\n\
+         CALL delay_leg(:'id', '3 hours');"
+            .to_owned(),
         import(100..104, &[102, 103]),
     ];
     let plan = import(100..104, &[]);

@@ -24,14 +24,18 @@ async fn no_path_changes_the_plan() {
         assert_eq!(inserted.unwrap(), 1);
     }
     let script = format!(
-        "PREPARE add AS {INSERT}; SET rotabase.scenario = test; EXECUTE add('BBA'); EXPLAIN ANALYZE EXECUTE add('BBB');
+        "PREPARE add AS {INSERT}; SET rotabase.scenario = test; EXECUTE add('BBA'); \
+            EXPLAIN ANALYZE EXECUTE add('BBB');
         EXPLAIN ANALYZE INSERT INTO airports (code) VALUES ('BBC');
-        INSERT INTO airports (code) VALUES ('BBD'); INSERT INTO airports (code) VALUES ('BBE'); INSERT INTO airports (code) VALUES ('BBF');
+        INSERT INTO airports (code) VALUES ('BBD'); INSERT INTO airports (code) VALUES ('BBE'); \
+        INSERT INTO airports (code) VALUES ('BBF');
         WITH a AS (INSERT INTO airports (code) VALUES ('BBG') RETURNING code) SELECT * FROM a;
         COPY airports (code) FROM STDIN;\nBBH\n\\.
-        {} CALL delay_leg({}, '1 hour'); DELETE FROM rotations WHERE name = 'D-B'; TRUNCATE airplanes CASCADE;
+        {} CALL delay_leg({}, '1 hour'); DELETE FROM rotations WHERE name = 'D-B'; \
+            TRUNCATE airplanes CASCADE;
         COPY schedule_messages FROM STDIN;\nASM\nUTC\nCNL\nRB005/02NOV26\n\\.
-        RESET rotabase.scenario; BEGIN; SET LOCAL rotabase.scenario = test; INSERT INTO airports (code) VALUES ('BBI'); RESET rotabase.scenario; COMMIT;",
+        RESET rotabase.scenario; BEGIN; SET LOCAL rotabase.scenario = test; \
+        INSERT INTO airports (code) VALUES ('BBI'); RESET rotabase.scenario; COMMIT;",
         leg((7, "", "FRA MUC", [20, 21])),
         id(1)
     );

@@ -95,12 +95,14 @@ pub(super) fn reads_are_refused(cluster: &Cluster) {
         &format!("CALL undo('{id}')"),
         "LISTEN schedule_violations",
         "INSERT INTO rotations (name) SELECT 'refused' FROM airports",
-        "INSERT INTO rotations (name) VALUES ('refused') RETURNING (SELECT count(*) FROM open_legs)",
+        "INSERT INTO rotations (name) VALUES ('refused') \
+         RETURNING (SELECT count(*) FROM open_legs)",
         "INSERT INTO rotations (name) VALUES ('refused') ON CONFLICT DO NOTHING",
         "INSERT INTO airports (code, time_zone) VALUES ('REF', 'Europe/Berlin')",
         "INSERT INTO airplane_rotations (registration, rotation) VALUES ('PY-1', 'pgbench')",
         &format!("{} RETURNING last_arrival", insert_assignment("PY-1", 1)),
-        &leg.replace("(rotation_id,", "(id, rotation_id,").replace("VALUES (", &format!("VALUES ('{id}', ")),
+        &leg.replace("(rotation_id,", "(id, rotation_id,")
+            .replace("VALUES (", &format!("VALUES ('{id}', ")),
         // psql treats the rest of its script as the input of this statement.
         "COPY airports (code) FROM STDIN",
     ]

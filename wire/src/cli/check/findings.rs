@@ -131,7 +131,10 @@ impl Findings {
             rows(session, ROTATIONS_WITHOUT_AIRPLANE).await?.into_iter().flatten().flatten();
         self.note_names("rotations_without_airplane", names.collect(), |count| {
             let rotations = counted(count, "rotation has", "rotations have");
-            format!("{rotations} no airplane, so connections to other rotations and maintenance were not checked there")
+            format!(
+                "{rotations} no airplane, so connections to other rotations and maintenance were \
+                 not checked there"
+            )
         });
         let names = rows(session, AIRPORTS_WITHOUT_MINIMUM).await?.into_iter().flatten().flatten();
         self.note_names("airports_without_minimum", names.collect(), |count| {

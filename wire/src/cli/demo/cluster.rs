@@ -233,7 +233,8 @@ impl DemoCluster<'_> {
         let nodes = self.arguments.nodes;
         lines.push(match self.servers[nodes - 1].pid().filter(|_| nodes >= FAILOVER_VOTERS) {
             Some(pid) => format!(
-                "To watch a failover, open the first console's Cluster page and kill the last node:\n  kill -9 {pid}"
+                "To watch a failover, open the first console's Cluster page and kill the last \
+                 node:\n  kill -9 {pid}"
             ),
             None => format!("A failover needs --nodes {FAILOVER_VOTERS} or more."),
         });

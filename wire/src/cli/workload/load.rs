@@ -16,17 +16,23 @@ const LEGS_PER_COPY: usize = 10_000;
 /// Fails if the database has legs that neither this season nor the scripts created. Returns whether it has any legs.
 pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Result<bool> {
     let (first, last) = (season.ids().leg(0), season.ids().leg(season.legs - 1));
-    let others = client.query_integer(&format!(
-        "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' \
-         AND coalesce(rotation_id, id) NOT BETWEEN '{PLAN_PREFIX}000000000000' AND '{PLAN_PREFIX}ffffffffffff'"
-    )).await?;
+    let others = client
+        .query_integer(&format!(
+            "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' \
+             AND coalesce(rotation_id, id) NOT BETWEEN '{PLAN_PREFIX}000000000000' \
+             AND '{PLAN_PREFIX}ffffffffffff'"
+        ))
+        .await?;
     if others > 0 {
         let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
-        return Err(SqlError::new(state, format!("the database already holds other legs ({others} outside this workload)"))
-            .with_hint(
-                "Start a server on a new data directory, because the log keeps every test write permanently. \
-                 To reuse an earlier workload, repeat its --legs and --seed.",
-            ));
+        return Err(SqlError::new(
+            state,
+            format!("the database already holds other legs ({others} outside this workload)"),
+        )
+        .with_hint(
+            "Start a server on a new data directory, because the log keeps every test write \
+             permanently. To reuse an earlier workload, repeat its --legs and --seed.",
+        ));
     }
     Ok(client.query_integer("SELECT count(*) FROM legs").await? > 0)
 }
@@ -38,7 +44,10 @@ pub(super) async fn check_no_violations(client: &Client) -> Result<()> {
         return Ok(());
     }
     Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the loaded season has {violations} violations")
-        .with_detail("The load keeps existing airports, airplanes and legs, and they differ from the season's.")
+        .with_detail(
+            "The load keeps existing airports, airplanes and legs, \
+             and they differ from the season's.",
+        )
         .with_hint("Query schedule_violations, or start a server on a new data directory."))
 }
 

@@ -19,7 +19,8 @@ impl SessionSettings {
             "the rollback reverted rotabase.scenario: the session uses {after} instead of {before}"
         );
         let warning = SqlError::new(SqlState::WARNING, message).with_hint(
-            "Commit after SET, use SET LOCAL in every transaction, or set the scenario as a connection option.",
+            "Commit after SET, use SET LOCAL in every transaction, \
+             or set the scenario as a connection option.",
         );
         self.reverted_scenario = Some(Box::new(warning));
     }

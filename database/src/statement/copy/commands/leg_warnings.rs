@@ -106,7 +106,8 @@ impl SuspiciousLegs {
         );
         let values = self.unexportable.warning(
             "a value that SSIM files and messages cannot represent",
-            "Exports omit such legs. Use whole minutes, and the IATA codes of airlines and aircraft types.",
+            "Exports omit such legs. Use whole minutes, and the IATA codes of airlines and \
+             aircraft types.",
         );
         origins.into_iter().chain(values)
     }

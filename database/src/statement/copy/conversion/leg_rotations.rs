@@ -334,8 +334,10 @@ fn assign(
         DesignatorLegs::Many(legs) => {
             let message =
                 format!("flight designator {} is shared by {legs} legs", designator.label());
-            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message)
-                .with_hint("Assign these legs by their ids, with UPDATE legs SET rotation_id = ... WHERE id = ...."));
+            return Err(SqlError::new(SqlState::CARDINALITY_VIOLATION, message).with_hint(
+                "Assign these legs by their ids, with UPDATE legs SET rotation_id = ... \
+                 WHERE id = ....",
+            ));
         }
     };
     let before = row.rotation();

@@ -46,7 +46,10 @@ pub(crate) fn utf8(
 fn cut_utf16(first: u8) -> SqlError {
     let message = format!("invalid byte sequence for encoding \"UTF8\": 0x{first:02x}");
     SqlError::new(SqlState::CHARACTER_NOT_IN_REPERTOIRE, message)
-        .with_detail("The file is encoded in UTF-16, and psql's \\copy sends only the beginning of such a file.")
+        .with_detail(
+            "The file is encoded in UTF-16, and psql's \\copy sends only the beginning of \
+             such a file.",
+        )
         .with_hint("Save the file as \"CSV UTF-8\", or convert it: iconv -f UTF-16 -t UTF-8.")
 }
 

@@ -115,7 +115,10 @@ impl ViewRows {
         }
         self.bytes += row.len() + ROW_OVERHEAD_BYTES;
         self.memory.resize(self.bytes).map_err(|error| {
-            error.with_hint("A subscription keeps the view's rows in memory. Select fewer rows or columns, or raise memory_limit_bytes.")
+            error.with_hint(
+                "A subscription keeps the view's rows in memory. Select fewer rows or columns, \
+                 or raise memory_limit_bytes.",
+            )
         })?;
         let row = EncodedRow::from(row);
         self.queue.push_back(QueuedRow { op, row: Arc::clone(&row), count: 1 });

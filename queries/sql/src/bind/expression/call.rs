@@ -452,7 +452,8 @@ impl Binder<'_> {
                     let message =
                         format!("could not determine row type for result of {}", name.name);
                     return Err(SqlError::unsupported(message).with_hint(
-                        "Provide a non-null record argument, or call the function in the FROM clause using a column definition list.",
+                        "Provide a non-null record argument, or call the function in the \
+                         FROM clause using a column definition list.",
                     ));
                 }
                 let ty = resolved.result;

@@ -187,7 +187,8 @@ fn undefined(call: &CallName<'_>, arguments: &BoundArguments<'_>, names: &[Strin
     let message = format!("function {} does not exist", shown(call, arguments, names));
     SqlError::new(SqlState::UNDEFINED_FUNCTION, message)
         .with_hint(
-            "No function matches the given name and argument types. You might need to add explicit type casts.",
+            "No function matches the given name and argument types. \
+             You might need to add explicit type casts.",
         )
         .at(call.position)
 }

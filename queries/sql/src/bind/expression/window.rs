@@ -261,14 +261,19 @@ impl Binder<'_> {
         };
         let wanted = match (unit, order) {
             (FrameUnit::Rows | FrameUnit::Groups, _) => PgType::Int8,
-            (FrameUnit::Range, [key]) => range_offset_type(key.expression.ty()).ok_or_else(|| {
-                let ty = key.expression.ty();
-                let message =
-                    format!("RANGE with offset PRECEDING/FOLLOWING is not supported for column type {ty}");
-                SqlError::unsupported(message).at(self.text.at_expr(offset))
-            })?,
+            (FrameUnit::Range, [key]) => {
+                range_offset_type(key.expression.ty()).ok_or_else(|| {
+                    let ty = key.expression.ty();
+                    let message = format!(
+                        "RANGE with offset PRECEDING/FOLLOWING is not supported for \
+                         column type {ty}"
+                    );
+                    SqlError::unsupported(message).at(self.text.at_expr(offset))
+                })?
+            }
             (FrameUnit::Range, _) => {
-                let message = "RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column";
+                let message = "RANGE with offset PRECEDING/FOLLOWING requires exactly one \
+                               ORDER BY column";
                 return Err(windowing(message).at(self.text.at_before(offset.span().start, "(")));
             }
         };

@@ -441,7 +441,8 @@ impl GroupRewrite<'_> {
             return Ok(());
         }
         Err(SqlError::unsupported(
-            "direct arguments of an ordered-set aggregate must use only columns of every grouping set",
+            "direct arguments of an ordered-set aggregate must use only columns of every \
+             grouping set",
         )
         .with_hint("Compute each grouping set in its own query, and combine them with UNION ALL."))
     }
@@ -504,8 +505,8 @@ impl GroupRewrite<'_> {
         for (argument, at) in grouping.arguments.iter().zip(&grouping.positions) {
             let place = self.groups.find_typed(argument.ty(), |group| same(group, argument));
             found.push(place.ok_or_else(|| {
-                let message =
-                    "arguments to GROUPING must be grouping expressions of the associated query level";
+                let message = "arguments to GROUPING must be grouping expressions of the \
+                               associated query level";
                 SqlError::new(SqlState::GROUPING_ERROR, message).at(*at)
             })?);
         }

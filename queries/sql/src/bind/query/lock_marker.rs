@@ -130,9 +130,13 @@ impl<'p> Marker<'p> {
 pub(super) fn dependent_query() -> SqlError {
     SqlError::unsupported("FOR UPDATE and FOR SHARE are not supported in a dependent subquery")
         .with_detail(
-            "The subquery refers to an outer query, to a recursive query, or to a data-modifying WITH query.",
+            "The subquery refers to an outer query, to a recursive query, \
+             or to a data-modifying WITH query.",
         )
-        .with_hint("Join the tables in one query with a locking clause, or lock the rows in a separate statement.")
+        .with_hint(
+            "Join the tables in one query with a locking clause, \
+             or lock the rows in a separate statement.",
+        )
 }
 
 fn ctes_defined(plan: &Plan) -> BTreeSet<usize> {

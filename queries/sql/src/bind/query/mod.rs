@@ -297,7 +297,10 @@ impl Binder<'_> {
         if set_operation {
             return Err(SqlError::unsupported("invalid UNION/INTERSECT/EXCEPT ORDER BY clause")
                 .with_detail("Only result column names can be used, not expressions or functions.")
-                .with_hint("Add the expression/function to every SELECT, or move the UNION into a FROM clause.")
+                .with_hint(
+                    "Add the expression/function to every SELECT, or move the UNION into a \
+                     FROM clause.",
+                )
                 .at(self.text.at_expr(key)));
         }
         Ok(bound)
@@ -351,8 +354,11 @@ impl Binder<'_> {
                     other => {
                         let message = format!("operator {other} is not a valid ordering operator");
                         return Err(SqlError::new(SqlState::WRONG_OBJECT_TYPE, message)
-                        .with_hint("Ordering operators must be \"<\" or \">\" members of btree operator families.")
-                        .at(self.text.at_expr(&key.expr)));
+                            .with_hint(
+                                "Ordering operators must be \"<\" or \">\" members of btree \
+                                 operator families.",
+                            )
+                            .at(self.text.at_expr(&key.expr)));
                     }
                 }
             }

@@ -294,11 +294,15 @@ impl Binder<'_> {
                     columns.iter().all(|it| places.contains(it))
                         && places.iter().all(|it| columns.contains(it))
                 };
-                schema.indexes.iter().position(|index| index.unique && same(&index.columns)).ok_or_else(|| {
-                    let message =
-                        "there is no unique or exclusion constraint matching the ON CONFLICT specification";
-                    SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
-                })
+                schema
+                    .indexes
+                    .iter()
+                    .position(|index| index.unique && same(&index.columns))
+                    .ok_or_else(|| {
+                        let message = "there is no unique or exclusion constraint matching the \
+                                       ON CONFLICT specification";
+                        SqlError::new(SqlState::INVALID_COLUMN_REFERENCE, message)
+                    })
             }
             ConflictTarget::OnConstraint(name) => {
                 let wanted =

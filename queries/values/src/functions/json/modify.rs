@@ -225,18 +225,24 @@ fn set_lax(a: &[Datum]) -> Result<Datum> {
     }
     let treatment = if a.len() > 4 { a.text(4)? } else { "use_json_null" };
     match treatment {
-        "raise_exception" => {
-            Err(error!(NULL_VALUE_NOT_ALLOWED, "JSON value must not be null").with_detail(
+        "raise_exception" => Err(error!(NULL_VALUE_NOT_ALLOWED, "JSON value must not be null")
+            .with_detail(
                 "Exception was raised because null_value_treatment is \"raise_exception\".",
-            ).with_hint("To avoid, either change the null_value_treatment argument or ensure that an SQL NULL is not passed."))
-        }
+            )
+            .with_hint(
+                "To avoid, either change the null_value_treatment argument or ensure that an SQL \
+                 NULL is not passed.",
+            )),
         "use_json_null" => {
             let all = [a[0].clone(), a[1].clone(), b(Jsonb::Null)];
             set(&all, create)
         }
         "delete_key" => delete_path(a.jsonb(0)?, a.array(1)?),
         "return_target" => Ok(a[0].clone()),
-        _ => Err(invalid("null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", or \"raise_exception\"")),
+        _ => Err(invalid(
+            "null_value_treatment must be \"delete_key\", \"return_target\", \"use_json_null\", \
+             or \"raise_exception\"",
+        )),
     }
 }
 

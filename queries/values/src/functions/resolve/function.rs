@@ -145,7 +145,8 @@ pub fn resolve_function(
         Choice::Ambiguous => {
             let message = format!("function {} is not unique", signature(schema, name, actual));
             Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message).with_hint(
-                "Could not choose a best candidate function. You might need to add explicit type casts.",
+                "Could not choose a best candidate function. \
+                 You might need to add explicit type casts.",
             ))
         }
     }
@@ -277,6 +278,7 @@ pub fn signature(schema: Option<&str>, name: &str, actual: &[PgType]) -> String 
 fn undefined(schema: Option<&str>, name: &str, actual: &[PgType]) -> SqlError {
     let message = format!("function {} does not exist", signature(schema, name, actual));
     SqlError::new(SqlState::UNDEFINED_FUNCTION, message).with_hint(
-        "No function matches the given name and argument types. You might need to add explicit type casts.",
+        "No function matches the given name and argument types. \
+         You might need to add explicit type casts.",
     )
 }

@@ -46,7 +46,8 @@ pub fn resolve_operator(
         Choice::Ambiguous => {
             let message = format!("operator is not unique: {}", signature(name, &actual));
             Err(SqlError::new(SqlState::AMBIGUOUS_FUNCTION, message).with_hint(
-                "Could not choose a best candidate operator. You might need to add explicit type casts.",
+                "Could not choose a best candidate operator. \
+                 You might need to add explicit type casts.",
             ))
         }
     }

@@ -103,8 +103,10 @@ impl<'r> StoredDays<'r> {
 
     pub(super) fn warnings(self) -> impl Iterator<Item = SqlError> {
         let retimed = self.retimed.warning(
-            "kept the day of origin, although the file's departure is on the other side of local midnight",
-            "A row updates the leg of its flight that departs within six hours. A column \"Day of origin\" overrules this.",
+            "kept the day of origin, although the file's departure is on the other side of \
+             local midnight",
+            "A row updates the leg of its flight that departs within six hours. \
+             A column \"Day of origin\" overrules this.",
         );
         let suspects = self.suspects.warning(
             "been added within 18 hours of the same flight on an adjacent day",

@@ -261,7 +261,11 @@ impl<'r> Timetable<'r> {
         } else {
             error
                 .with_detail(format!("Leg {leg} was {change}."))
-                .with_hint("An earlier import of this file also counts as a change. Export the timetable again, skip the outdated rows with ON_ERROR ignore, or revert that change with OVERWRITE.")
+                .with_hint(
+                    "An earlier import of this file also counts as a change. \
+                     Export the timetable again, skip the outdated rows with ON_ERROR ignore, \
+                     or revert that change with OVERWRITE.",
+                )
                 .with_remedy(Remedy::IgnoreRevisions)
         };
         for line in lines.iter().filter(|it| self.refused.insert(**it)) {
@@ -313,15 +317,18 @@ impl<'r> Timetable<'r> {
     fn warn(&mut self, converter: &mut CopyConverter) {
         let cancelled = std::mem::take(&mut self.cancelled_legs).warning(
             "been removed from the timetable, and the import cancels such legs",
-            "An exported row replaces its series. To change only some days, clear its \"Export stamp\".",
+            "An exported row replaces its series. To change only some days, \
+             clear its \"Export stamp\".",
         );
         let kept = std::mem::take(&mut self.kept_legs).warning(
             "been kept on days that the timetable omits",
-            "Only a row with an \"Export stamp\" of this database cancels the days that are removed from it.",
+            "Only a row with an \"Export stamp\" of this database cancels the days that are \
+             removed from it.",
         );
         let unchecked = std::mem::take(&mut self.unchecked_legs).warning(
             "new values that could not be checked against later edits",
-            "A row without an \"Export stamp\" of this database can revert the work of others. Check these legs, or edit a new export.",
+            "A row without an \"Export stamp\" of this database can revert the work of others. \
+             Check these legs, or edit a new export.",
         );
         if converter.output.effects.may_read(Target::Legs) {
             for warning in cancelled.into_iter().chain(unchecked).chain(kept) {
