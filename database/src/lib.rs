@@ -48,6 +48,8 @@
 //! Items that are hidden from this documentation serve the server. They keep their names and signatures, but their
 //! types can gain fields and variants.
 //!
+//! The module [`unstable`] is exempt from these promises.
+//!
 //! The other `rotabase-*` crates are internal, apart from the types that this crate exposes. So are the modules `cli`,
 //! `cluster`, `config`, `http` and `protocol` of the package `rotabase`.
 
@@ -106,6 +108,11 @@ pub use state::{cluster, definitions, env, replica, roles, scram};
 pub use statement::copy::formats::fuzzing::check_copy_input;
 #[doc(no_inline)]
 pub use uuid::Uuid;
+
+/// Items that only the server needs. Any release may change or remove them, so other programs must not use them.
+///
+/// Export each new item of this kind here, and from no other public module.
+pub mod unstable {}
 
 /// Runs the README's Rust example as a documentation test.
 #[cfg(doctest)]

@@ -7,6 +7,8 @@ FORMAT_VERSION = 57
 # The keys under which rustdoc stores an item id or a list of them.
 ID_KEYS = {"id", "items", "impls", "fields", "variants", "implementations", "tuple"}
 HIDDEN = {"other": "#[doc(hidden)]"}
+# The module whose items may change in any release.
+UNSTABLE = ["rotabase_database", "unstable"]
 
 
 def kind_of(item):
@@ -47,6 +49,9 @@ class Workspace:
                 # Implementations such as `impl<T> From<T> for T` are most of rustdoc's output, and never change.
                 if item["crate_id"] == 0 and not item["inner"].get("impl", {}).get("blanket_impl"):
                     self.sources[self.link(name, item["id"])] = (name, item)
+
+        # Without the module, no walk finds the items that only it exposes.
+        self.sources.pop(self.ids.get(("module", *UNSTABLE)), None)
 
     def link(self, crate, local):
         """Converts an id of one crate. An item has the same defining path in every crate that refers to it."""
