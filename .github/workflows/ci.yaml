@@ -24,7 +24,12 @@ jobs:
       - uses: actions/checkout@v7
       - run: rustup component add clippy rustfmt
       - uses: taiki-e/install-action@nextest
-      - run: .ci/run
+      - uses: Swatinem/rust-cache@v2
+        with:
+          # Pull requests read the cache of main, and must not evict it.
+          save-if: ${{ github.ref == 'refs/heads/main' }}
+      # The cache holds `target`. Without the variable, .ci/run would build outside the checkout.
+      - run: CARGO_TARGET_DIR=$PWD/target .ci/run
 
   dependencies:
     runs-on: ubuntu-latest
