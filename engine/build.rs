@@ -6,51 +6,41 @@
 
 #![expect(clippy::print_stderr, reason = "cargo shows the panic message when the build fails")]
 
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Command, exit};
 
-/// The oldest RocksDB version that has every API in use. Debian 12 has 7.8.3.
-const OLDEST: [u32; 3] = [7, 8, 0];
+use rotabase_probe::{Library, VARIABLES, version};
 
 /// The flag with which RocksDB uses `F_FULLFSYNC` on macOS, whose `fsync` leaves data in the drive's cache.
 /// `librocksdb-sys` does not pass it.
 const FULL_SYNC: &str = "-DHAVE_FULLFSYNC";
 
 fn main() {
-    for name in
-        ["ROCKSDB_COMPILE", "ROCKSDB_LIB_DIR", "ROCKSDB_INCLUDE_DIR", "ROCKSDB_STATIC", "CXXFLAGS"]
-    {
+    for name in VARIABLES.into_iter().chain(["ROCKSDB_STATIC", "CXXFLAGS"]) {
         println!("cargo:rerun-if-env-changed={name}");
     }
     println!("cargo:rerun-if-changed=build.rs");
+
     let sources = PathBuf::from(
         variable("DEP_ROCKSDB_CARGO_MANIFEST_DIR").expect("librocksdb-sys sets its links metadata"),
     );
     let bundled = version(&sources.join("rocksdb/include")).expect("the sources have a version");
-    let is_compiled_already = variable("ROCKSDB_LIB_DIR").is_none()
-        || variable("ROCKSDB_COMPILE")
-            .is_some_and(|it| it == "1" || it.eq_ignore_ascii_case("true"));
-    let installed = if is_compiled_already { None } else { installed() };
-    let (found, origin) = match installed {
-        Some((version, header)) if version < OLDEST => {
-            println!("cargo:rerun-if-changed={}", header.display());
-            let ([major, minor, _], [oldest_major, oldest_minor, _]) = (version, OLDEST);
-            compile(&format!(
-                "the system's {major}.{minor} is older than {oldest_major}.{oldest_minor}"
-            ));
-            (bundled, "bundled")
-        }
-        Some((version, header)) => {
+
+    let library = Library::select();
+    let is_compiled_already = matches!(library, Library::Bundled);
+    let (found, origin) = match library {
+        Library::System { version, header } => {
             println!("cargo:rerun-if-changed={}", header.display());
             complete_interface();
             (version, if variable("ROCKSDB_STATIC").is_some() { "static" } else { "of the system" })
         }
-        None if is_compiled_already => (bundled, "bundled"),
-        None => {
-            compile("it is not installed; on Debian and Ubuntu, the package is librocksdb-dev");
+        Library::Bundled => (bundled, "bundled"),
+        Library::Fallback { reason } => {
+            compile(&reason);
             (bundled, "bundled")
         }
     };
+
     let has_flag = variable("CXXFLAGS").is_some_and(|flags| flags.contains(FULL_SYNC));
     if origin == "bundled" && (has_flag || !is_compiled_already) {
         println!("cargo:rustc-env=ROTABASE_FULL_SYNC=1");
@@ -61,26 +51,6 @@ fn main() {
 
 fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok()
-}
-
-/// Returns the version of the installed library and the path of its version header.
-fn installed() -> Option<([u32; 3], PathBuf)> {
-    let beside = variable("ROCKSDB_LIB_DIR").map(|libraries| format!("{libraries}/../include"));
-    let usual = ["/usr/include", "/usr/local/include"].map(str::to_owned);
-    let directories = variable("ROCKSDB_INCLUDE_DIR").into_iter().chain(beside).chain(usual);
-    directories
-        .map(PathBuf::from)
-        .find_map(|directory| Some((version(&directory)?, directory.join("rocksdb/version.h"))))
-}
-
-/// Parses the version from `rocksdb/version.h` in an include directory.
-fn version(headers: &Path) -> Option<[u32; 3]> {
-    let text = std::fs::read_to_string(headers.join("rocksdb/version.h")).ok()?;
-    let number = |name: &str| {
-        let line = text.lines().find(|line| line.contains(name))?;
-        line.split_whitespace().nth(2)?.parse().ok()
-    };
-    Some([number("ROCKSDB_MAJOR")?, number("ROCKSDB_MINOR")?, number("ROCKSDB_PATCH")?])
 }
 
 /// Links definitions of the symbols that the `rocksdb` crate references and older libraries lack.
@@ -96,7 +66,6 @@ fn complete_interface() {
 /// Compiles the bundled library and adds its directory to the linker's search path. Cargo passes directories below
 /// `OUT_DIR` to the linker first, so this library takes precedence over an older one of the system.
 fn compile(reason: &str) {
-    println!("cargo:warning=RocksDB was compiled from the bundled sources, because {reason}");
     let own = PathBuf::from(variable("OUT_DIR").expect("cargo sets this variable"));
     // `OUT_DIR` is `TARGET/PROFILE/build/PACKAGE/out`. All profiles share this directory, so RocksDB is compiled once.
     let out = own.ancestors().nth(4).unwrap_or(&own).join("rotabase-rocksdb");

@@ -4,12 +4,19 @@ use std::collections::BTreeSet;
 use std::process::Command;
 
 use rotabase_tests::binary::is_development_build;
+use rotabase_tests::files::in_repository;
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool;
 
+fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").expect("cargo sets this variable"));
+    cargo.current_dir(in_repository(""));
+    cargo
+}
+
 /// Returns each package that `cargo build` compiles for a selection, with its features.
 fn packages_with_features(selection: &[&str]) -> BTreeSet<String> {
-    let mut cargo = Command::new(std::env::var_os("CARGO").expect("cargo sets this variable"));
+    let mut cargo = cargo();
     cargo.args(["tree", "--locked", "--prefix", "none", "--format", "{p} {f}"]).args(selection);
     let printed = tool::run(cargo.args(["--edges", "no-dev"]), "").expect_success();
     printed.lines().map(|line| line.trim_end_matches("(*)").trim().to_owned()).collect()
@@ -29,6 +36,34 @@ fn selecting_a_package_recompiles_no_dependency() {
             "`-p {member}` resolves other features. Complete tests/unify/Cargo.toml, and make that crate a \
              dev-dependency of {member}: {different:#?}"
         );
+    }
+}
+
+/// The engine's build script depends on this crate, so its warnings precede the compilation.
+#[test]
+fn cargo_announces_the_compilation_of_rocksdb_until_it_is_installed() {
+    let directory = tempfile::tempdir().unwrap();
+    let headers = directory.path().join("include");
+    std::fs::create_dir_all(headers.join("rocksdb")).unwrap();
+
+    for (major, is_requested, expected) in [
+        (6, false, Some("the system's 6.8 is older than 7.8.")),
+        (7, false, None),
+        (7, true, Some("ROCKSDB_COMPILE is set or ROCKSDB_LIB_DIR is not.")),
+    ] {
+        let header = format!(
+            "#define ROCKSDB_MAJOR {major}\n#define ROCKSDB_MINOR 8\n#define ROCKSDB_PATCH 0\n"
+        );
+        std::fs::write(headers.join("rocksdb/version.h"), header).unwrap();
+
+        let mut check = cargo();
+        check.args(["check", "--package=rotabase-probe", "--target-dir"]).arg(directory.path());
+        check.env("ROCKSDB_INCLUDE_DIR", &headers).env("ROCKSDB_COMPILE", is_requested.to_string());
+        let printed = tool::run(&mut check, "");
+
+        let reason = printed.err.lines().find_map(|it| it.split_once("two cores, because "));
+        assert!(printed.success, "{printed:?}");
+        assert_eq!(reason.map(|it| it.1), expected, "{printed:?}");
     }
 }
 

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 /// The workspace crates that each product crate may depend on.
 const MAY_USE: &[(&str, &[&str])] = &[
-    ("engine", &[]),
+    ("engine", &["rotabase-probe"]),
+    ("engine/probe", &[]),
     ("raft", &["rotabase-engine"]),
     ("queries/values", &[]),
     ("queries/projection", &["rotabase-engine", "rotabase-values"]),
@@ -685,7 +686,8 @@ fn ignored_tests_have_a_known_reason_and_a_distinct_name() {
     for (name, reason) in &tests {
         let Some(text) = reason else { continue };
         let need = text.trim_start_matches("slow, ");
-        let is_known = text == "slow" || need == "needs root" || need.starts_with("needs ../");
+        let is_known =
+            text == "slow" || need == "needs root" || need.starts_with("needs ../");
         assert!(is_known, "{name} is ignored for an unknown reason: {text:?}");
         let other = tests.iter().find(|other| other.1 != *reason && other.0.contains(name));
         assert_eq!(other, None, "skipping {name} would skip another test");
