@@ -20,6 +20,7 @@ use std::sync::Arc;
 
 use generator::random_select;
 use rotabase_queries::optimize::optimize;
+use rotabase_test_size::sized;
 
 use crate::common;
 
@@ -87,7 +88,7 @@ fn random_query_results_match_postgresql() {
             .map(|(seed, summary)| (seed.parse().unwrap(), summary))
             .collect();
         assert!(recorded.len() >= 500);
-        for (seed, expected) in recorded {
+        for (seed, expected) in recorded.into_iter().step_by(sized(4, 1)) {
             let query = random_select(seed);
             let found = summary(&rows_of_ours(&catalog, &query));
             if found != expected {

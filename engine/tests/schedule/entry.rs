@@ -12,6 +12,7 @@ use rotabase_engine::entry::{
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::Schedule;
+use rotabase_test_size::sized;
 use uuid::Uuid;
 
 use crate::arbitrary;
@@ -72,6 +73,8 @@ fn entry() -> impl Strategy<Value = Entry> {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(sized(64, 256)))]
+
     #[test]
     fn entry_round_trips_as_a_whole_and_by_event(entry in entry()) {
         let bytes = entry.encode().unwrap();

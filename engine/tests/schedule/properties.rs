@@ -9,6 +9,7 @@ use rotabase_engine::schedule::{
     AggregateId, AggregateState, AircraftType, AirportCode, Carrier, Command, EVENT_TYPES, Event,
     Leg, LegId, Schedule, payload_json,
 };
+use rotabase_test_size::sized;
 use uuid::Uuid;
 
 use crate::arbitrary;
@@ -60,6 +61,8 @@ fn stored_code_is_valid_only_as_upper_case_text_with_zero_padding() {
 }
 
 proptest! {
+    #![proptest_config(ProptestConfig::with_cases(sized(64, 256)))]
+
     #[test]
     fn no_accepted_history_leaves_two_legs_of_a_rotation_overlapping(commands in vec(arbitrary::command(), 0..120)) {
         for state in History::of(&commands).states.values() {

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use rotabase_engine::aggregates::SNAPSHOT_EVENTS;
 use rotabase_engine::index::Effect;
 use rotabase_engine::position::{LogIndex, Version};
+use rotabase_test_size::sized;
 
 use crate::support::{SHARD, Shard, entry, step};
 
@@ -32,7 +33,7 @@ fn any_step() -> impl Strategy<Value = Operation> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(32))]
+    #![proptest_config(ProptestConfig::with_cases(sized(8, 32)))]
 
     /// Covers an empty, a small and a large cache, with written and unwritten index rows.
     #[test]

@@ -9,6 +9,7 @@ use rotabase_engine::rebuild::{
     RebuildReport, complete_index, rebuild_derived, recorded_commit_index,
 };
 use rotabase_engine::verify::verify;
+use rotabase_test_size::sized;
 
 use crate::support::{Counters, SHARD, Shard, append, entry, open, open_raw, row, step};
 
@@ -44,7 +45,7 @@ fn fill(path: &Path, entries: &[Vec<(u8, i64)>], void_after: usize) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(24))]
+    #![proptest_config(ProptestConfig::with_cases(sized(6, 24)))]
 
     #[test]
     fn rebuilt_index_equals_the_incrementally_maintained_one(

@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use rotabase_engine::log::{Committed, Leader, LogRow, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::{LogWriter, WriteTask};
+use rotabase_test_size::sized;
 
 use crate::support::{SHARD, append, open, row, step, stepped};
 
@@ -129,7 +130,7 @@ fn check(model: &Model, store: &LogStore, from: u64, to: u64, bytes_max: usize) 
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(48))]
+    #![proptest_config(ProptestConfig::with_cases(sized(12, 48)))]
 
     #[test]
     fn log_matches_the_model_across_truncations_and_crashes(

@@ -170,6 +170,7 @@ mod tests {
     use rotabase_engine::env::Timestamp;
     use rotabase_engine::schedule::{AggregateId, Command, UtcTime};
     use rotabase_model::{Action, MemoryFeed, Model, block, leg_of, rotation};
+    use rotabase_test_size::sized;
 
     use super::super::follower::Follower;
     use super::super::history::Retention;
@@ -265,7 +266,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 32, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig::with_cases(sized(8, 32)))]
 
         #[test]
         fn overlapping_legs_match_a_full_scan(departure in 0u8..220, minutes in 1u8..30) {

@@ -7,6 +7,7 @@ use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::Positions;
 use rotabase_model::MemoryFeed;
+use rotabase_test_size::sized;
 use rotabase_values::Datum;
 use rotabase_values::context::Cancel;
 
@@ -119,7 +120,7 @@ fn packed(snapshot: &Snapshot, rows: usize, effort: usize) -> Option<Model> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(12, 48)))]
 
     #[test]
     fn packed_views_match_old_and_new_snapshots(
@@ -175,7 +176,7 @@ fn a_packed_view_takes_at_most_the_allowed_effort() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(12, 48)))]
 
     #[test]
     fn an_edit_or_rollback_repacks_only_its_own_rows(

@@ -14,6 +14,7 @@ use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{
     Action, Happened, MemoryFeed, Model, actions, leg_id, leg_of, registration, rotation,
 };
+use rotabase_test_size::sized;
 
 use super::follower::Follower;
 use super::key::{Key, table};
@@ -80,7 +81,7 @@ fn actions_planned(count: u8) -> Vec<Action> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(4, 12)))]
 
     #[test]
     fn rebuilt_rows_equal_incrementally_maintained_rows(
@@ -109,7 +110,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 24, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(6, 24)))]
 
     #[test]
     fn bulk_fold_matches_event_by_event_fold(

@@ -151,6 +151,7 @@ mod tests {
     use proptest::prelude::*;
     use rotabase_engine::db::DbOptions;
     use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+    use rotabase_test_size::sized;
 
     use super::super::follower::Follower;
     use super::super::history::Retention;
@@ -186,7 +187,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { cases: 96, ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig::with_cases(sized(24, 96)))]
 
         #[test]
         fn reverting_restores_the_rows_and_frees_their_memory(

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
@@ -247,7 +248,7 @@ async fn chaining_keeps_every_feasible_stop_and_its_rotations_can_be_assigned() 
     let more_airplanes = "INSERT INTO airplanes (registration, aircraft_type, minimum_ground_time)
         SELECT aircraft_type || '-' || n, aircraft_type, min(minimum_ground_time)
         FROM airplanes, generate_series(1, 40) n GROUP BY aircraft_type, n";
-    for seed in 0..10 {
+    for seed in 0..sized(3, 10) {
         let random = SplitMix::new(seed);
         insert_random_fleet(&client, &random).await;
         insert_random_flights(&client, &random).await;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::command::verify;
 use rotabase_tests::load::WriteLog;
@@ -13,7 +14,7 @@ use rotabase_tests::{certificates, schedule};
 
 #[test]
 fn every_node_accepts_writes_and_returns_the_same_data() {
-    let mut cluster = Cluster::start(3);
+    let mut cluster = Cluster::start_with_shards(3, sized(4, 16));
     cluster.node(2).run(&schedule::insert_script(6, 6, 2));
     for node in 1..=3 {
         let name = format!("through {node}");

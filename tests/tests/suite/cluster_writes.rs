@@ -1,5 +1,6 @@
 //! Writes on a cluster member see all acknowledged rows, and keep their features and copies while members come and go.
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually};
 use tokio_postgres::SimpleQueryMessage;
@@ -29,7 +30,7 @@ async fn check_single_writes(cluster: &Cluster) {
          'HAM', '2027-03-01 06:00Z', '2027-03-01 07:15Z') RETURNING id::text",
     );
     let insert = insert.await.unwrap();
-    for (number, statement) in (1..=140_i32).zip(statements.iter().cycle()) {
+    for (number, statement) in (1..=sized(28, 140_i32)).zip(statements.iter().cycle()) {
         let id: String = first.query_one(&insert, &[&number]).await.unwrap().get(0);
         let statement = statement.replace('@', &number.to_string()).replace('#', &id);
         let result = second.simple_query(&statement).await.unwrap();
@@ -57,7 +58,8 @@ const FIRST_STATEMENTS: [&str; 13] = [
     "SHOW search_path",
 ];
 
-/// Runs every combination of isolation level, scope and first statement, directly after another node's write.
+/// Runs every combination of isolation level, scope and first statement, directly after another node's write. The
+/// quick size runs every fourth, which includes each level, scope and statement.
 async fn check_writes_after_a_first_statement(cluster: &Cluster) {
     let (first, third) =
         (TestClient::to(cluster.node(1)).await, TestClient::to(cluster.node(3)).await);
@@ -75,7 +77,12 @@ async fn check_writes_after_a_first_statement(cluster: &Cluster) {
                 if !scenario.is_empty() && statement.ends_with("FOR UPDATE") {
                     continue;
                 }
+
                 number += 1;
+                if number % sized(4, 1) != 0 {
+                    continue;
+                }
+
                 first.run(&format!("INSERT INTO rotations (name) VALUES ('{number}')")).await;
                 let write = format!(
                     "UPDATE rotations SET name = 'seen' WHERE name = '{number}' RETURNING name"
@@ -116,7 +123,7 @@ async fn check_reverts(cluster: &Cluster) {
     let set = |value| {
         format!("UPDATE airplanes SET aircraft_type = {value} WHERE registration = 'D-AIZA'")
     };
-    for round in 0..60 {
+    for round in 0..sized(12, 60) {
         first.batch_execute(&set("'777'")).await.unwrap();
         second.batch_execute(&format!("BEGIN; {}; COMMIT", set("NULL"))).await.unwrap();
         let typed = second.query_one(

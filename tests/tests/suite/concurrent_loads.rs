@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use futures::TryStreamExt as _;
 use futures::future::join_all;
+use rotabase_test_size::sized;
 use rotabase_tests::client::{TestClient, state};
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg, two_clients};
@@ -29,7 +30,7 @@ async fn concurrent_loads_succeed(sessions: &[TestClient]) {
     first.run(LEGS).await;
     let export = first.0.copy_out("COPY ssim TO STDOUT").await.unwrap();
     let file = String::from_utf8(export.try_collect::<Vec<_>>().await.unwrap().concat()).unwrap();
-    for round in 0..3 {
+    for round in 0..sized(1, 3) {
         first.run("TRUNCATE legs; DELETE FROM rotations").await;
         let loads = sessions.iter().map(|talk| talk.copy("COPY ssim FROM STDIN", &file));
         let states: Vec<String> = join_all(loads).await.into_iter().map(state).collect();
@@ -155,7 +156,7 @@ async fn leg_rotations_checks_overlaps_at_the_end_of_the_file() {
 
 #[test]
 fn an_updating_copy_keeps_concurrent_changes_to_other_columns() {
-    const ROUNDS: u32 = 150;
+    let rounds = sized(40, 150);
     let server = Server::start_sharded();
     server.run("INSERT INTO airplanes (registration) VALUES ('D-A')");
     let copy = |round| {
@@ -167,12 +168,12 @@ fn an_updating_copy_keeps_concurrent_changes_to_other_columns() {
     let increment =
         "UPDATE airplanes SET minimum_ground_time = minimum_ground_time + interval '1 minute';\n";
     let scripts: [String; 2] =
-        [(0..ROUNDS).map(copy).collect(), (0..ROUNDS).map(|_| increment).collect()];
+        [(0..rounds).map(copy).collect(), (0..rounds).map(|_| increment).collect()];
     std::thread::scope(|scope| {
         for script in &scripts {
             scope.spawn(|| server.run(script));
         }
     });
     let stored = server.run("SELECT aircraft_type, minimum_ground_time FROM airplanes");
-    assert_eq!(stored.trim(), "249|02:30:00");
+    assert_eq!(stored.trim(), sized("139|00:40:00", "249|02:30:00"));
 }

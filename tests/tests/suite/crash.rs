@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
+use rotabase_test_size::sized;
 use rotabase_tests::command::{rebuild, verify};
 use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::Server;
@@ -12,7 +13,6 @@ use tokio::runtime::Runtime;
 use tokio_postgres::Client;
 
 const CLIENTS: usize = 6;
-const ROUNDS: usize = 8;
 /// The range from which each round draws the number of acknowledged legs before the kill.
 const ACKNOWLEDGED: std::ops::Range<u64> = 5..120;
 
@@ -132,7 +132,7 @@ fn acknowledged_writes_survive_a_kill_and_refused_ones_never_appear() {
 
     let mut seed = 0x0DDB_1A5E_5BAD_5EED;
     let mut known = BTreeSet::new();
-    for round in 0..ROUNDS {
+    for round in 0..sized(3, 8) {
         let after = ACKNOWLEDGED.start + draw(&mut seed) % (ACKNOWLEDGED.end - ACKNOWLEDGED.start);
         let after = usize::try_from(after).unwrap();
         let told = load_and_kill(&runtime, &mut server, round, after);

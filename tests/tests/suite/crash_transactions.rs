@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::SinkExt as _;
+use rotabase_test_size::sized;
 use rotabase_tests::command::verify;
 use rotabase_tests::schedule::uuid;
 use rotabase_tests::server::{self, Server};
@@ -158,7 +159,7 @@ fn leg_moved_during_a_kill_exists_exactly_once() {
          '2026-01-01', 'FRA', 'MUC', timestamptz '2026-01-01Z' + n * interval '1 hour', \
          timestamptz '2026-01-01 00:59Z' + n * interval '1 hour' FROM generate_series(0, 39) n;",
     );
-    for round in 0..6_u64 {
+    for round in 0..sized(2, 6) {
         let moving: Vec<_> = (0..4)
             .map(|own| runtime.spawn(move_legs(runtime.block_on(server.connect()), own)))
             .collect();

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg, shift, two_clients};
@@ -50,7 +51,7 @@ async fn one_update_swaps_legs_between_rotations() {
 
 /// Checks that concurrent shifts of one rotation all succeed and add up.
 async fn move_at_once(talks: Vec<TestClient>) {
-    const MOVES: i32 = 12;
+    let moves = sized(4, 12);
     fill(&talks[0], 20).await;
     // A strong read waits until the session's node has applied the last leg.
     for talk in &talks {
@@ -61,10 +62,10 @@ async fn move_at_once(talks: Vec<TestClient>) {
     let sessions = i32::try_from(talks.len()).unwrap() - 1;
     let moving = talks.iter().skip(1).enumerate().map(|(at, talk)| async move {
         let by = [7, -3, 11][at % 3];
-        for _ in 0..MOVES {
+        for _ in 0..moves {
             talk.run(&shift(by, &format!("rotation_id = '{R1}'"))).await;
         }
-        by * MOVES
+        by * moves
     });
     let all = futures::future::join_all(moving);
     let moved: i32 = tokio::time::timeout(Duration::from_secs(60), all).await.unwrap().iter().sum();
@@ -82,7 +83,7 @@ async fn concurrent_rotation_shifts_add_up() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn concurrent_rotation_shifts_add_up_on_three_nodes() {
-    let cluster = Cluster::start(3);
+    let cluster = Cluster::start_with_shards(3, sized(4, 16));
     let mut talks = vec![TestClient::to(cluster.node(1)).await];
     talks[0]
         .run(&format!("INSERT INTO rotations (id, name) VALUES ('{R1}', 'R1'), ('{R2}', 'R2')"))

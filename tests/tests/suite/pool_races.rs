@@ -6,6 +6,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 
+use rotabase_test_size::sized;
 use rotabase_tests::client;
 use rotabase_tests::client::cells;
 use rotabase_tests::cluster::Cluster;
@@ -191,7 +192,7 @@ async fn value(client: &Client, sql: &str) -> Option<String> {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pool_sees_acknowledged_writes_on_a_single_node() {
     let server = Server::start();
-    Place::new("one", vec![server.conninfo()], ROUNDS.0).run().await;
+    Place::new("one", vec![server.conninfo()], sized(12, ROUNDS.0)).run().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -1,14 +1,12 @@
 //! Tests concurrent changes to the same rows. The final state must match the row counts that clients received.
 
 use futures::future::{join_all, try_join_all};
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg};
 use rotabase_tests::server::Server;
 use tokio_postgres::Client;
 use tokio_postgres::types::ToSql;
-
-/// The number of times that each client runs a statement.
-const TIMES: usize = 12;
 
 /// The initial airports and airplanes.
 const SCHEDULE: &str = "
@@ -117,9 +115,10 @@ async fn fill(client: &Client) {
     client.batch_execute(&format!("{SCHEDULE} {rotations}; {}", legs.join("; "))).await.unwrap();
 }
 
+/// Runs a statement several times, and returns the sum of its row counts.
 async fn run(client: &Client, statement: &str) -> Result<u64, tokio_postgres::Error> {
     let mut changed = 0;
-    for _ in 0..TIMES {
+    for _ in 0..sized(4, 12) {
         changed += client.execute(statement, &[]).await?;
     }
     Ok(changed)

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
+use rotabase_test_size::sized;
 use rotabase_tests::command::verify;
 use rotabase_tests::schedule::CONTENTS;
 use rotabase_tests::server::{self, DEADLINE, Server};
@@ -177,7 +178,7 @@ async fn a_replica_outlives_kills_of_both_sides() {
     let port = primary.port;
     primary.run(&schedule::insert_script(3, 4, 0));
     let mut replica = world.replica("replica", &[&primary]);
-    for round in 0..3 {
+    for round in 0..sized(1, 3) {
         let writer = primary.connect().await;
         let writing = tokio::spawn(async move {
             for number in 0.. {

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
 use postgres_protocol::message::frontend;
+use rotabase_test_size::sized;
 use rotabase_tests::client;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
@@ -154,7 +155,7 @@ async fn timed_out_write_stores_nothing() {
         let client = server.connect().await;
         client.batch_execute("SET statement_timeout = '1ms'").await.unwrap();
         let (mut stored, mut refused) = (Vec::new(), Vec::new());
-        for round in 0..150 {
+        for round in 0..sized(40, 150) {
             let name = format!("{writer}-{round}");
             let sql = format!("INSERT INTO rotations (name) VALUES ('{name}')");
             let block = format!("BEGIN; {sql}; COMMIT");

@@ -121,6 +121,7 @@ const TOOLS_MAY_USE: &[(&str, &[&str])] = &[
         ],
     ),
     ("tests/model", &["rotabase-engine"]),
+    ("tests/size", &[]),
     ("tests/unify", &[]),
     ("benches", &["rotabase-tests"]),
 ];

@@ -1,5 +1,6 @@
 //! Tests which concurrent changes a transaction sees, and which of them cause a serialization failure.
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::schedule::{R1, leg, two_clients};
 
@@ -99,7 +100,7 @@ async fn large_read_set_escalates_to_the_aggregate_type() {
     other.run(&leg(Some(R1), 5, 12, "FRA", "MUC")).await;
     one.run("COMMIT").await;
     // Repeat, because an acknowledged write may not have reached the feed yet.
-    for _ in 0..30 {
+    for _ in 0..sized(6, 30) {
         one.run_all(&["UPDATE airplanes SET aircraft_type = '321'", "BEGIN", read, write]).await;
         other.run("INSERT INTO airports (code) VALUES ('AAA')").await;
         let error = one.refused("COMMIT", "40001").await;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures::future::join_all;
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::command::offline;
@@ -109,7 +110,9 @@ async fn ids_are_taken_before_the_projections_show_them() {
     for server in [Server::start(), Server::start_sharded()] {
         let talk = TestClient::to(&server).await;
         create_rotations(&talk).await;
-        for round in 0..10 {
+
+        let rounds = sized(2, 10);
+        for round in 0..rounds {
             // Without readers, the projections start to lag.
             let numbers = round * 40..round * 40 + 39;
             for number in numbers.clone() {
@@ -124,7 +127,7 @@ async fn ids_are_taken_before_the_projections_show_them() {
             };
             talk.refused(&insert(next, 1).replace(&leg_id(next), &id), "23505").await;
         }
-        assert_legs(&talk, 10 * 39 + 5).await;
+        assert_legs(&talk, rounds * 39 + rounds / 2).await;
     }
 }
 
@@ -176,9 +179,11 @@ async fn concurrent_inserts_store_an_id_once() {
     for server in [Server::start(), Server::start_sharded()] {
         let talks = join_all((0..ROTATIONS).map(|_| TestClient::to(&server))).await;
         create_rotations(&talks[0]).await;
-        let legs = race_inserts(&talks, 0, 10).await;
+
+        let rounds = sized(4, 10);
+        let legs = race_inserts(&talks, 0, rounds).await;
         let upserted = format!("SELECT count(*) FROM legs WHERE leg_sequence = {ROTATIONS}");
-        assert_eq!(talks[0].one(&upserted).await, "10", "an upsert was lost");
+        assert_eq!(talks[0].one(&upserted).await, rounds.to_string(), "an upsert was lost");
         assert_legs(&talks[0], legs).await;
     }
 }
@@ -191,7 +196,7 @@ async fn concurrent_inserts_store_an_id_once_while_leaders_move() {
     let stop = Arc::new(AtomicBool::new(false));
     let (moving, stopped) = (Arc::clone(&cluster), Arc::clone(&stop));
     let mover = std::thread::spawn(move || {
-        for step in (0..).take_while(|_| !stopped.load(Ordering::Relaxed)).take(24) {
+        for step in (0..).take_while(|_| !stopped.load(Ordering::Relaxed)).take(sized(8, 24)) {
             let (shard, node) = ((step % 4).to_string(), (1 + step % 3).to_string());
             moving.command(1, &["transfer-leader", &shard, &node]);
         }

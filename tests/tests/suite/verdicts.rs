@@ -3,6 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::cells;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::random_edit::random_edit;
@@ -31,7 +32,7 @@ async fn violations(client: &Client) -> BTreeSet<Vec<String>> {
 async fn verdicts_and_violation_causes_match_observed_changes() {
     let server = Server::start();
     let client = server.connect().await;
-    for random in [1, 20, 300].map(SplitMix::new) {
+    for random in [1, 20, 300].map(SplitMix::new).into_iter().take(sized(1, 3)) {
         let begin = "TRUNCATE legs, rotations, airplanes, airports; INSERT INTO airports (code) VALUES ('MUC')";
         client.batch_execute(begin).await.unwrap();
         let mut before = violations(&client).await;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::server::Server;
 
@@ -60,6 +61,7 @@ async fn learner_without_readers_returns_a_sessions_own_writes() {
         }
     });
     let session = cluster.node(learner).connect().await;
+    let wanted = sized(2, 4);
     let mut checked = 0;
     for number in 0..100 {
         // Long enough without a reader for the learner to request batches again.
@@ -71,11 +73,11 @@ async fn learner_without_readers_returns_a_sessions_own_writes() {
         let query = format!("SELECT 1 FROM airplanes WHERE registration = 'D-{number}'");
         assert_eq!(session.query(&query, &[]).await.expect("a result").len(), 1);
         checked += 1;
-        if checked == 4 {
+        if checked == wanted {
             break;
         }
     }
     stop.store(true, Ordering::Relaxed);
     load.await.expect("the load ends");
-    assert_eq!(checked, 4);
+    assert_eq!(checked, wanted);
 }

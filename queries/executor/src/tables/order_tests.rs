@@ -6,6 +6,7 @@ use proptest::prelude::*;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::schedule::{AggregateState, Leg, Schedule, UtcTime};
 use rotabase_model::plain_leg;
+use rotabase_test_size::sized;
 use uuid::Uuid;
 
 use super::*;
@@ -111,7 +112,7 @@ fn places() -> impl Strategy<Value = (Vec<Placed>, Vec<Placed>)> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4000))]
+    #![proptest_config(ProptestConfig::with_cases(sized(1000, 4000)))]
 
     #[test]
     fn update_succeeds_iff_final_state_has_no_overlap((before, after) in places()) {

@@ -16,6 +16,7 @@ use rotabase_model::{
 use rotabase_projection::history::read::states;
 use rotabase_projection::memory::UNPOOLED_BYTES;
 use rotabase_projection::{ProjectionOptions, Projections, Stepped};
+use rotabase_test_size::sized;
 use rotabase_values::error::SqlState;
 use tempfile::TempDir;
 
@@ -120,7 +121,7 @@ fn without_revision(mut state: State) -> String {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(16, 64)))]
 
     #[test]
     fn the_last_statement_is_undone(before in actions(10..60), last in actions(1..12)) {

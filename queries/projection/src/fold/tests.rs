@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_model::{Action, Happened, Model, actions, rotation};
+use rotabase_test_size::sized;
 
 use super::super::overlay::Overlay;
 use super::super::recompute::{maintained, maintenance_agrees, recomputed};
@@ -53,7 +54,7 @@ fn interleaved<'a>(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 192, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(48, 192)))]
 
     #[test]
     fn maintained_violations_equal_recomputed_ones_after_every_event(actions in actions(0..80)) {

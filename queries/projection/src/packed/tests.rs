@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use rotabase_test_size::sized;
 use rotabase_values::Datum;
 use rotabase_values::compare::Comparison;
 use rotabase_values::context::Cancel;
@@ -136,7 +137,7 @@ fn query() -> impl Strategy<Value = Query> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(12, 48)))]
 
     #[test]
     fn searches_match_the_model(

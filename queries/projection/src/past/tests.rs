@@ -9,6 +9,7 @@ use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
+use rotabase_test_size::sized;
 
 use super::super::count::Count;
 use super::super::follower::Follower;
@@ -76,7 +77,7 @@ fn delayed(happened: &[Happened], by: &[usize]) -> Vec<Happened> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 12, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(4, 12)))]
 
     #[test]
     fn past_snapshot_reflects_exactly_the_events_up_to_its_timestamp(

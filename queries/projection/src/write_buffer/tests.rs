@@ -5,6 +5,7 @@ use std::path::Path;
 
 use proptest::prelude::*;
 use rotabase_engine::db::FamilyOptions;
+use rotabase_test_size::sized;
 
 use super::super::batch::Batch;
 use super::super::key::{Key, table};
@@ -105,7 +106,7 @@ fn batches() -> impl Strategy<Value = Vec<(Changes, bool)>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 48, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig::with_cases(sized(12, 48)))]
 
     #[test]
     fn every_view_keeps_the_rows_of_its_batch(

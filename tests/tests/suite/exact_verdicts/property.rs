@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::{LAST_CHANGE, TestClient, cells};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
@@ -243,7 +244,7 @@ async fn check_history(server: &Server, seed: u64) {
 
 /// The seeds of a test: `VERDICT_SEEDS` of them, or three.
 fn seeds(first: u64) -> std::ops::Range<u64> {
-    first..first + std::env::var("VERDICT_SEEDS").map_or(3, |it| it.parse().unwrap())
+    first..first + std::env::var("VERDICT_SEEDS").map_or(sized(1, 3), |it| it.parse().unwrap())
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Primary keys, foreign keys and row locks, when the shards' leaders are write nodes.
 
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::{Cluster, eventually};
 
 use super::{
@@ -76,7 +77,7 @@ pub(super) fn references_hold(cluster: &Cluster) {
         let transaction = format!("BEGIN; {}; {insert}; COMMIT", insert_rotation(48));
         assert_fails(writer, &transaction, &["23503", constraint]);
     }
-    for rotation in 40..48 {
+    for rotation in 40..sized(42, 48) {
         run(writer, &insert_rotation(rotation));
         let delete = format!("DELETE FROM rotations WHERE id = '{}'", rotation_id(rotation));
         let assign = insert_assignment("D-REF", rotation);
