@@ -1,10 +1,11 @@
-"""Finds the Rust code that `cargo fmt` skips in the Git checkout at the current directory.
+"""Finds the Rust code that `cargo fmt` skips in the workspace at the current directory.
 
 If a part of a statement does not fit into a line, rustfmt leaves the whole statement as it is, and `--check` passes.
 This script marks a copy of the code with unusual whitespace, and reports the marks that rustfmt removes only without
 a limit on the width. It therefore accepts `#[rustfmt::skip]`, and macros whose arguments are not Rust.
 """
 
+import os
 import re
 import shutil
 import subprocess
@@ -64,11 +65,13 @@ def skipped_lines(copy: Path) -> list[str]:
 
 def copy_workspace(copy: Path) -> list[Path]:
     """Copies the files that `cargo fmt` reads, and returns the copied Rust files."""
-    command = ["git", "ls-files", "--cached", "--others", "--exclude-standard", "*.rs", "*.toml"]
-    for name in subprocess.check_output(command, text=True).splitlines():
-        if Path(name).exists():
-            (copy / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(name, copy / name)
+    for directory, children, names in os.walk("."):
+        children[:] = [it for it in children if it not in ("target", "node_modules") and not it.startswith(".")]
+        (copy / directory).mkdir(exist_ok=True)
+        for name in names:
+            if name.endswith((".rs", ".toml")):
+                shutil.copyfile(Path(directory, name), copy / directory / name)
+
     return sorted(copy.rglob("*.rs"))
 
 

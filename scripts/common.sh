@@ -14,6 +14,51 @@ step() {
     printf '\n[%d of %d, %02d:%02d] %s\n' "$steps_begun" "${steps:?}" $((SECONDS / 60)) $((SECONDS % 60)) "$1"
 }
 
+# Runs a command, and prints its progress instead of its output. If the command fails, prints the whole output.
+quietly() {
+    local log status=0
+    { log=$(set -o pipefail; "$@" 2>&1 3>&- | show_progress) || status=$?; } 3>&1
+
+    [ "$status" = 0 ] || printf '%s\n' "$log" >&2
+    return "$status"
+}
+
+# The interval between two lines of progress without a terminal.
+progress_seconds=30
+
+# Copies its input, and reports the latest line on descriptor 3. A terminal gets one line that changes every second.
+show_progress() {
+    local text status latest='' crates=0 shown=$SECONDS interval=$progress_seconds format='%.79s\n'
+    if [ -t 3 ]; then interval=1 format='\r%.79s\033[K'; fi
+
+    while true; do
+        status=0
+        IFS= read -r -t 1 text || status=$?
+        printf %s "$text"
+        # A status above 128 is a timeout, which may have split a line.
+        case $status in
+            0) echo ;;
+            1) break ;;
+        esac
+
+        if [[ $text =~ ^\ +(Compiling\ [^ ]+) ]]; then
+            crates=$((crates + 1))
+            latest="${BASH_REMATCH[1]} (crate $crates)"
+        elif [[ $text =~ [[:graph:]][[:print:]]* ]]; then
+            latest=${BASH_REMATCH[0]}
+        fi
+
+        # Before the first output, sudo may be asking for a password.
+        if [ -n "$latest" ] && [ $((SECONDS - shown)) -ge "$interval" ]; then
+            shown=$SECONDS
+            # shellcheck disable=SC2059 # Both formats are constants.
+            printf "$format" "$(printf '  %02d:%02d %s' $((shown / 60)) $((shown % 60)) "$latest")" >&3
+        fi
+    done
+
+    if [ -t 3 ]; then printf '\r\033[K' >&3; fi
+}
+
 has_program() { command -v "$1" > /dev/null; }
 
 require_cargo() {
@@ -45,7 +90,7 @@ candidate() { LC_ALL=C apt-cache policy "$1" 2> /dev/null | sed -n '/(none)/d; s
 update_lists() {
     [ -z "${lists_are_updated:-}" ] || return 0
     lists_are_updated=yes
-    as_root apt-get update -q || echo "Some package lists could not be updated." >&2
+    quietly as_root apt-get update -q || echo "Some package lists could not be updated." >&2
 }
 
 # Prints the first alternative in `a|b` for which the command $1 succeeds.
@@ -69,6 +114,8 @@ is_present() {
         libclang-dev) has_program clang ;;
         postgresql-client) has_program psql ;;
         postgresql-15) [[ $(initdb --version 2> /dev/null) == *") 15."* ]] ;;
+        procps) has_program ps ;;
+        fonts-liberation) [ -n "$(fc-list 2> /dev/null)" ] ;;
         iproute2) has_program ip ;;
         python3-*) python3 -c "import ${1#python3-}" 2> /dev/null ;;
         libpostgresql-jdbc-java) [ -e /usr/share/java/postgresql.jar ] ;;
@@ -77,6 +124,11 @@ is_present() {
         node-typescript) has_program tsc ;;
         *) has_program "$1" ;;
     esac
+}
+
+# No question may wait for an answer, because the output is hidden. A changed configuration file is therefore kept.
+apt_install() {
+    quietly as_root apt-get --no-install-recommends -o Dpkg::Options::=--force-confold install -y -q "$@"
 }
 
 # Installs the given Debian packages unless they are present, and adds those that remain absent to `missing`.
@@ -97,14 +149,14 @@ install_packages() {
     done
     [ "${#install[@]}" -gt 0 ] || return 0
     echo "Installing ${install[*]}"
-    as_root apt-get install -y -q "${install[@]}" && return
+    apt_install "${install[@]}" && return
     # A single failing package can prevent the installation of all others.
     for name in "${install[@]}"; do
-        is_installed "$name" || as_root apt-get install -y -q "$name" || missing+=("$name")
+        is_installed "$name" || apt_install "$name" || missing+=("$name")
     done
 }
 
-# The oldest RocksDB that the build links. It must match OLDEST in engine/build.rs.
+# The oldest RocksDB that the build links. It must match OLDEST in engine/probe/src/lib.rs.
 rocksdb_oldest=7.8
 
 # Installs the compilers, and the system's RocksDB if it is recent enough.
@@ -130,7 +182,7 @@ report_missing() {
     echo "Steps that need them will fail. Install their equivalents, and repeat the command." >&2
 }
 
-# Checks whether an installed RocksDB is recent enough. It searches the same directories as engine/build.rs.
+# Checks whether an installed RocksDB is recent enough. It searches the same directories as engine/probe/src/lib.rs.
 has_system_rocksdb() {
     local directory version
     for directory in ${ROCKSDB_INCLUDE_DIR:+"$ROCKSDB_INCLUDE_DIR"} "${ROCKSDB_LIB_DIR:-/usr/lib}/../include" /usr/{,local/}include; do
@@ -164,7 +216,7 @@ build_server() {
     else
         step "Compiling the $kind (up to $minutes minutes on two 2 GHz cores, once)"
     fi
-    cargo build "$@" --bin rotabase
+    quietly cargo build "$@" --bin rotabase
 }
 
 # Installs python/requirements-$1.txt into a virtual environment in the target directory, and puts it first on PATH.

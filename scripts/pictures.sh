@@ -4,4 +4,4 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-UPDATE_PICTURES=docs cargo test --test main "suite::console::picture::${1:-}" -- --include-ignored --test-threads 1
+UPDATE_PICTURES=docs cargo test -p rotabase-tests --test main "suite::console::picture::${1:-}" -- --include-ignored --test-threads 1

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds the server and runs the tests, except the slow ones. Arguments go to
 # `cargo nextest run`, and ROTABASE selects another server binary for the black-box tests.
-# `--slow` as the first argument includes the slow tests.
+# `--slow` as the first argument includes the slow tests, and gives the others their full sizes.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
@@ -36,7 +36,7 @@ install_test_packages() {
     add_postgresql_repository
     install_build_packages postgresql-15 pgbouncer iproute2 openssl python3-venv python3-sqlalchemy python3-asyncpg \
         libpostgresql-jdbc-java default-jdk-headless 'chromium|chromium-browser' 'chromium-driver|chromium-chromedriver' \
-        node-typescript
+        node-typescript fonts-liberation procps
     if has_apt && ! is_installed python3-psycopg && update_lists && ! is_available python3-psycopg; then
         provide_psycopg
     else
@@ -78,7 +78,7 @@ step "Compiling and running the tests"
 run_nextest "$@" || status=$?
 if [ $# = 0 ]; then
     step "Running the documentation's examples"
-    cargo test --doc || status=$?
+    cargo test --doc --workspace || status=$?
     step "Testing the Python package"
     test_python_package || status=$?
 fi

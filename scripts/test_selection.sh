@@ -9,29 +9,29 @@ ignored_tests() {
         reason && match($0, /fn [a-z0-9_]+/) { print substr($0, RSTART + 3, RLENGTH - 3), reason; reason = "" }'
 }
 
-# Prints a filterset that matches the slow tests.
-slow_tests() {
-    echo "test(/$(ignored_tests | awk '$2 ~ /^slow/ { print $1 }' | paste -sd '|')/)"
-}
-
-# Succeeds if this host has a prerequisite, which is `root` or a path.
+# Succeeds if this host has a prerequisite, which is `root` or a path that starts with `$SAMPLE_FILES/`.
 has_prerequisite() {
     if [ "$1" = root ]; then
         # In a container, root may lack the privileges to create namespaces and network devices.
         unshare --mount --net --pid --fork --mount-proc ip link add probe type bridge 2> /dev/null
     else
-        [ -e "$1" ]
+        [ -n "${SAMPLE_FILES:-}" ] && [ -e "$SAMPLE_FILES/${1#*/}" ]
     fi
 }
 
 # Runs `cargo nextest run` with the arguments. Skips the tests whose prerequisite is missing, and also the slow tests
-# unless the first argument is `--slow`.
+# unless the first argument is `--slow`, which also selects the full sizes.
 run_nextest() {
     local includes_slow=false name reason skipped=()
     if [ "${1:-}" = --slow ]; then
         includes_slow=true
+        local -x FULL_SIZE=1
         shift
+    else
+        # Clearing huge pages takes a tenth of the CPU time of a short-lived server.
+        local -x MIMALLOC_ALLOW_THP=${MIMALLOC_ALLOW_THP:-0}
     fi
+
     while read -r name reason; do
         if [[ $reason = slow* ]] && ! $includes_slow; then
             skipped+=(--skip "$name")
@@ -40,6 +40,9 @@ run_nextest() {
             skipped+=(--skip "$name")
         fi
     done < <(ignored_tests)
+
+    # The default members omit the black-box tests. `--workspace` would override the caller's choice of packages.
+    [[ " $* " =~ \ (-p|--package|--workspace\ |--all\ |--manifest-path) ]] || set -- --workspace "$@"
     [[ " $* " = *" -- "* ]] || set -- "$@" --
     cargo nextest run --run-ignored all "$@" "${skipped[@]}"
 }

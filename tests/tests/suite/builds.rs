@@ -39,6 +39,21 @@ fn selecting_a_package_recompiles_no_dependency() {
     }
 }
 
+#[test]
+fn plain_cargo_runs_the_server_and_omits_only_the_black_box_tests() {
+    let printed = tool::run(cargo().args(["metadata", "--no-deps", "--format-version=1"]), "");
+    let metadata: serde_json::Value = serde_json::from_str(&printed.expect_success()).unwrap();
+    let packages = metadata["packages"].as_array().unwrap();
+
+    let defaults = metadata["workspace_default_members"].as_array().unwrap();
+    let omitted = packages.iter().filter(|it| !defaults.contains(&it["id"]));
+    assert_eq!(omitted.map(|it| &it["name"]).collect::<Vec<_>>(), ["rotabase-tests"]);
+
+    let programs: Vec<_> = packages.iter().filter_map(|it| it["default_run"].as_str()).collect();
+    assert_eq!(programs, ["rotabase"]);
+    assert!(packages_with_features(&[]).is_subset(&packages_with_features(&["--workspace"])));
+}
+
 /// The engine's build script depends on this crate, so its warnings precede the compilation.
 #[test]
 fn cargo_announces_the_compilation_of_rocksdb_until_it_is_installed() {

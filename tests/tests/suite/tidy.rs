@@ -1,4 +1,6 @@
 //! Checks architecture and style rules by scanning the source files, like `src/tidy.zig` in `TigerBeetle`.
+//!
+//! `.ci/run` also compiles this file alone, so it may use only the standard library.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -688,7 +690,7 @@ fn ignored_tests_have_a_known_reason_and_a_distinct_name() {
         let Some(text) = reason else { continue };
         let need = text.trim_start_matches("slow, ");
         let is_known =
-            text == "slow" || need == "needs root" || need.starts_with("needs ../");
+            text == "slow" || need == "needs root" || need.starts_with("needs $SAMPLE_FILES/");
         assert!(is_known, "{name} is ignored for an unknown reason: {text:?}");
         let other = tests.iter().find(|other| other.1 != *reason && other.0.contains(name));
         assert_eq!(other, None, "skipping {name} would skip another test");

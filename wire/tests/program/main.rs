@@ -65,10 +65,11 @@ impl Started {
     }
 
     fn signal(mut self, signal: &str) -> (Option<i32>, String) {
-        let pid = self.child.id().to_string();
-        assert!(
-            Command::new("kill").args([signal, &pid]).status().expect("kill is there").success()
-        );
+        let pid = self.child.id();
+        // A minimal system has only the shell's `kill`.
+        let killed = Command::new("sh").arg("-c").arg(format!("kill {signal} {pid}")).status();
+        assert!(killed.expect("a shell is installed").success());
+
         let status = self.child.wait().expect("it ends");
         let mut errors = String::new();
         let _ = self.child.stderr.take().expect("piped").read_to_string(&mut errors);

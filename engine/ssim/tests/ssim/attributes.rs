@@ -91,7 +91,7 @@ fn the_samples_come_out_as_they_went_in() {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/ssim"]
+#[ignore = "needs $SAMPLE_FILES/data/ssim"]
 fn a_codeshare_sample_keeps_its_contents() {
     assert_contents_are_kept("hr_2015_codeshare", samples::external);
 }

@@ -71,7 +71,7 @@ fn samples_load_and_report_their_deviations_in_strict_mode() {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/ssim"]
+#[ignore = "needs $SAMPLE_FILES/data/ssim"]
 fn external_samples_load_and_report_their_deviations() {
     let legs = [
         ("hr_2015_codeshare", 162),
@@ -298,9 +298,9 @@ fn flights_of_several_carriers_load_at_any_time_of_day() {
 }
 
 #[test]
-#[ignore = "needs ../shared/tools/make_ssim.py"]
+#[ignore = "needs $SAMPLE_FILES/tools/make_ssim.py"]
 fn a_generated_schedule_loads() {
-    let tool = samples::shared("tools/make_ssim.py");
+    let tool = samples::outside("tools/make_ssim.py");
     for extra in [
         &["--time-mode", "L"][..],
         &["--time-mode", "U"],

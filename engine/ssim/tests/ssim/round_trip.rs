@@ -56,7 +56,7 @@ fn the_samples_come_back() {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/ssim"]
+#[ignore = "needs $SAMPLE_FILES/data/ssim"]
 fn a_codeshare_sample_round_trips() {
     assert_round_trip(&samples::load(&samples::external("hr_2015_codeshare.ssim")).unwrap());
 }

@@ -14,16 +14,18 @@ pub(crate) fn example(name: &str) -> Vec<u8> {
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Reads a third-party sample file, which is stored beside the repository.
+/// Reads a third-party sample file, which is not part of the repository.
 pub(crate) fn external(name: &str) -> Vec<u8> {
-    let path = shared("data/ssim").join(name);
+    let path = outside("data/ssim").join(name);
     std::fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-/// Returns a path in the `shared` directory beside the repository.
-pub(crate) fn shared(path: &str) -> PathBuf {
+/// Returns a path in the directory that `SAMPLE_FILES` names, which may be relative to the repository's root.
+pub(crate) fn outside(path: &str) -> PathBuf {
+    let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
     PathBuf::from(std::env::var("CARGO_MANIFEST_DIR").expect("Cargo sets CARGO_MANIFEST_DIR"))
-        .join("../../../shared")
+        .join("../..")
+        .join(samples)
         .join(path)
 }
 

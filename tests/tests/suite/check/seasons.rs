@@ -1,4 +1,4 @@
-//! Checks two real seasons, as published and with planted faults. They are in a directory `shared` beside the repository.
+//! Checks two real seasons, as published and with planted faults. They are in the directory that `SAMPLE_FILES` names.
 
 use rotabase_tests::files::{in_repository, read};
 
@@ -14,7 +14,8 @@ type Fault = (&'static str, usize, &'static str, &'static str);
 
 /// Returns the report of a season with `faults`.
 fn report(name: &str, faults: &[Fault], status: i32) -> String {
-    let path = in_repository("../shared/data/seasons").join(name);
+    let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
+    let path = in_repository(&samples).join("data/seasons").join(name);
     let (folder, mut season) = (Folder::new(), read(&path));
     for (record, position, text, _) in faults {
         let start = season.find(record).unwrap() + position - 1;
@@ -35,14 +36,14 @@ fn assert_on_first_screen(name: &str, faults: &[Fault]) {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/seasons"]
+#[ignore = "needs $SAMPLE_FILES/data/seasons"]
 fn the_regional_season_is_valid_and_needs_eight_airplanes() {
     let report = report(REGIONAL, &[], 0);
     assert!(report.contains("Type DH4: 8 airplanes for 4,226 legs\n"), "{report}");
 }
 
 #[test]
-#[ignore = "needs ../shared/data/seasons"]
+#[ignore = "needs $SAMPLE_FILES/data/seasons"]
 fn an_unbalanced_type_has_no_fleet_size() {
     let report = report(LONG_HAUL, &[], 0);
     assert!(report.contains("Type 772: unknown"), "{report}");
@@ -56,7 +57,7 @@ fn an_unbalanced_type_has_no_fleet_size() {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/seasons"]
+#[ignore = "needs $SAMPLE_FILES/data/seasons"]
 fn faults_planted_in_the_regional_season_are_on_the_first_screen() {
     let overlapping_periods = ("3 BQ 19020201", 15, "23MAY26", "Duplicate flight: BQ1902");
     let winter_offset = ("3 BQ 19040201", 48, "+0100", "BQ1904 BZO-BDS has +0100 at BZO");
@@ -68,7 +69,7 @@ fn faults_planted_in_the_regional_season_are_on_the_first_screen() {
 }
 
 #[test]
-#[ignore = "needs ../shared/data/seasons"]
+#[ignore = "needs $SAMPLE_FILES/data/seasons"]
 fn faults_planted_in_the_long_haul_season_are_on_the_first_screen() {
     let faults = [
         ("3 XX  9450102", 40, "06250625", "Short through stop: XX945 RUN-DZA to XX945 DZA-HAH"),

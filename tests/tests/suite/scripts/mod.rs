@@ -1,6 +1,7 @@
 //! Tests of the README's commands. Stubs replace cargo, pytest and the package manager, so nothing is built or installed.
 
 use std::os::unix::fs::symlink;
+use std::path::Path;
 use std::process::Command;
 
 use rotabase_tests::files::in_repository;
@@ -10,7 +11,7 @@ use rotabase_tests::tool::{self, ProgramOutput};
 /// The stubs by name. The user is not root, so every privileged command goes to `sudo`, which only records it.
 const STUBS: [(&str, &str); 9] = [
     ("id", "echo 1000"),
-    ("sudo", r#"shift 2; echo "$*" >> "$CALLS"; [ sudo != "$FAILING" ]"#),
+    ("sudo", r#"shift 2; echo "$*" | tee -a "$CALLS"; [ sudo != "$FAILING" ]"#),
     ("apt-get", "exit 1"),
     ("dpkg-query", r#"case " $ABSENT " in *" $4 "*) exit 1;; esac; printf installed"#),
     (
@@ -20,13 +21,27 @@ const STUBS: [(&str, &str); 9] = [
     // The arguments after `--` name the skipped tests. They are printed, and not recorded.
     (
         "cargo",
-        r#"all="$*"; call=${all%% --skip*}; echo "$all"
+        r#"all="$*"; call=${all%% --skip*}; echo "$all FULL_SIZE=$FULL_SIZE"
         echo "cargo $call [$ROTABASE]" >> "$CALLS"; [ "$1 $2" != "$FAILING" ]"#,
     ),
     ("unshare", r#"[ unshare != "$FAILING" ]"#),
     ("cargo-nextest", "exit 1"),
     ("pytest", r#"echo pytest >> "$CALLS"; [ pytest != "$FAILING" ]"#),
 ];
+
+/// The start of the command that installs packages.
+const INSTALL: &str =
+    "apt-get --no-install-recommends -o Dpkg::Options::=--force-confold install -y -q";
+
+fn write_stub(path: &Path, script: &str) {
+    std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+
+    // A child process writes the stub. If this process did, a concurrent fork could keep the file open, and running
+    // the stub would fail with ETXTBSY.
+    let mut write = Command::new("sh");
+    write.args(["-c", r#"cat > "$0" && chmod +x "$0""#]).arg(path);
+    tool::run(&mut write, &format!("#!/bin/sh\n{script}\n")).expect_success();
+}
 
 /// Runs the command below a marker of the README, with more arguments. Returns its output and the recorded calls, in
 /// which `TARGET` replaces the target directory.
@@ -39,11 +54,7 @@ fn run(marker: &str, arguments: &str, variables: &[(&str, &str)]) -> (ProgramOut
     let directory = tempfile::tempdir().unwrap();
     let (stubs, calls) = (directory.path(), directory.path().join("calls"));
     for (name, script) in STUBS {
-        // A child process writes the stub. If this process did, a concurrent fork could keep the file open, and
-        // running the stub would fail with ETXTBSY.
-        let mut write = Command::new("sh");
-        write.args(["-c", r#"cat > "$0" && chmod +x "$0""#]).arg(stubs.join(name));
-        tool::run(&mut write, &format!("#!/bin/sh\n{script}\n")).expect_success();
+        write_stub(&stubs.join(name), script);
     }
     let target = stubs.join("target");
     let profile = target.join(if arguments == "--release" { "release" } else { "debug" });
@@ -84,7 +95,7 @@ fn the_run_command_installs_only_missing_packages_and_shows_the_tour() {
     ] {
         (_, rest) = rest.split_once(expected).unwrap_or_else(|| panic!("{expected}: {output}"));
     }
-    assert!(calls.contains("apt-get install -y -q clang librocksdb-dev\ncargo build"), "{calls}");
+    assert!(calls.contains(&format!("{INSTALL} clang librocksdb-dev\ncargo build")), "{calls}");
 }
 
 #[test]
@@ -98,11 +109,46 @@ fn the_run_command_builds_and_starts_the_optimised_server_on_request() {
 }
 
 #[test]
+fn the_output_of_apt_and_cargo_appears_only_after_a_failure() {
+    for failing in ["", "sudo", "build --bin"] {
+        let (printed, _) = run("run", "", &[("ABSENT", "clang"), ("FAILING", failing)]);
+        let output = format!("{}{}", printed.out, printed.err);
+
+        assert_eq!(output.contains("apt-get"), failing == "sudo", "{output}");
+        assert_eq!(output.contains("build --bin rotabase"), failing == "build --bin", "{output}");
+        assert_eq!(printed.success, failing != "build --bin", "{output}");
+    }
+}
+
+#[test]
+fn progress_continues_during_a_silence_and_the_log_stays_complete() {
+    // The command is silent until it sees two lines of progress.
+    let script = r#". scripts/common.sh; progress_seconds=1
+        build() {
+            printf '   Compiling a v1\n   Compiling b v1\n' >&2
+            until [ "$(grep -c 'Compiling b (crate 2)' "$0")" -ge 2 ]; do
+                [ $SECONDS -lt 60 ] || return 1
+                sleep 0.2
+            done
+            printf 'split '; sleep 1.2; printf 'line'
+            return 7
+        }
+        quietly build > "$0"; echo $?"#;
+    let progress = tempfile::NamedTempFile::new().unwrap();
+    let mut shell = Command::new("bash");
+    shell.args(["-c", script]).arg(progress.path()).current_dir(in_repository(""));
+
+    let printed = tool::run(&mut shell, "");
+    assert_eq!(printed.out, "7\n");
+    assert_eq!(printed.err, "   Compiling a v1\n   Compiling b v1\nsplit line\n");
+}
+
+#[test]
 fn a_rocksdb_that_is_too_old_is_not_installed() {
     let (printed, calls) =
         run("run", "", &[("ABSENT", "clang librocksdb-dev"), ("VERSION", "6.11.4-3")]);
     printed.expect_success();
-    assert!(calls.contains("apt-get install -y -q clang\n"), "{calls}");
+    assert!(calls.contains(&format!("{INSTALL} clang\n")), "{calls}");
 }
 
 #[test]
@@ -133,7 +179,7 @@ fn the_test_command_reports_missing_packages_and_continues() {
     let (printed, calls) = run("test", "", &variables);
     assert!(printed.err.contains("names: postgresql-15 pgbouncer\n"), "{printed:?}");
     assert!(calls.contains("apt.postgresql.org.sh\n"), "{calls}");
-    assert!(calls.contains("apt-get install -y -q chromium-browser\n"), "{calls}");
+    assert!(calls.contains(&format!("{INSTALL} chromium-browser\n")), "{calls}");
     assert!(printed.success && calls.contains("cargo nextest run "), "{calls}");
 }
 
@@ -143,8 +189,8 @@ fn each_failing_suite_fails_the_test_command_and_stops_no_other() {
         let (printed, calls) = run("test", "", &[("FAILING", failing)]);
         assert!(!printed.success, "{printed:?}");
         let expected = "cargo build --bin rotabase []\n\
-            cargo nextest run --run-ignored all -- [TARGET/debug/rotabase]\n\
-            cargo test --doc [TARGET/debug/rotabase]\n\
+            cargo nextest run --run-ignored all --workspace -- [TARGET/debug/rotabase]\n\
+            cargo test --doc --workspace [TARGET/debug/rotabase]\n\
             pytest\n";
         assert_eq!(calls, expected);
     }
@@ -155,7 +201,9 @@ fn the_test_command_runs_selected_tests_on_another_server() {
     let (printed, calls) = run("test", "--test main undo", &[("ROTABASE", "other")]);
     printed.expect_success();
     assert!(
-        calls.ends_with("cargo nextest run --run-ignored all --test main undo -- [other]\n"),
+        calls.ends_with(
+            "cargo nextest run --run-ignored all --workspace --test main undo -- [other]\n"
+        ),
         "{calls}"
     );
 }
@@ -173,7 +221,29 @@ fn the_test_command_skips_slow_tests_and_those_without_their_prerequisite() {
         let skipped =
             [slow, root, both].map(|name| printed.out.contains(&format!("--skip {name}")));
         assert_eq!(skipped, expected, "{printed:?}");
+        assert_eq!(printed.out.contains("FULL_SIZE=1"), arguments == "--slow", "{printed:?}");
         assert_eq!(printed.err.contains("needs root"), failing == "unshare", "{printed:?}");
+    }
+}
+
+#[test]
+fn the_test_command_keeps_a_selection_of_packages() {
+    for arguments in ["-p rotabase-raft", "--package=rotabase-raft", "--workspace"] {
+        let (_, calls) = run("test", arguments, &[]);
+        assert!(calls.contains(&format!("--run-ignored all {arguments} -- ")), "{calls}");
+    }
+}
+
+#[test]
+fn the_test_command_runs_the_tests_whose_sample_files_exist() {
+    let samples = tempfile::tempdir().unwrap();
+    std::fs::create_dir_all(samples.path().join("data/ssim")).unwrap();
+
+    for directory in ["", samples.path().to_str().unwrap()] {
+        let (printed, _) = run("test", "", &[("SAMPLE_FILES", directory)]);
+        let lacks = |path: &str| printed.err.contains(&format!("needs $SAMPLE_FILES/{path}"));
+        assert_eq!(lacks("data/ssim"), directory.is_empty(), "{printed:?}");
+        assert!(lacks("data/seasons"), "{printed:?}");
     }
 }
 
