@@ -8,6 +8,8 @@ if [ -n "${CI:-}" ]; then
 fi
 target=${CARGO_TARGET_DIR:-$PWD/target}
 export CARGO_TERM_COLOR=never
+# A CI host may provide the outside sample files beside the clone.
+if [ -d ../shared/data ]; then export SAMPLE_FILES=${SAMPLE_FILES-../shared}; fi
 
 summary=()
 failures=0
@@ -20,6 +22,16 @@ step() { # title, command …
     "$@" || { result=FAILED; failures=$((failures + 1)); }
     summary+=("$(printf '%6d s  %s  %s' $((SECONDS - began)) "$result" "$title")")
     echo "== ${summary[-1]}"
+}
+
+# Ends the script with the summary if a step has failed.
+stop_after_failure() {
+    [ "$failures" = 0 ] || finish || exit 1
+}
+
+# Calls an installing function of scripts/common.sh. It runs in another shell, because that file also defines `step`.
+provide() { # function, packages …
+    bash -euo pipefail -c '. scripts/common.sh; "$@"; report_missing' provide "$@"
 }
 
 # Prints the slowest tests in the JUnit report of a nextest profile. nextest ignores CARGO_TARGET_DIR for its reports.

@@ -1,5 +1,7 @@
 //! Tests of the README's commands. Stubs replace cargo, pytest and the package manager, so nothing is built or installed.
 
+mod ci;
+
 use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::process::Command;
