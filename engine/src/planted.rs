@@ -94,11 +94,13 @@ pub enum Bug {
     MinorityConfirms,
     /// A proof of leadership counts a replica that has voted for a later leader.
     LaterVoteCounted,
+    /// Every reservation is granted at once, and excludes no other write.
+    ReservationsIgnored,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 42] = [
+    pub const ALL: [Self; 43] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -141,6 +143,7 @@ impl Bug {
         Self::PartRefusedWithoutProof,
         Self::MinorityConfirms,
         Self::LaterVoteCounted,
+        Self::ReservationsIgnored,
     ];
 }
 

@@ -40,6 +40,8 @@ pub struct NodeMetrics {
     pub appends_held: AtomicU64,
     /// The number of times that a shard started to wait for a wave.
     pub wave_waits: AtomicU64,
+    /// The number of writes that passed the reservations although another write was undecided. Each reveals a bug.
+    pub claim_conflicts: AtomicU64,
 }
 
 /// The upper bounds of [`NodeMetrics::commit_buckets`]: 1-2-5 steps from 0.1 ms to 10 s.

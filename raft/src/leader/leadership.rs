@@ -27,6 +27,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use tokio::sync::mpsc;
 
+use super::claims::Claims;
 use super::proposal::Pipeline;
 use super::reply::Job;
 use super::speculation::Speculation;
@@ -104,6 +105,7 @@ impl<D: Domain> LeaderTask<D> {
             releases_seen: 0,
             parts: BTreeMap::new(),
             attempts: Attempts::default(),
+            claims: Claims::new(),
             entry: EntryBuilder::new(),
             responses: Vec::new(),
             last_batch: 0,
@@ -237,6 +239,7 @@ impl<D: Domain> LeaderTask<D> {
             "no transaction is left undecided"
         );
         assert!(self.parts.is_empty(), "decided parts do not outlive a leadership");
+        assert!(self.claims.is_empty(), "a new leader takes its claims from the log");
         assert!(self.waiting.is_empty(), "blocked jobs return to the backlog between leaderships");
         assert!(self.newest.is_none(), "no response joins a proposal of an earlier leadership");
         let sequence = self.shard.applied.lock().entries;

@@ -6,11 +6,12 @@
 //! without events needs a [`proof`] of leadership instead.
 //!
 //! `leadership.rs` handles gaining and losing leadership, and `blocked.rs` holds blocked statements. `parts.rs` and
-//! `two_phase.rs` implement the shard's role in two-phase commit.
+//! `two_phase.rs` implement the shard's role in two-phase commit. [`claims`] admits one undecided write per aggregate.
 
 mod barriers;
 pub(crate) mod batching;
 mod blocked;
+mod claims;
 mod leadership;
 pub(crate) mod part_progress;
 mod parts;
@@ -18,6 +19,8 @@ mod proof;
 pub(crate) mod proposal;
 pub(crate) mod reply;
 pub(crate) mod speculation;
+#[cfg(test)]
+mod tests;
 mod timestamps;
 mod two_phase;
 pub(crate) mod votes;
@@ -38,6 +41,7 @@ use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 
+use self::claims::Claims;
 use self::leadership::Metrics;
 use self::parts::StatementPart;
 use self::proposal::{
@@ -104,6 +108,8 @@ pub(crate) struct LeaderTask<D: Domain> {
     parts: BTreeMap<WriteId, StatementPart<D>>,
     /// The two-phase commits in which this shard takes part.
     attempts: Attempts<D>,
+    /// The aggregates of `parts` and `attempts`.
+    claims: Claims<D>,
     /// The entry being built. `responses` holds the responses that wait for it.
     entry: EntryBuilder,
     responses: Vec<Response<D>>,
@@ -255,10 +261,13 @@ impl<D: Domain> LeaderTask<D> {
         self.settle_speculation();
         let batch = self.take_batch();
         self.last_batch = batch.len();
-        let parts = &self.parts;
-        let ids = batch.iter().flat_map(|job| parts::undrafted(parts, job));
+
+        // A claimed aggregate needs no load: its owner has a draft of it, and other jobs will wait.
         let commands = batch.iter().map(Job::commands).sum();
-        let missing = crate::offload::run_if_large(commands, || self.speculation.missing(ids));
+        let missing = crate::offload::run_if_large(commands, || {
+            let ids = batch.iter().flat_map(Job::requests).map(|request| &request.id);
+            self.speculation.missing(self.claims.unclaimed(ids).into_iter())
+        });
         let mut loaded = Ok(());
         if !missing.is_empty() {
             // A statement that needs an unreadable aggregate gets the error when it is decided.
@@ -267,6 +276,7 @@ impl<D: Domain> LeaderTask<D> {
                 tracing::error!(shard = self.shard.id.0, %error, "could not read an aggregate");
             }
         }
+
         let mut floors = Floors::<D>::default();
         if self.times.reach(timestamp) {
             let requests = batch.iter().flat_map(Job::requests);
@@ -275,13 +285,22 @@ impl<D: Domain> LeaderTask<D> {
                 Ok(read) => floors = read,
                 Err(error) => {
                     for job in batch {
-                        job.refuse(WriteError::Store(error.clone()));
+                        self.refuse_job(job, WriteError::Store(error.clone()));
                     }
                     return Err(error);
                 }
             }
         }
-        for job in batch {
+
+        for mut job in batch {
+            // Deciding a job can release reservations and grant others, so each job is checked only at its turn.
+            if self.must_wait(&mut job) {
+                self.let_wait(job);
+                continue;
+            }
+            self.shard.queue.count_down(job.commands());
+            add(&self.shard.metrics.commands, job.commands());
+
             let time = time_of(&floors, job.requests(), timestamp);
             match job {
                 Job::Statement(statement) if time > timestamp => {
@@ -306,24 +325,18 @@ impl<D: Domain> LeaderTask<D> {
         loaded
     }
 
-    /// Takes the next batch from the backlog. Blocked jobs move to the wait queue or are rejected.
+    /// Takes the next batch from the backlog.
     fn take_batch(&mut self) -> Vec<Job<D>> {
         let mut batch = Vec::with_capacity(self.backlog.len().min(BATCH_COMMANDS_MAX.get()));
         let mut commands = 0;
         while commands < BATCH_COMMANDS_MAX.get() {
-            let Some(mut job) = self.backlog.pop_front() else { break };
+            let Some(job) = self.backlog.pop_front() else { break };
             if self.forgets_given_up(&job) {
-                continue;
-            }
-            if self.must_wait(&mut job) {
-                self.let_wait(job);
                 continue;
             }
             commands += job.commands();
             batch.push(job);
         }
-        self.shard.queue.count_down(commands);
-        add(&self.shard.metrics.commands, commands);
         batch
     }
 
@@ -399,6 +412,8 @@ impl<D: Domain> LeaderTask<D> {
     /// Decides a statement and adds either all or none of its events to the current entry.
     fn try_decide(&mut self, statement: &ShardStatement<D>) -> Result<Decided, DecideError<D>> {
         let ShardStatement { requests, metadata, .. } = statement;
+        self.claims.check_free(requests)?;
+
         if let [request] = requests.as_slice() {
             let decided = self.speculation.decide_one(request, metadata, &mut self.entry)?;
             return Ok(Decided { versions: vec![decided.0], emitted: vec![decided.1] });
@@ -426,6 +441,15 @@ impl<D: Domain> LeaderTask<D> {
             DecideError::Mismatch(requests) => {
                 add(&self.shard.metrics.refusals, 1);
                 WriteError::VersionMismatch { requests }
+            }
+            DecideError::Claimed(aggregate) => {
+                add(&self.shard.metrics.claim_conflicts, 1);
+                tracing::error!(
+                    shard = self.shard.id.0,
+                    %aggregate,
+                    "rejected a write that the reservations admitted beside an undecided one"
+                );
+                WriteError::Conflict
             }
             DecideError::Full | DecideError::TooLong => WriteError::TooLarge,
             DecideError::Store(error) => WriteError::Store(error),

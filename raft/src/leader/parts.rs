@@ -4,7 +4,6 @@
 //! coordinator orders it to store or prepare the part. An abort or a loss of leadership discards the part from memory.
 //! Entries that are already prepared stay in the log and still need an outcome.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use rotabase_engine::domain::Domain;
@@ -15,9 +14,9 @@ use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 
 use super::LeaderTask;
+use super::claims::Claim;
 use super::part_progress::PartProgress;
 use super::proposal::Response;
-use super::reply::Job;
 use super::speculation::{DecideError, Draft, PartitionedEntries};
 use crate::error::WriteError;
 use crate::metrics::add;
@@ -31,12 +30,15 @@ use crate::transactions::reservation::WriteId;
 /// The decided but uncommitted states and events of a statement in one shard.
 #[derive(Debug)]
 pub(super) struct StatementPart<D: Domain> {
+    pub(super) claim: Claim<D>,
     pub(super) draft: Draft<D>,
     pub(super) entries: PartitionedEntries,
     /// The entries that are already prepared, if the statement is large.
     pub(super) early: Option<EarlyPrepares>,
     /// The exclusive lower bound for the timestamp of the part's events.
     pub(super) after: Timestamp,
+    /// Whether a request has failed. The draft then no longer matches the entries, so the part can only abort.
+    has_failed: bool,
 }
 
 /// The entries of a large statement that were prepared while its remaining commands were still being decided.
@@ -47,20 +49,6 @@ pub(super) struct EarlyPrepares {
     pub(super) progress: Arc<PartProgress>,
     /// The number of events in each entry.
     pub(super) events: Vec<usize>,
-}
-
-/// Returns the aggregates that a job needs, except those already in its statement's draft, which supersedes their
-/// stored state.
-pub(super) fn undrafted<'j, D: Domain>(
-    parts: &'j BTreeMap<WriteId, StatementPart<D>>,
-    job: &'j Job<D>,
-) -> impl Iterator<Item = &'j D::Id> {
-    let draft = match job {
-        Job::Part(part) => parts.get(&part.write).map(|part| &part.draft),
-        Job::Statement(_) => None,
-    };
-    let ids = job.requests().iter().map(|request| &request.id);
-    ids.filter(move |id| draft.is_none_or(|draft| !draft.has(id)))
 }
 
 impl<D: Domain> LeaderTask<D> {
@@ -91,8 +79,9 @@ impl<D: Domain> LeaderTask<D> {
             }
         };
         part.after = part.after.max(time);
-        let StatementPart { draft, entries, .. } = &mut part;
+        let StatementPart { claim, draft, entries, .. } = &mut part;
         let decided = crate::offload::run_if_large(requests.len(), || {
+            claim.extend(&requests)?;
             let parallelism = crate::runtime::parallelism();
             self.speculation.decide_long(draft, &requests, &metadata, entries, parallelism)
         });
@@ -118,6 +107,7 @@ impl<D: Domain> LeaderTask<D> {
         };
         // Keep the part even after a refusal or a lost reply. The coordinator will abort it, and its prepared entries
         // then need an outcome.
+        part.has_failed = response.is_err();
         let replaced = self.parts.insert(write, part);
         assert!(replaced.is_none(), "a statement has one part per shard");
         match response {
@@ -137,34 +127,36 @@ impl<D: Domain> LeaderTask<D> {
         continues: bool,
         requests: &[Request<D>],
     ) -> Result<StatementPart<D>, WriteError<D>> {
-        if self.attempts.seized()
-            && !self.shard.reservations.holds_all(write, requests.iter().map(|it| &it.id))
-        {
+        // An abort or a recovered prepare may have taken the reservations. Releases up to 0.1.2 also send their first
+        // requests before the grant, and repeat them after this error.
+        if !self.shard.reservations.holds_all(write, requests.iter().map(|it| &it.id)) {
             return Err(WriteError::Conflict);
         }
+
         match (self.parts.remove(&write), continues) {
-            (Some(part), true) => Ok(part),
-            // A write that was cancelled or aborted no longer holds its reservations.
-            (None, false)
-                if !self
-                    .shard
-                    .reservations
-                    .holds_all(write, requests.iter().take(1).map(|request| &request.id)) =>
-            {
-                Err(WriteError::Conflict)
-            }
+            (Some(part), true) if !part.has_failed => Ok(part),
             (None, false) => Ok(StatementPart {
+                claim: self.claims.begin(),
                 draft: Draft::default(),
                 entries: PartitionedEntries::default(),
                 early: None,
                 after: Timestamp::default(),
+                has_failed: false,
             }),
             (part, _) => {
-                // The earlier decisions were discarded in a leader change.
+                // The earlier decisions have failed, or were discarded in a leader change.
                 self.parts.extend(part.map(|part| (write, part)));
                 Err(WriteError::Unavailable { shard: self.shard.id })
             }
         }
+    }
+
+    /// Removes a part in order to log its entries. Returns `None` if it is lost, and aborts it if it has failed.
+    pub(super) fn take_part_to_log(&mut self, write: WriteId) -> Option<StatementPart<D>> {
+        if self.parts.get(&write)?.has_failed {
+            self.drop_parts(vec![write]);
+        }
+        self.parts.remove(&write)
     }
 
     /// Prepares the full entries of a large statement, so that they need not stay in memory.
@@ -198,8 +190,8 @@ impl<D: Domain> LeaderTask<D> {
     pub(super) fn drop_parts(&mut self, aborted: Vec<WriteId>) {
         for write in aborted {
             match self.parts.remove(&write) {
-                Some(StatementPart { early: Some(early), .. }) => {
-                    self.attempts.end_later(write, early);
+                Some(StatementPart { early: Some(early), claim, .. }) => {
+                    self.attempts.end_later(write, claim, early);
                 }
                 // A prepared part keeps its reservations until the decision is known.
                 None if self.attempts.abandon(write) => {}
@@ -216,7 +208,8 @@ impl<D: Domain> LeaderTask<D> {
         write: WriteId,
         reply: oneshot::Sender<PartOutcome>,
     ) {
-        let Some(StatementPart { draft, entries, early, after }) = self.parts.remove(&write) else {
+        let Some(StatementPart { draft, entries, early, after, .. }) = self.take_part_to_log(write)
+        else {
             return self.refuse_part(write, reply);
         };
         assert!(early.is_none(), "a prepared part is decided and concluded");

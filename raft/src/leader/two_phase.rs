@@ -17,6 +17,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::threshold::Threshold;
 use tokio::sync::oneshot;
 
+use super::claims::Claim;
 use super::part_progress::PartProgress;
 use super::parts::{EarlyPrepares, StatementPart};
 use super::proposal::Response;
@@ -46,14 +47,13 @@ pub(super) struct Attempts<D: Domain> {
     held: BTreeMap<Attempt, WriteId>,
     /// The decisions of this leadership, which may not be applied yet, with their entries' sequence numbers.
     decisions: BTreeMap<Attempt, (u64, CommitDecision)>,
-    /// Whether recovered prepares took over reservations at the start of this leadership.
-    seized: bool,
     recovered: u128,
 }
 
 #[derive(Debug)]
 struct PreparedPart<D: Domain> {
     write: WriteId,
+    claim: Claim<D>,
     /// The shard that logs the commit decision.
     deciding: ShardId,
     /// The states after a commit, or `None` if the part can only abort. A recovered part has none if its abort has
@@ -71,6 +71,11 @@ enum Prepares {
 }
 
 impl<D: Domain> PreparedPart<D> {
+    /// Returns whether the part's events still continue the versions of their aggregates.
+    fn can_commit(&self) -> bool {
+        self.draft.is_some() && self.claim.is_intact()
+    }
+
     /// Returns whether none of the part's prepares is still in flight.
     fn is_quiet(&self) -> bool {
         match &self.prepares {
@@ -97,7 +102,6 @@ impl<D: Domain> Default for Attempts<D> {
             abandoned: Vec::new(),
             held: BTreeMap::new(),
             decisions: BTreeMap::new(),
-            seized: false,
             recovered: 0,
         }
     }
@@ -111,15 +115,16 @@ impl<D: Domain> Attempts<D> {
         self.held.extend(prepared.map(|(attempt, part)| (attempt, part.write)));
         self.decisions.clear();
         self.abandoned.clear();
-        self.seized = false;
     }
 
     /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
-    pub(super) fn end_later(&mut self, write: WriteId, early: EarlyPrepares) {
+    pub(super) fn end_later(&mut self, write: WriteId, claim: Claim<D>, early: EarlyPrepares) {
         let EarlyPrepares { attempt, deciding, progress, events } = early;
         let prepares = Prepares::Proposed(progress);
-        self.aborted
-            .push((attempt, PreparedPart { write, deciding, draft: None, events, prepares }));
+        self.aborted.push((
+            attempt,
+            PreparedPart { write, claim, deciding, draft: None, events, prepares },
+        ));
     }
 
     /// Leaves a write's prepared attempt to recovery. Returns `false` if the write has prepared nothing.
@@ -136,11 +141,6 @@ impl<D: Domain> Attempts<D> {
         self.prepared.len() + self.aborted.len() + self.abandoned.len() + self.held.len()
     }
 
-    /// Returns whether recovery may have taken reservations from a statement.
-    pub(super) fn seized(&self) -> bool {
-        self.seized
-    }
-
     /// Whether a part that an earlier leader prepared still waits for its outcome.
     pub(super) fn has_recovered(&self) -> bool {
         self.prepared.values().any(|part| matches!(part.prepares, Prepares::Recovered(_)))
@@ -154,7 +154,7 @@ impl<D: Domain> Attempts<D> {
 }
 
 impl<D: Domain> LeaderTask<D> {
-    /// Recovers the open prepares of earlier leaderships, and reserves their aggregates until the outcome.
+    /// Recovers the open prepares of earlier leaderships, and claims and reserves their aggregates until the outcome.
     pub(super) async fn recover_attempts(&mut self) -> Result<(), StoreError> {
         assert!(self.attempts.prepared.is_empty(), "a new leader takes its prepares from the log");
         assert!(
@@ -171,7 +171,7 @@ impl<D: Domain> LeaderTask<D> {
         for write in std::mem::take(&mut self.attempts.held).into_values() {
             self.shard.reservations.release(write);
         }
-        if self.attempts.seized {
+        if self.attempts.has_recovered() {
             self.shard.orphaned.notify_one();
         }
         Ok(())
@@ -215,18 +215,18 @@ impl<D: Domain> LeaderTask<D> {
             self.attempts.recovered += 1;
             WriteId(RECOVERED_IDS + self.attempts.recovered)
         });
-        if !planted::has(Bug::ReservationForgotten) {
-            self.shard.reservations.take_over(write, ids);
+        if !planted::has(Bug::ReservationForgotten) && !planted::has(Bug::ReservationsIgnored) {
+            self.shard.reservations.take_over(write, ids.clone());
         }
         let part = PreparedPart {
             write,
+            claim: self.claims.take_over(ids),
             deciding: open.deciding,
             draft,
             events: entries.iter().map(|entry| entry.events.len()).collect(),
             prepares: Prepares::Recovered(open.prepares.iter().copied().collect()),
         };
         self.attempts.prepared.insert(attempt, part);
-        self.attempts.seized = true;
         self.shard.orphans.lock().insert(attempt, open.deciding);
         tracing::info!(shard = self.shard.id.0, %attempt, "a prepared transaction is waiting for its outcome");
         Ok(())
@@ -240,7 +240,9 @@ impl<D: Domain> LeaderTask<D> {
         deciding: ShardId,
         reply: oneshot::Sender<PartOutcome>,
     ) {
-        let Some(StatementPart { draft, entries, early, after }) = self.parts.remove(&write) else {
+        let Some(StatementPart { claim, draft, entries, early, after, .. }) =
+            self.take_part_to_log(write)
+        else {
             return self.refuse_part(write, reply);
         };
         let entries = entries.into_entries();
@@ -259,7 +261,7 @@ impl<D: Domain> LeaderTask<D> {
         };
         events.extend(entries.iter().map(EntryBuilder::len));
         let prepares = Prepares::Proposed(Arc::clone(&progress));
-        let part = PreparedPart { write, deciding, draft: Some(draft), events, prepares };
+        let part = PreparedPart { write, claim, deciding, draft: Some(draft), events, prepares };
         self.attempts.prepared.insert(attempt, part);
         self.propose_prepares(leader, (attempt, deciding), (entries, after), &progress).await;
         progress.finish(reply);
@@ -393,7 +395,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Takes a statement's only entry, which may be empty, for proposal with the decision. Accepts its draft and
     /// releases its reservations.
     fn take_only_entry(&mut self, write: WriteId, timestamp: Timestamp) -> Option<EntryBuilder> {
-        let StatementPart { draft, entries, early, .. } = self.parts.remove(&write)?;
+        let StatementPart { draft, entries, early, .. } = self.take_part_to_log(write)?;
         assert!(early.is_none(), "a prepared part is not stored with the decision");
         let mut entries = entries.into_entries().into_iter();
         let entry = entries.next().unwrap_or_default();
@@ -434,7 +436,7 @@ impl<D: Domain> LeaderTask<D> {
             return refuse(reply);
         }
         self.shard.orphans.lock().remove(&attempt);
-        if verdict.commit && prepared.is_some_and(|part| part.draft.is_none()) {
+        if verdict.commit && prepared.is_some_and(|part| !part.can_commit()) {
             // Either outcome would add to the damage, so the part stays prepared. It keeps its reservations and blocks the
             // barriers that wait for prepares, because these would miss its events.
             tracing::error!(shard = self.shard.id.0, %attempt, "the log is corrupted: a committed transaction was prepared on other versions of its aggregates");
@@ -445,8 +447,8 @@ impl<D: Domain> LeaderTask<D> {
         if let Some(write) = write {
             match self.parts.remove(&write) {
                 // The order to prepare never arrived, but the early prepares are in the log.
-                Some(StatementPart { early: Some(early), .. }) => {
-                    self.attempts.end_later(write, early);
+                Some(StatementPart { early: Some(early), claim, .. }) => {
+                    self.attempts.end_later(write, claim, early);
                 }
                 _ => self.release_unless_aborting(write),
             }

@@ -18,6 +18,7 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxHashMap, FxHashSet};
 use tokio::sync::oneshot;
@@ -108,6 +109,9 @@ impl<D: Domain> Reservations<D> {
     /// Reserves aggregates for `write`. If they are taken, queues the request, unless `may_wait` is unset, waiting
     /// would deadlock or the queue is full. Aggregates that `write` already holds do not block it.
     pub(crate) fn reserve(&self, write: WriteId, mut ids: Vec<D::Id>, may_wait: bool) -> Reserved {
+        if planted::has(Bug::ReservationsIgnored) {
+            return Reserved::Granted;
+        }
         ids.sort_unstable();
         ids.dedup();
         let mut table = self.table.lock();
@@ -159,6 +163,7 @@ impl<D: Domain> Reservations<D> {
     ) -> bool {
         let table = self.table.lock();
         ids.all(|id| table.holders.get(id) == Some(&write.holder()))
+            || planted::has(Bug::ReservationsIgnored)
     }
 
     /// Releases the reservations and queued requests of `write`, and grants the requests that this unblocks.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures::future::{join_all, try_join};
+use futures::future::join_all;
 use openraft::base::BoxFuture;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{Attempt, Metadata};
@@ -30,9 +30,6 @@ use crate::transactions::reservation::WriteId;
 
 /// The maximum number of requests that a shard decides in one piece.
 pub const PIECE_REQUESTS_MAX: Threshold = Threshold::new(16384, 2);
-
-/// The maximum number of requests that are sent together with their reservation, and again if that has to wait.
-const EARLY_REQUESTS_MAX: Threshold = Threshold::new(64, 1);
 
 /// The maximum number of open [`Write`]s on a node.
 pub const WRITES_MAX: Threshold = Threshold::new(4096, 3);
@@ -336,25 +333,17 @@ impl<D: Domain> Write<D> {
         let begin = || Attempt::new(inner.clock.name(), inner.attempt_tag());
         let first_shard = shares.first().map_or(ShardId(0), |share| share.shard);
         let attempt = *self.attempt.get_or_insert_with(|| (begin(), first_shard));
-        let mut decided_early = None;
-        match shares.as_slice() {
-            [share] if self.shards.is_empty() && count <= EARLY_REQUESTS_MAX.get() => {
-                decided_early = self.reserve_and_decide(share, attempt).await?;
-            }
-            shares => {
-                for share in shares {
-                    self.reserve_share(share).await?;
-                }
-            }
+
+        // No leader gets a command before all reservations are granted.
+        for share in &shares {
+            self.reserve_share(share).await?;
         }
+
         let mut numbers = Vec::with_capacity(shares.len());
         let mut replies = Vec::with_capacity(shares.len());
         for share in shares {
             numbers.push((share.shard, share.numbers));
-            replies.push(match decided_early.take() {
-                Some(response) => Box::pin(std::future::ready(response)),
-                None => self.ask(share.shard, attempt, share.requests),
-            });
+            replies.push(self.ask(share.shard, attempt, share.requests));
         }
         let responses = join_all(replies).await;
         decided.versions.resize(first + count, Version::default());
@@ -410,38 +399,14 @@ impl<D: Domain> Write<D> {
         // Waiting for an earlier shard while holding aggregates of a later one could deadlock.
         let may_wait =
             may_wait && self.shards.last_key_value().is_none_or(|(last, _)| *last <= shard);
-        self.enter(shard).await?.reserve(self.id, ids, may_wait).await
-    }
 
-    /// Makes a shard part of the write, and returns the leader that the write uses there.
-    async fn enter(&mut self, shard: ShardId) -> Result<LeaderHandle<D>, WriteError<D>> {
         assert_ne!(self.stage, Stage::New, "a write is opened before it reserves aggregates");
         self.shards.entry(shard).or_default();
         if !self.leaders.contains_key(&shard) {
             let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
             self.leaders.insert(shard, self.node.inner.find_leader(shard, until).await?);
         }
-        Ok(self.leader_of(shard).clone())
-    }
-
-    /// Reserves the write's first aggregates. A remote leader gets their requests in the same round trip, and rejects
-    /// them with a conflict unless the reservation is granted by then. Returns its response if it has decided them.
-    async fn reserve_and_decide(
-        &mut self,
-        share: &ShardRequests<D>,
-        attempt: (Attempt, ShardId),
-    ) -> Result<Option<Result<PartDecided, PartFailure<D>>>, WriteError<D>> {
-        let leader = self.enter(share.shard).await?;
-        let ids = share.requests.iter().map(|request| request.id.clone()).collect();
-        let reserved = leader.reserve(self.id, ids, !self.nowait);
-        if leader.node_id().is_none() {
-            return reserved.await.map(|()| None);
-        }
-        // Both requests are sent when they are first polled, in this order.
-        let decided = async { Ok(self.ask(share.shard, attempt, share.requests.clone()).await) };
-        let ((), response) = try_join(reserved, decided).await?;
-        let is_late = matches!(response, Err(PartFailure::Other(WriteError::Conflict)));
-        Ok((!is_late).then_some(response))
+        self.leader_of(shard).reserve(self.id, ids, may_wait).await
     }
 
     fn ask(

@@ -138,3 +138,21 @@ async fn overtaken_prepare_gets_no_outcome_if_the_decision_is_to_commit() {
     log.append(&CommitStep::Decision { attempt: attempt(1), commit: true, parts }, &[]);
     assert_account_is_reserved(log.open().await).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_prepares_of_one_version_never_both_commit() {
+    let log = StoppedLog::new().await;
+    log.append(&prepare(1), &[(2, 2)]);
+    log.append(&prepare(2), &[(2, 3)]);
+    for number in [1, 2] {
+        let parts = EntryCounts(vec![(SHARD, 1)]);
+        log.append(&CommitStep::Decision { attempt: attempt(number), commit: true, parts }, &[]);
+    }
+
+    let node = log.open().await;
+    wait_for_open_prepares(&node, 1).await;
+    let outcome = execute(&node, vec![deposit(ACCOUNT, 1, 9)]).await.unwrap();
+    assert_eq!(outcome.versions, [Version(3)]);
+    assert_eq!(node.open_prepares(), 1);
+    node.shutdown().await;
+}

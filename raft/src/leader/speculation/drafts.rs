@@ -65,11 +65,6 @@ impl<D: Domain> Draft<D> {
         self.bytes
     }
 
-    /// Returns whether the draft changes the aggregate.
-    pub(crate) fn has(&self, id: &D::Id) -> bool {
-        self.states.contains_key(id)
-    }
-
     /// Returns the changed aggregates, in the order of their first change.
     pub(crate) fn ids(&self) -> Vec<D::Id> {
         self.order.clone()

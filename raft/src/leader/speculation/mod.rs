@@ -60,6 +60,8 @@ pub(crate) enum DecideError<D: Domain> {
     Refused(usize, D::Refusal),
     /// The requests at these indexes expected a different aggregate version.
     Mismatch(Vec<usize>),
+    /// Another write has claimed this aggregate.
+    Claimed(D::Id),
     /// The events do not fit in the entry's remaining space.
     Full,
     /// An event or the metadata is too long for any entry.

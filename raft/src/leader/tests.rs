@@ -1,0 +1,179 @@
+//! Sends a leader task sequences of requests that the coordinators of this release never produce.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use rotabase_engine::entry::{Attempt, Metadata};
+use rotabase_engine::env::{Clock, Random, Timestamp};
+use rotabase_engine::position::{ShardId, Version};
+use rotabase_engine::schedule::{AggregateId, Command, RotationId, Schedule};
+use tokio::sync::oneshot;
+use uuid::Uuid;
+
+use super::reply::{Reply, StatementReply};
+use crate::node::execute::QueueOptions;
+use crate::remote::LeaderHandle;
+use crate::remote::message::PartRequest;
+use crate::router::Router;
+use crate::shard::Shard;
+use crate::storage::memory::{MemoryLog, MemoryStore};
+use crate::transactions::orders::{Order, PartDecided, PartFailure, PartOutcome};
+use crate::transactions::reservation::WriteId;
+use crate::{Environment, Node, NodeConfig, Request, WriteError};
+
+const SHARD: ShardId = ShardId(0);
+const A: AggregateId = AggregateId::Rotation(RotationId(Uuid::from_u128(1)));
+const B: AggregateId = AggregateId::Rotation(RotationId(Uuid::from_u128(2)));
+const WRITE: WriteId = WriteId(1);
+const OTHER_WRITE: WriteId = WriteId(2);
+
+/// A source of ascending times and of distinct numbers.
+#[derive(Debug, Default)]
+struct Counter(AtomicU32);
+
+impl Clock for Counter {
+    fn now_microseconds(&self) -> i64 {
+        self.0.fetch_add(1, Ordering::Relaxed).into()
+    }
+}
+
+impl Random for Counter {
+    fn next_u64(&self) -> u64 {
+        self.0.fetch_add(1, Ordering::Relaxed).into()
+    }
+}
+
+/// A node with one shard, in which the rotations `A` and `B` have version 1.
+struct Leader {
+    node: Node<Schedule>,
+    shard: Arc<Shard<Schedule>>,
+}
+
+impl Leader {
+    async fn open() -> Self {
+        let config = NodeConfig::default();
+        let environment = Environment {
+            store: MemoryStore::new(MemoryLog::new(1)),
+            transport: Router::new().attach(config.node_address.id),
+            clock: Arc::new(Counter::default()),
+            random: Arc::new(Counter::default()),
+        };
+        let node = Node::open(config, environment).await.unwrap();
+
+        let create = [A, B].map(|id| Request::new(id, Command::CreateRotation(None)));
+        node.execute(create.into(), Metadata::default(), Duration::from_secs(20)).await.unwrap();
+        Self { shard: node.inner.shard(SHARD).unwrap(), node }
+    }
+
+    fn queue_statement(&self, request: Request<Schedule>) -> Reply<StatementReply<Schedule>> {
+        let statement = (vec![request], Metadata::default(), Uuid::nil());
+        self.node.put(SHARD, statement, QueueOptions::default())
+    }
+
+    fn queue_part(
+        &self,
+        write: WriteId,
+        requests: Vec<Request<Schedule>>,
+    ) -> BoxFuture<'static, Result<PartDecided, PartFailure<Schedule>>> {
+        LeaderHandle::Local(Arc::clone(&self.shard)).decide(PartRequest {
+            write,
+            attempt: attempt(),
+            deciding: SHARD,
+            continues: false,
+            metadata: Arc::default(),
+            requests,
+        })
+    }
+
+    async fn order(&self, order: fn(oneshot::Sender<PartOutcome>) -> Order) -> PartOutcome {
+        let (reply, outcome) = oneshot::channel();
+        self.shard.order(order(reply));
+        outcome.await.unwrap()
+    }
+}
+
+fn attempt() -> Attempt {
+    Attempt::new(Timestamp(1), 1)
+}
+
+fn store(reply: oneshot::Sender<PartOutcome>) -> Order {
+    Order::Store { write: WRITE, reply }
+}
+
+fn prepare(reply: oneshot::Sender<PartOutcome>) -> Order {
+    Order::Prepare { write: WRITE, attempt: attempt(), deciding: SHARD, reply }
+}
+
+fn rename(id: AggregateId, name: &str) -> Request<Schedule> {
+    Request::new(id, Command::RenameRotation(Some(name.to_owned())))
+}
+
+async fn version(reply: Reply<StatementReply<Schedule>>) -> Result<Version, WriteError<Schedule>> {
+    match reply.await {
+        Some(StatementReply::Done(result)) => Ok(result?.versions[0]),
+        other => panic!("{other:?}"),
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn statement_waits_for_a_reservation_that_is_granted_within_its_batch() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(OTHER_WRITE, vec![B], true);
+    let first = leader.queue_statement(rename(B, "first"));
+    tokio::time::sleep(Duration::from_secs(1)).await;
+
+    // An older peer sends its requests without waiting for the grant. The three jobs then form one batch.
+    let _grant = leader.shard.reserve(WRITE, vec![A, B], true);
+    let part = leader.queue_part(WRITE, vec![rename(A, "part"), rename(B, "part")]);
+    let last = leader.queue_statement(rename(A, "last"));
+    leader.shard.abort(OTHER_WRITE);
+
+    assert_eq!(version(first).await.unwrap(), Version(2));
+    assert_eq!(part.await.unwrap().versions, [Version(2), Version(3)]);
+    assert!(leader.order(store).await.committed);
+    assert_eq!(version(last).await.unwrap(), Version(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn part_needs_the_reservations_of_all_its_aggregates() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(WRITE, vec![A], true);
+
+    let part = leader.queue_part(WRITE, vec![rename(A, "part"), rename(B, "part")]).await;
+    assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn undecided_write_excludes_others_after_losing_its_reservation() {
+    for is_prepared in [false, true] {
+        let leader = Leader::open().await;
+        leader.shard.reserve(WRITE, vec![A], true);
+        leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+        if is_prepared {
+            assert!(leader.order(prepare).await.committed);
+        }
+        leader.shard.reservations.release(WRITE);
+
+        let statement = version(leader.queue_statement(rename(A, "statement"))).await;
+        assert!(matches!(statement, Err(WriteError::Conflict)), "{statement:?}");
+
+        leader.shard.reserve(OTHER_WRITE, vec![A], true);
+        let part = leader.queue_part(OTHER_WRITE, vec![rename(A, "other")]).await;
+        assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn failed_part_is_neither_stored_nor_prepared() {
+    for order in [store, prepare] {
+        let leader = Leader::open().await;
+        leader.shard.reserve(WRITE, vec![A, B], true);
+        let refused = Request::new(B, Command::CreateRotation(None));
+        leader.queue_part(WRITE, vec![rename(A, "part"), refused]).await.unwrap_err();
+
+        assert!(leader.order(order).await.refused);
+        assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(2));
+    }
+}
