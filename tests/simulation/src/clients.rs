@@ -14,11 +14,14 @@ use rotabase_raft::{Outcome, Request, WriteError};
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
+use crate::contention;
 use crate::counting::add_one;
 use crate::history::{Answer, History, RecordedStatement};
 use crate::host::{Host, HostClock, Process, Role, wait_for};
+use crate::pace::Pace;
 use crate::planning::{Undoable, aggregates};
 use crate::random::SeededRandom;
+use crate::shape::{RequestKind, Shape};
 use crate::tasks::Tasks;
 use crate::transactions::{self, Transactions};
 use crate::workload::{self, Statement, Workload};
@@ -28,6 +31,9 @@ pub(crate) const DEADLINE: Duration = Duration::from_secs(3);
 
 /// The time after which a client stops waiting for a response.
 const TIMEOUT: Duration = Duration::from_secs(9);
+
+/// The number of its latest versions that a client checks in each read.
+const VERSIONS_CHECKED: usize = 8;
 
 /// The state shared by all clients, the fault injector and the oracles.
 #[derive(Debug)]
@@ -40,6 +46,8 @@ pub(crate) struct World {
     /// The number of replicas that write nodes have deleted.
     pub(crate) deleted_replicas: AtomicUsize,
     pub(crate) hosts: Mutex<Vec<Arc<Host>>>,
+    pub(crate) shape: Shape,
+    pub(crate) pace: Pace,
     pub(crate) workload: Workload,
     pub(crate) history: Arc<History>,
     /// The recent changes that clients may undo.
@@ -119,12 +127,12 @@ impl World {
     ) -> Answer {
         let transaction = random.uuid();
         let aggregates = statement.iter().map(|(id, _)| encoded(id)).collect();
-        let events = workload::events(&statement);
+        let events = self.workload.events(&statement);
         // The initial airports, airplanes and rotations must never be undone.
         let is_undoable = !workload::founds(&statement);
         let began = self.tasks.elapsed();
         self.history.record_requests(transaction, requests(statement.clone()));
-        let in_pieces = if workload::repeats_values(&statement) {
+        let in_pieces = if self.workload.repeats_values(&statement) {
             random.chance(400)
         } else {
             statement.len() > 1 && random.chance(200)
@@ -250,7 +258,7 @@ pub(crate) fn metadata(transaction: Uuid) -> Metadata {
     Metadata { transaction: Some(transaction), ..Metadata::default() }
 }
 
-fn requests(statement: Statement) -> Vec<Request<Schedule>> {
+pub(crate) fn requests(statement: Statement) -> Vec<Request<Schedule>> {
     statement.into_iter().map(|(id, command)| Request::new(id, command)).collect()
 }
 
@@ -320,73 +328,98 @@ async fn in_pieces_of(
 /// Runs one client until the simulation stops.
 pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
     world.clients.fetch_add(1, Ordering::Relaxed);
-    ask_on(&world, &random).await;
+    let mut client = Client {
+        world: &world,
+        random: &random,
+        speciality: world.shape.has_specialists.then(|| *random.pick(&world.shape.kinds)),
+        written: Positions::default(),
+        versions: Vec::new(),
+    };
+    while !world.stop.load(Ordering::Relaxed) {
+        world.pace.wait(&random).await;
+        if random.chance(world.shape.reads) {
+            client.read().await;
+        } else {
+            client.write().await;
+        }
+    }
     world.clients.fetch_sub(1, Ordering::Relaxed);
 }
 
-async fn ask_on(world: &World, random: &SeededRandom) {
-    let mut written = Positions::default();
-    let mut versions: Vec<(AggregateId, u64)> = Vec::new();
-    while !world.stop.load(Ordering::Relaxed) {
-        // A short pause makes the next request follow the previous write closely.
-        let pause = if random.chance(300) { 3 } else { 120 };
-        tokio::time::sleep(random.milliseconds(1, pause)).await;
-        let role = if random.chance(200) { Role::Replica } else { Role::Member };
-        let processes = world.processes(role);
-        if processes.is_empty() {
-            continue;
+/// A client, with the acknowledged writes that its reads must show.
+struct Client<'a> {
+    world: &'a World,
+    random: &'a SeededRandom,
+    /// The only kind of write that the client sends, if it keeps to one.
+    speciality: Option<RequestKind>,
+    written: Positions,
+    /// The versions of the aggregates that the client has changed last.
+    versions: Vec<(AggregateId, u64)>,
+}
+
+impl Client<'_> {
+    fn pick_process(&self, role: Role) -> Option<Process> {
+        let processes = self.world.processes(role);
+        let process = processes.get(self.random.index(processes.len()))?;
+        self.world.check_limits(process);
+        Some(process.clone())
+    }
+
+    async fn read(&self) {
+        let Self { world, random, .. } = *self;
+        let role = if random.chance(450) { Role::Replica } else { Role::Member };
+        let Some(process) = self.pick_process(role) else { return };
+
+        read_own(world, random, &process, (&self.written, &self.versions)).await;
+        if role == Role::Member && random.chance(500) {
+            read_strongly(world, &process).await;
+        } else if role == Role::Member {
+            world.look(&process).await;
         }
-        let process = random.pick(&processes).clone();
-        world.check_limits(&process);
-        let reads = role == Role::Replica || random.chance(300);
-        if reads {
-            read_own(world, random, &process, (&written, &versions)).await;
-            if role == Role::Member && random.chance(500) {
-                read_strongly(world, &process).await;
-            } else if role == Role::Member {
-                world.look(&process).await;
-            }
-            continue;
-        }
-        if world.is_single_node && random.chance(600) {
+    }
+
+    async fn write(&mut self) {
+        let Self { world, random, .. } = *self;
+        let Some(process) = self.pick_process(Role::Member) else { return };
+
+        // Only a single node runs pipelined statements together.
+        if world.is_single_node && random.chance(500) {
             if random.chance(600) {
-                written.merge(&world.send_series(random, &process).await);
-                continue;
-            }
-            let statement = world.workload.rename_most(random);
-            let answer = world.execute(random, &process, statement).await;
-            if let Answer::Stored { positions, .. } = answer {
-                written.merge(&positions);
-            }
-            continue;
-        }
-        if random.chance(300) {
-            let answer = if random.chance(500) {
-                world.transact(random, &process).await
+                self.written.merge(&world.send_series(random, &process).await);
             } else {
-                world.count(random, &process, world.workload.counter).await
-            };
-            if let Answer::Stored { positions, .. } = answer {
-                written.merge(&positions);
+                self.execute(&process, world.workload.rename_most(random)).await;
             }
-            continue;
+            return;
         }
-        if random.chance(100) {
-            if let Some(Answer::Stored { positions, .. }) = world.undo(random, &process).await {
-                written.merge(&positions);
+
+        let answer = match self.speciality.unwrap_or_else(|| *random.pick(&world.shape.kinds)) {
+            RequestKind::Statement(kind) => {
+                let statement =
+                    world.workload.statement(kind, random, &process.projections().snapshot());
+                return self.execute(&process, statement).await;
             }
-            continue;
+            RequestKind::Race(kind) => return contention::race(world, random, kind).await,
+            RequestKind::KeyedInsert => return contention::insert_keyed(world, random).await,
+            RequestKind::ListTransaction => Some(world.transact(random, &process).await),
+            RequestKind::Increment => {
+                Some(world.count(random, &process, world.workload.counter).await)
+            }
+            RequestKind::Undo => world.undo(random, &process).await,
+        };
+        if let Some(Answer::Stored { positions, .. }) = answer {
+            self.written.merge(&positions);
         }
-        let statement = world.workload.any(random, &process.projections().snapshot());
+    }
+
+    async fn execute(&mut self, process: &Process, statement: Statement) {
         let aggregates: Vec<_> = statement.iter().map(|(id, _)| *id).collect();
-        let answer = world.execute(random, &process, statement).await;
-        if let Answer::Stored { versions: told, positions, .. } = answer {
-            written.merge(&positions);
-            let told = told.iter().map(|version| version.0);
-            versions.extend(aggregates.into_iter().zip(told));
-            let old = versions.len().saturating_sub(8);
-            versions.drain(..old);
-        }
+        let answer = self.world.execute(self.random, process, statement).await;
+        let Answer::Stored { versions, positions, .. } = answer else { return };
+
+        self.written.merge(&positions);
+        self.versions.extend(aggregates.into_iter().zip(versions.iter().map(|it| it.0)));
+        let outdated = self.versions.len().saturating_sub(VERSIONS_CHECKED);
+        self.versions.drain(..outdated);
     }
 }
 

@@ -19,7 +19,7 @@ use uuid::Uuid;
 use crate::clients::World;
 use crate::following::{Message, follow, next};
 use crate::history::{CommittedEvent, happened};
-use crate::host::{CLUSTER, Host, Process, Role, SHARDS, Site};
+use crate::host::{CLUSTER, Host, Process, Role, Site};
 use crate::network_conditions::Conditions;
 use crate::oracles::entries;
 use crate::random::SeededRandom;
@@ -77,7 +77,8 @@ async fn take(
     source: &Process,
 ) -> Result<(), BackupError> {
     let mut writer =
-        BackupWriter::open(copies.place.clone(), &CLUSTER.to_string(), SHARDS, &[]).await?;
+        BackupWriter::open(copies.place.clone(), &CLUSTER.to_string(), world.shape.shards, &[])
+            .await?;
     let client = NodeId(u32::MAX);
     let mut arriving = follow(world, conditions, source, client, &writer.resume(), true);
     let clock = world.clock_of(source.life.node_id);

@@ -9,10 +9,10 @@ use rotabase_engine::schedule::Command;
 use tokio::time::sleep;
 
 use crate::clients::{World, read_strongly};
-use crate::host::{Process, SHARDS};
+use crate::host::Process;
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
-use crate::workload::{repeated_airport, repeated_value};
+use crate::workload::repeated_value;
 
 /// A pause that covers the delivery of a message on a healthy network.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -22,13 +22,13 @@ const ELECTION_PAUSES: usize = 200;
 
 /// Injects the fault into a random shard. Returns false if that shard has no leader.
 pub(crate) async fn inject(world: &World, conditions: &Conditions, random: &SeededRandom) -> bool {
-    let shard = ShardId(u16::try_from(random.below(u64::from(SHARDS))).expect("small"));
+    let shard = ShardId(u16::try_from(random.below(u64::from(world.shape.shards))).expect("small"));
     let leaders = || {
         let leads = |it: &Process| it.node.status()[usize::from(shard.0)].leading;
         world.member_processes().into_iter().filter(leads)
     };
     let Some(old) = leaders().next() else { return false };
-    let (id, airport) = (old.life.node_id, repeated_airport(shard.0));
+    let (id, airport) = (old.life.node_id, world.workload.repeated_airport(shard));
     let execute = |process: &Process, command| {
         let process = process.clone();
         async move { world.execute(random, &process, vec![(airport, command)]).await }

@@ -10,7 +10,7 @@ use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
 use crate::deposed_leader;
-use crate::host::{Host, Process, Role, SHARDS};
+use crate::host::{Host, Process, Role};
 use crate::network_conditions::Conditions;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
@@ -177,7 +177,7 @@ impl FaultInjector {
         self.corrupt
     }
 
-    /// Injects `steps` faults in sequence.
+    /// Runs `steps` bursts of requests, each followed by a fault if the seed has any.
     pub(crate) async fn make(&mut self, steps: u32) {
         let mut kinds = Fault::ALL.to_vec();
         if self.world.is_single_node {
@@ -193,8 +193,13 @@ impl FaultInjector {
             kinds.extend(Fault::OF_WRITE_NODES.into_iter().chain([Fault::MoveShard]));
         }
         for _ in 0..steps {
+            self.world.pace.start_burst();
             tokio::time::sleep(self.random.milliseconds(20, 500)).await;
             restart_failed(&self.world);
+            if !self.world.shape.has_faults {
+                continue;
+            }
+
             let fault = *self.random.pick(&kinds);
             let brought = self.bring(fault).await;
             self.world.tasks.note(format!("{fault:?}: {brought}"));
@@ -434,7 +439,9 @@ impl FaultInjector {
         let Some(process) = host.process().filter(|_| host.role.is_member()) else {
             return;
         };
-        let shard = ShardId(u16::try_from(self.random.below(u64::from(SHARDS))).expect("small"));
+        let shard = ShardId(
+            u16::try_from(self.random.below(u64::from(self.world.shape.shards))).expect("small"),
+        );
         let to = self.host().id;
         let node = process.node.clone();
         let transfer = async move { node.transfer_leader(shard, to).await.is_ok() };

@@ -32,13 +32,11 @@ use uuid::Uuid;
 
 use crate::network_conditions::Conditions;
 use crate::random::SeededRandom;
+use crate::shape::Shape;
 use crate::tasks::{Incarnation, Tasks};
 
 /// The cluster ID.
 pub(super) const CLUSTER: Uuid = Uuid::from_u128(1);
-
-/// The number of shards.
-pub(crate) const SHARDS: u16 = 3;
 
 /// The tolerated clock offset. Clocks that jump by an hour each can be two hours apart.
 const CLOCK_OFFSET_MAX: Duration = Duration::from_secs(2 * 3600 + 60);
@@ -137,6 +135,8 @@ struct HostState {
     had: Option<Positions>,
     /// The keys and corrupt values of log entries with a flipped bit.
     damages: Vec<(Vec<u8>, Bytes)>,
+    /// The writes that only a claim stopped, in the processes that were killed.
+    claim_conflicts: u64,
     /// The invariant violations found on this host.
     wrong: Vec<String>,
 }
@@ -185,6 +185,7 @@ pub(crate) struct Site {
     pub(crate) home: PathBuf,
     /// Whether the database is single-node.
     pub(crate) is_single_node: bool,
+    pub(crate) shape: Shape,
 }
 
 impl Host {
@@ -250,7 +251,7 @@ impl Host {
         work: impl AsyncFnOnce(&Arc<DirectoryStore>) -> Result<T, String>,
     ) -> Result<T, String> {
         let life = self.site.tasks.begin_life(self.id);
-        let store = self.open_store(life, LOG, SHARDS)?;
+        let store = self.open_store(life, LOG, self.site.shape.shards)?;
         let result = work(&store).await;
         store.close();
         drop(store);
@@ -293,6 +294,13 @@ impl Host {
     /// Returns the reasons for all restarts.
     pub(crate) fn failures(&self) -> Vec<String> {
         self.state().failures.clone()
+    }
+
+    /// Returns the number of writes that the reservations admitted and a leader's claims then rejected.
+    pub(crate) fn claim_conflicts(&self) -> u64 {
+        let state = self.state();
+        let metrics = state.process.as_ref().map(|process| process.node.metrics());
+        state.claim_conflicts + metrics.map_or(0, |it| it.claim_conflicts.load(Ordering::Relaxed))
     }
 
     /// Sets the maximum extra latency of a sync.
@@ -360,8 +368,10 @@ impl Host {
     /// Kills the process. `survivors` maps the number of unsynced writes to the number that the disk keeps. With
     /// `torn`, the next write is partly kept.
     pub(crate) fn kill(&self, torn: bool, survivors: impl FnMut(usize) -> usize) {
+        let claim_conflicts = self.claim_conflicts();
         let (life, process) = {
             let mut state = self.state();
+            state.claim_conflicts = claim_conflicts;
             if let Some(process) = &state.process {
                 state.had = Some(process.node.newest());
             }
@@ -388,9 +398,9 @@ impl Host {
     }
 
     async fn open(self: Arc<Self>, life: Incarnation) -> Result<(), String> {
-        let store = self.open_store(life, LOG, SHARDS)?;
+        let store = self.open_store(life, LOG, self.site.shape.shards)?;
         self.check_log(&store);
-        let cluster_network = self.site.network.attach(self.id, (CLUSTER, SHARDS));
+        let cluster_network = self.site.network.attach(self.id, (CLUSTER, self.site.shape.shards));
         let (node, cluster) = match self.role {
             Role::Member | Role::WriteNode if !self.site.is_single_node => {
                 self.open_member(life, &store, cluster_network).await?
@@ -479,7 +489,7 @@ impl Host {
     /// Checks that the reopened log has no entries beyond those that the previous process knew.
     fn check_log(&self, store: &DirectoryStore) {
         let Some(had) = self.state().had.take() else { return };
-        for shard in (0..SHARDS).map(ShardId) {
+        for shard in (0..self.site.shape.shards).map(ShardId) {
             let has = store.log_store().last(shard).map_or(LogIndex(0), |(index, _)| index);
             // A write node keeps a shard whose deletion failed.
             let was_deleting =
@@ -561,8 +571,8 @@ async fn write(host: Arc<Host>, writer: Arc<LogWriter>, due: Arc<Notify>) {
     loop {
         due.notified().await;
         while writer.step_write() {
-            let slow = host.state().sync_milliseconds;
-            tokio::time::sleep(host.random.milliseconds(1, 3 + slow)).await;
+            let slowest = host.site.shape.sync_milliseconds + host.state().sync_milliseconds;
+            tokio::time::sleep(host.random.milliseconds(1, slowest + 1)).await;
             writer.step_sync();
             let flushes = host.state().flushes;
             if flushes > 0 && host.random.chance(flushes) {

@@ -14,9 +14,9 @@
 //! 1. A cluster is bootstrapped, grows to three members and loads a schedule. One seed in four uses a single node
 //!    instead ([`Options::is_single_node`]), which has its own commit protocol, and its clients pipeline statements.
 //!    With [`Options::write_nodes`], four write nodes join the first member, which usually becomes a query node.
-//! 2. Clients run while a few kinds of faults, chosen by the seed, are injected ([`faults`]). These may include
-//!    membership changes and shard moves ([`operator`]). With [`Options::contention`], most clients compete for keys,
-//!    references and row locks ([`contention`]).
+//! 2. Clients run the workload that the seed has chosen ([`Shape`]). Most seeds also inject a few kinds of faults
+//!    ([`faults`]), which may include membership changes and shard moves ([`operator`]). With [`Options::contention`],
+//!    most writes compete for keys, references and row locks ([`contention`]).
 //! 3. The faults stop. All hosts must restart, converge, resolve their transactions and serve.
 //! 4. The clients' responses are checked against the log ([`history`], [`unlogged`]), and the hosts against each other
 //!    ([`oracles`]).
@@ -33,9 +33,11 @@ mod host;
 mod network_conditions;
 mod operator;
 mod oracles;
+mod pace;
 mod panics;
 mod planning;
 mod random;
+mod shape;
 mod survivor;
 mod tasks;
 mod transactions;
@@ -60,6 +62,7 @@ pub use contention::CONTENTION_BUGS;
 pub use faults::Fault;
 pub use random::SeededRandom;
 pub use rotabase_engine::planted::Bug;
+pub use shape::Shape;
 
 use clients::{World, client};
 use copies::Backups;
@@ -69,7 +72,9 @@ use history::Answer;
 use host::{Host, Role, Site};
 use network_conditions::Conditions;
 use operator::Operator;
+use pace::Pace;
 use planning::Undoable;
+use shape::{RaceKind, RequestKind};
 use survivor::Survivor;
 use tasks::Tasks;
 use transactions::Transactions;
@@ -101,12 +106,6 @@ const RESTARTS_SHOWN: usize = 5;
 /// The number of read replicas.
 const REPLICAS: u32 = 2;
 
-/// The number of clients.
-const CLIENTS: usize = 5;
-
-/// How many of the clients run the contention workloads, if [`Options::contention`] is set.
-const CONTENDERS: usize = 4;
-
 /// The time limit for the nodes to converge after the faults stop.
 const CONVERGENCE: Duration = Duration::from_secs(60);
 
@@ -119,7 +118,7 @@ pub struct Options {
     pub steps: u32,
     /// A deliberate bug to enable, which the oracles should detect.
     pub planted: Option<Bug>,
-    /// Whether clients compete for unique keys, references and row locks.
+    /// Whether most writes compete for unique keys, references and row locks.
     pub contention: bool,
     /// Whether the cluster has write nodes.
     pub write_nodes: bool,
@@ -142,6 +141,18 @@ impl Options {
     /// Whether this seed simulates a single node instead of a cluster. One seed in four does, in runs of seven.
     pub fn is_single_node(&self) -> bool {
         !self.write_nodes && self.seed / 7 % 4 == 1
+    }
+
+    /// Returns the workload that the seed chooses.
+    pub fn shape(&self) -> Shape {
+        let mut shape = Shape::draw(&SeededRandom::new(!self.seed));
+        if self.contention {
+            shape.add_contention();
+        }
+        if self.planted == Some(Bug::ReservationsIgnored) {
+            shape.remove_reserved_reads();
+        }
+        shape
     }
 }
 
@@ -174,6 +185,8 @@ pub struct Report {
     pub statements: [usize; 3],
     /// The numbers of held appends and of waits for a wave, on the members that run after the last fault.
     pub batched: [u64; 2],
+    /// The number of writes that the reservations admitted beside an undecided one. It is also one of the violations.
+    pub claim_conflicts: u64,
     /// The number of injected faults of each kind.
     pub faults: BTreeMap<Fault, u32>,
     /// The number of replicas that write nodes deleted.
@@ -266,6 +279,7 @@ fn run_here(options: Options) -> Report {
         simulated: Duration::ZERO,
         statements: [0; 3],
         batched: [0; 2],
+        claim_conflicts: 0,
         faults: BTreeMap::new(),
         deleted_replicas: 0,
         dropped: 0,
@@ -299,7 +313,8 @@ impl Simulation {
             threshold::shrink(Box::new(random.split()));
             tasks.delay_blocking_work(random.split());
         }
-        let conditions = Conditions::new(Arc::clone(&tasks), random.split());
+        let shape = options.shape();
+        let conditions = Conditions::new(Arc::clone(&tasks), &shape, random.split());
         let network = SimulatedNetwork::new(Arc::<Conditions>::clone(&conditions));
         let is_single_node = options.is_single_node();
         let site = Site {
@@ -307,6 +322,7 @@ impl Simulation {
             network,
             conditions: Arc::clone(&conditions),
             home,
+            shape: shape.clone(),
             is_single_node,
         };
         let host = |id, role| Host::new((id, role), Members::new(), &site, random.split());
@@ -318,7 +334,9 @@ impl Simulation {
             has_write_nodes: options.write_nodes,
             deleted_replicas: AtomicUsize::new(0),
             hosts: Mutex::new(hosts),
-            workload: Workload::new(),
+            workload: Workload::new(&shape),
+            pace: Pace::new(&shape),
+            shape,
             history: Arc::default(),
             undoable: Undoable::default(),
             transactions: Transactions::default(),
@@ -346,6 +364,14 @@ impl Simulation {
         }
         let (trace, steps) = self.tasks.trace();
         let history = &self.world.history;
+
+        // The claims keep the log correct, so no other check would reveal this failure of the reservations.
+        let claim_conflicts = self.world.all_hosts().iter().map(|it| it.claim_conflicts()).sum();
+        if claim_conflicts > 0 {
+            history
+                .wrong(format!("the reservations admitted {claim_conflicts} conflicting writes"));
+        }
+
         let restarts = self.world.all_hosts().into_iter().flat_map(|host| {
             let id = host.id;
             host.failures().into_iter().map(move |why| format!("node {id}: {why}"))
@@ -357,6 +383,7 @@ impl Simulation {
             simulated: self.tasks.elapsed(),
             statements: history.counts(),
             batched,
+            claim_conflicts,
             faults,
             deleted_replicas: self.world.deleted_replicas.load(Ordering::Relaxed),
             dropped,
@@ -393,8 +420,8 @@ impl Simulation {
             return false;
         }
         let until = self.tasks.elapsed() + CONVERGENCE;
-        let contested = self.options.contention.then(contention::foundation);
-        for statement in self.world.workload.foundation().into_iter().chain(contested) {
+        let contested = contention::foundation(self.world.shape.shards);
+        for statement in self.world.workload.foundation().into_iter().chain([contested]) {
             self.serve(statement, until).await;
         }
         !self.world.history.has_wrong()
@@ -409,13 +436,8 @@ impl Simulation {
         let survivor = Arc::clone(&self.survivor);
         let task = survivor.watch(Arc::clone(&self.world), self.site.clone(), self.random.split());
         self.tasks.start(None, Box::pin(task));
-        for number in 0..CLIENTS {
-            let (world, random) = (Arc::clone(&self.world), self.random.split());
-            if self.options.contention && number < CONTENDERS {
-                self.tasks.start(None, Box::pin(contention::client(world, random)));
-            } else {
-                self.tasks.start(None, Box::pin(client(world, random)));
-            }
+        for _ in 0..self.world.shape.clients {
+            self.tasks.start(None, Box::pin(client(Arc::clone(&self.world), self.random.split())));
         }
         if self.options.write_nodes {
             self.tasks.start(None, Box::pin(write_nodes::watch_replicas(Arc::clone(&self.world))));
@@ -455,7 +477,8 @@ impl Simulation {
         if !self.converge(corrupt, until).await {
             return None;
         }
-        if self.options.contention && corrupt.is_none() {
+        let locks_rows = self.world.shape.kinds.contains(&RequestKind::Race(RaceKind::RowLock));
+        if locks_rows && corrupt.is_none() {
             contention::check_deadlock_detection(&self.world, &self.random).await;
             if !self.converge(corrupt, self.tasks.elapsed() + CONVERGENCE).await {
                 return None;

@@ -10,6 +10,7 @@ use rotabase_raft::simulated::NetworkConditions;
 use rotabase_raft::type_config::{NodeId, ReplicaId};
 
 use crate::random::SeededRandom;
+use crate::shape::Shape;
 use crate::tasks::Tasks;
 
 /// Decides the delivery of each message in the simulated network.
@@ -17,6 +18,7 @@ use crate::tasks::Tasks;
 pub(crate) struct Conditions {
     tasks: Arc<Tasks>,
     random: SeededRandom,
+    delivery_milliseconds: u64,
     state: Mutex<MessageFates>,
     /// The highest term that each replica has voted in, by shard space and shard.
     promises: Mutex<BTreeMap<(ReplicaId, u8, ShardId), u64>>,
@@ -33,12 +35,26 @@ struct MessageFates {
 }
 
 impl Conditions {
-    pub(crate) fn new(tasks: Arc<Tasks>, random: SeededRandom) -> Arc<Self> {
-        Arc::new(Self { tasks, random, state: Mutex::default(), promises: Mutex::default() })
+    pub(crate) fn new(tasks: Arc<Tasks>, shape: &Shape, random: SeededRandom) -> Arc<Self> {
+        Arc::new(Self {
+            tasks,
+            random,
+            delivery_milliseconds: shape.delivery_milliseconds,
+            state: Mutex::default(),
+            promises: Mutex::default(),
+        })
     }
 
     fn state(&self) -> MutexGuard<'_, MessageFates> {
         self.state.lock().expect("nothing panics while it holds the conditions")
+    }
+
+    /// Extends a message's delay to the network's next delivery.
+    fn until_delivery(&self, delay: Duration) -> Duration {
+        let arrival =
+            u64::try_from((self.tasks.elapsed() + delay).as_millis()).expect("a run is short");
+        delay
+            + Duration::from_millis(arrival.next_multiple_of(self.delivery_milliseconds) - arrival)
     }
 
     pub(crate) fn lose(&self, of_thousand: u64) {
@@ -87,7 +103,7 @@ impl NetworkConditions for Conditions {
                 self.random.milliseconds(1, 3)
             }
         };
-        let mut copies = vec![delay()];
+        let mut copies = vec![self.until_delivery(delay())];
         if self.random.chance(state.doubled) {
             copies.push(delay() + self.random.milliseconds(0, 100));
         }

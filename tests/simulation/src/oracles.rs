@@ -21,7 +21,7 @@ use crate::contention;
 use crate::counting::lost;
 use crate::following::ReceivedEvents;
 use crate::history::happened;
-use crate::host::{Host, Process, Role, SHARDS};
+use crate::host::{Host, Process, Role};
 use crate::write_nodes;
 
 /// Returns the reason why the hosts have not converged, if any. The corrupt host is exempt, because it may be
@@ -136,9 +136,12 @@ pub(crate) fn check(world: &World, shown: &[Arc<ReceivedEvents>], corrupt: Optio
     }
     let events = happened(&entries);
     history.check(&events);
-    history.check_unlogged(&entries);
+    // This check replays the aggregates, which needs a sound log.
+    if !history.has_wrong() {
+        history.check_unlogged(&entries);
+    }
     for shown in shown {
-        for shard in (0..SHARDS).map(ShardId) {
+        for shard in (0..world.shape.shards).map(ShardId) {
             if let Some(differs) = shown.compare(shard, &events) {
                 history.wrong(differs);
             }
@@ -203,7 +206,7 @@ fn check_damaged(world: &World, host: &Host, entries: &[CommittedEntry]) {
     // A host that fails to start has detected the corruption.
     let Some(process) = host.process() else { return };
     let feed = process.node.feed();
-    for shard in (0..SHARDS).map(ShardId) {
+    for shard in (0..world.shape.shards).map(ShardId) {
         let (mut after, mut told) = (LogIndex(0), Vec::new());
         while after < feed.committed(shard) {
             let Ok(looked_at) = feed.read(shard, after, &mut told) else { break };

@@ -20,7 +20,7 @@ use uuid::Uuid;
 use crate::clients::{DEADLINE, World};
 use crate::copies::{restore, same, serving};
 use crate::history::{CommittedEvent, happened};
-use crate::host::{CLUSTER, Host, Process, Role, SHARDS, Site};
+use crate::host::{CLUSTER, Host, Process, Role, Site};
 use crate::oracles::entries;
 use crate::random::SeededRandom;
 
@@ -138,8 +138,9 @@ async fn back_up(process: &Process) -> Result<Backup, String> {
     let place = Location::new("survivor", Arc::new(InMemory::new()));
     let taken = async {
         let mut writer =
-            BackupWriter::open(place.clone(), &CLUSTER.to_string(), SHARDS, &[]).await?;
-        for shard in (0..SHARDS).map(ShardId) {
+            BackupWriter::open(place.clone(), &CLUSTER.to_string(), process.node.shards(), &[])
+                .await?;
+        for shard in (0..process.node.shards()).map(ShardId) {
             let all = LogIndex(0)..LogIndex(u64::MAX);
             writer.push(shard, &process.store.log_store().read(shard, all, usize::MAX)?).await?;
         }

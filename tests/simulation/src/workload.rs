@@ -5,9 +5,9 @@
 //!
 //! One airport per shard has only two values and is often removed. Its commands are often empty or refused.
 
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicI64, Ordering};
 
+use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, BlockTime, ChildRow, Command, DayOfOrigin, FlightDesignator,
     FlightId, FlightNumber, GroundTimeRule, Leg, LegId, MaintenancePeriod, MinimumGroundTime,
@@ -17,11 +17,11 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_raft::placement::shard_of;
 use uuid::Uuid;
 
-use crate::host::SHARDS;
 use crate::planning::move_line;
 use crate::random::SeededRandom;
+use crate::shape::{Shape, StatementKind};
 
-/// The shards of each group of rotations that are renamed together.
+/// The shards of each group of rotations that are renamed together, modulo the number of shards.
 const GROUPS: [&[u16]; 3] = [&[0, 1], &[0, 1, 2], &[2, 1]];
 
 /// The number of lists that transactions append to.
@@ -40,40 +40,48 @@ pub(crate) type Statement = Vec<(AggregateId, Command)>;
 pub(crate) struct Workload {
     airports: Vec<AirportCode>,
     airplanes: Vec<Registration>,
-    /// Rotations in different shards that are renamed together.
+    /// Rotations that are renamed together.
     groups: Vec<Vec<RotationId>>,
+    /// The rotations that hold legs, spread evenly over the shards.
     rotations: Vec<RotationId>,
+    /// One rotation in each shard, which shows that the shard accepts writes after the faults.
+    probes: Vec<RotationId>,
+    /// The airport of each shard whose values repeat.
+    repeated_airports: Vec<AggregateId>,
     /// The rotations whose names hold the lists. Only list transactions rename them.
     pub(crate) lists: Vec<RotationId>,
     /// The airport whose ground time is the shared counter. Only increments change it.
     pub(crate) counter: AirportCode,
+    /// The number of hours in which legs depart.
+    hours: u64,
     /// The source of unique names and ground times.
     next: AtomicI64,
 }
 
 impl Workload {
-    pub(crate) fn new() -> Self {
+    pub(crate) fn new(shape: &Shape) -> Self {
         let airport = |code: &str| code.parse().expect("an airport code");
         let airplane = |registration: &str| registration.parse().expect("a registration");
-        let in_shard = |shard: u16, skip: usize| {
-            (1_u128..)
-                .map(|number| RotationId(Uuid::from_u128(number)))
-                .filter(|id| shard_of_rotation(*id) == shard)
-                .nth(skip)
-                .expect("each shard gets some")
+        let shards = shape.shards;
+        let mut unused = (1_u128..).map(|number| RotationId(Uuid::from_u128(number)));
+        let mut rotation_in = |shard: u16| {
+            let is_there = |id: &RotationId| {
+                shard_of::<Schedule>(&AggregateId::Rotation(*id), shards).0 == shard % shards
+            };
+            unused.find(is_there).expect("each shard gets some")
         };
-        let group = |(number, shards): (usize, &[u16])| {
-            shards.iter().map(|shard| in_shard(*shard, number)).collect()
-        };
+        let repeated = |shard| AggregateId::Airport(airport_in('R', ShardId(shard), shards));
+
         Self {
             airports: ["FRA", "MUC", "JFK"].map(airport).to_vec(),
             airplanes: ["D-AIZA", "D-AIZB", "D-AIZC"].map(airplane).to_vec(),
-            groups: (0..).zip(GROUPS).map(group).collect(),
-            rotations: (0..SHARDS).map(|shard| in_shard(shard, GROUPS.len())).collect(),
-            lists: (0..LISTS)
-                .map(|it| in_shard(it % SHARDS, GROUPS.len() + 1 + usize::from(it)))
-                .collect(),
+            groups: GROUPS.map(|it| it.iter().copied().map(&mut rotation_in).collect()).to_vec(),
+            rotations: (0..shape.rotations).map(&mut rotation_in).collect(),
+            probes: (0..shards).map(&mut rotation_in).collect(),
+            lists: (0..LISTS).map(&mut rotation_in).collect(),
+            repeated_airports: (0..shards).map(repeated).collect(),
             counter: airport("SUM"),
+            hours: shape.hours,
             next: AtomicI64::new(1),
         }
     }
@@ -114,7 +122,7 @@ impl Workload {
             let name = self.name();
             statements.push(group.iter().map(|id| create(id, name.clone())).collect());
         }
-        for rotation in self.rotations.iter().chain(&self.lists) {
+        for rotation in self.rotations.iter().chain(&self.probes).chain(&self.lists) {
             statements.push(vec![create(rotation, None)]);
         }
         statements
@@ -126,7 +134,8 @@ impl Workload {
             (AggregateId::Rotation(*id), Command::RenameRotation(name))
         };
         let mut statements: Vec<Statement> = Vec::new();
-        statements.extend(self.rotations.iter().map(|id| vec![rename(id, self.name())]));
+        let rotations = self.rotations.iter().chain(&self.probes);
+        statements.extend(rotations.map(|id| vec![rename(id, self.name())]));
         for group in &self.groups {
             let name = self.name();
             statements.push(group.iter().map(|id| rename(id, name.clone())).collect());
@@ -149,14 +158,25 @@ impl Workload {
     }
 
     /// Generates a random statement. Existing legs are picked from `seen`.
-    pub(crate) fn any(&self, random: &SeededRandom, seen: &Snapshot) -> Statement {
-        match random.below(19) {
-            15.. => (0..=random.below(2)).map(|_| repeat_value(random)).collect(),
-            14 => vec![self.write_child(random)],
-            0..4 => self.rename_group(random),
-            4 if random.chance(500) => vec![self.change_airport(*random.pick(&self.airports))],
-            4 => vec![self.change_airplane(*random.pick(&self.airplanes))],
-            5 => {
+    pub(crate) fn statement(
+        &self,
+        kind: StatementKind,
+        random: &SeededRandom,
+        seen: &Snapshot,
+    ) -> Statement {
+        match kind {
+            StatementKind::RepeatValue => {
+                (0..=random.below(2)).map(|_| self.repeat_value(random)).collect()
+            }
+            StatementKind::WriteChild => vec![self.write_child(random)],
+            StatementKind::RenameGroup => self.rename_group(random),
+            StatementKind::ChangeGroundTime if random.chance(500) => {
+                vec![self.change_airport(*random.pick(&self.airports))]
+            }
+            StatementKind::ChangeGroundTime => {
+                vec![self.change_airplane(*random.pick(&self.airplanes))]
+            }
+            StatementKind::Assign => {
                 let rotation = *random.pick(&self.rotations);
                 let command = match random.below(5) {
                     0 => Command::AssignRotation(rotation),
@@ -165,18 +185,52 @@ impl Workload {
                 };
                 vec![(AggregateId::Airplane(*random.pick(&self.airplanes)), command)]
             }
-            6..9 => {
-                let leg = Command::AddLeg(Box::new(self.leg(random)));
-                vec![(AggregateId::Rotation(*random.pick(&self.rotations)), leg)]
-            }
-            9 => self.remove_leg(random, seen),
-            10 => self.move_leg(random, seen),
-            11 | 12 => self.move_line(random, seen),
-            _ => {
+            StatementKind::AddLeg => vec![self.add_leg(random)],
+            StatementKind::RemoveLeg => self.remove_leg(random, seen),
+            StatementKind::MoveLeg => self.move_leg(random, seen),
+            StatementKind::MoveLine => self.move_line(random, seen),
+            StatementKind::AddOpenLeg => {
                 let leg = self.leg(random);
                 vec![(leg.flight(), Command::ScheduleOpenLeg(Box::new(leg)))]
             }
         }
+    }
+
+    /// Adds a new leg to a random rotation.
+    pub(crate) fn add_leg(&self, random: &SeededRandom) -> (AggregateId, Command) {
+        let command = Command::AddLeg(Box::new(self.leg(random)));
+        (AggregateId::Rotation(*random.pick(&self.rotations)), command)
+    }
+
+    pub(crate) fn repeated_airport(&self, shard: ShardId) -> AggregateId {
+        self.repeated_airports[usize::from(shard.0)]
+    }
+
+    pub(crate) fn repeats_values(&self, statement: &Statement) -> bool {
+        statement.iter().any(|(id, _)| self.repeated_airports.contains(id))
+    }
+
+    fn repeat_value(&self, random: &SeededRandom) -> (AggregateId, Command) {
+        let value = repeated_value(random.chance(500));
+        let command = match random.below(6) {
+            0 => Command::RemoveAirport,
+            1 | 2 => Command::RegisterAirport(value),
+            _ => Command::ChangeAirportMinimumGroundTime(value),
+        };
+        (*random.pick(&self.repeated_airports), command)
+    }
+
+    /// Returns the number of events that a statement emits on commit, if it is predictable.
+    pub(crate) fn events(&self, statement: &Statement) -> Option<usize> {
+        // The event count of these commands depends on the airplane's current rotations.
+        let is_certain = |command: &Command| {
+            !matches!(
+                command,
+                Command::AssignRotation(_) | Command::AddRotation(_) | Command::UnassignRotation(_)
+            )
+        };
+        (!self.repeats_values(statement) && statement.iter().all(|(_, it)| is_certain(it)))
+            .then_some(statement.len())
     }
 
     /// Adds, changes or removes a maintenance period or a ground time rule.
@@ -219,10 +273,11 @@ impl Workload {
         (0..2 + random.index(SERIES_MAX - 1)).map(rename).collect()
     }
 
-    /// Renames all rotations but one, so that some pipelined statements must wait for it and others need not.
+    /// Renames the first few rotations but one, so that some pipelined statements must wait for it and others need not.
     pub(crate) fn rename_most(&self, random: &SeededRandom) -> Statement {
-        let spared = *random.pick(&self.rotations);
-        let renamed = self.rotations.iter().filter(|id| **id != spared);
+        let first = &self.rotations[..self.rotations.len().min(SERIES_MAX)];
+        let spared = *random.pick(first);
+        let renamed = first.iter().filter(|id| **id != spared);
         let rename =
             |id: &RotationId| (AggregateId::Rotation(*id), Command::RenameRotation(self.name()));
         renamed.map(rename).collect()
@@ -247,7 +302,7 @@ impl Workload {
         let rotation = *random.pick(&self.rotations);
         let legs = seen.legs_of_rotation(rotation).unwrap_or_default();
         if legs.is_empty() {
-            return self.rename_group(random);
+            return vec![self.add_leg(random)];
         }
         let command = Command::RemoveLeg { id: random.pick(&legs).leg.id, expected: None };
         vec![(AggregateId::Rotation(rotation), command)]
@@ -257,7 +312,7 @@ impl Workload {
         let (from, to) = (*random.pick(&self.rotations), *random.pick(&self.rotations));
         let legs = seen.legs_of_rotation(from).unwrap_or_default();
         if legs.is_empty() || from == to {
-            return self.rename_group(random);
+            return vec![self.add_leg(random)];
         }
         let leg = random.pick(&legs).leg;
         let remove = Command::RemoveLeg { id: leg.id, expected: Some(Box::new(leg)) };
@@ -268,7 +323,7 @@ impl Workload {
     fn move_line(&self, random: &SeededRandom, seen: &Snapshot) -> Statement {
         let rotations = [*random.pick(&self.rotations), *random.pick(&self.rotations)];
         let statement = move_line(random, rotations, seen);
-        if statement.is_empty() { self.rename_group(random) } else { statement }
+        if statement.is_empty() { vec![self.add_leg(random)] } else { statement }
     }
 
     /// Returns a new leg with a random id.
@@ -278,7 +333,7 @@ impl Workload {
         let flight =
             FlightId { carrier: "LH".parse().expect("a carrier"), number, suffix: Suffix::NONE };
         let day_of_origin = DayOfOrigin::from_calendar(2026, 3, 29).expect("a day");
-        let hour = i64::try_from(random.below(200)).expect("small");
+        let hour = i64::try_from(random.below(self.hours)).expect("small");
         let midnight = UtcTime::at_minute(day_of_origin, 0).expect("a minute");
         let departure = UtcTime(midnight.0 + hour * HOUR);
         let arrival = UtcTime(departure.0 + HOUR + HOUR / 2);
@@ -316,36 +371,19 @@ impl Workload {
     }
 }
 
-/// The airport of each shard whose values repeat.
-static REPEATED_AIRPORTS: LazyLock<Vec<AggregateId>> = LazyLock::new(|| {
-    let airport =
-        |last| AggregateId::Airport(format!("RP{last}").parse().expect("an airport code"));
-    let in_shard =
-        |shard| ('A'..='Z').map(airport).find(|id| shard_of::<Schedule>(id, SHARDS).0 == shard);
-    (0..SHARDS).map(|shard| in_shard(shard).expect("each shard gets some")).collect()
-});
-
-pub(crate) fn repeated_airport(shard: u16) -> AggregateId {
-    REPEATED_AIRPORTS[usize::from(shard)]
+/// Returns the first airport code that starts with `initial` and belongs to `shard`.
+pub(crate) fn airport_in(initial: char, shard: ShardId, shards: u16) -> AirportCode {
+    let with_second = |second| ('A'..='Z').map(move |third| format!("{initial}{second}{third}"));
+    let mut codes =
+        ('A'..='Z').flat_map(with_second).map(|it| it.parse().expect("an airport code"));
+    let found =
+        codes.find(|code| shard_of::<Schedule>(&AggregateId::Airport(*code), shards) == shard);
+    found.expect("each shard gets some")
 }
 
-/// Returns one of the two ground times of the [`REPEATED_AIRPORTS`].
+/// Returns one of the two ground times of the airports whose values repeat.
 pub(crate) fn repeated_value(is_long: bool) -> MinimumGroundTime {
     MinimumGroundTime::new(0, 0, if is_long { 2 * HOUR } else { HOUR }).expect("not negative")
-}
-
-pub(crate) fn repeats_values(statement: &Statement) -> bool {
-    statement.iter().any(|(id, _)| REPEATED_AIRPORTS.contains(id))
-}
-
-fn repeat_value(random: &SeededRandom) -> (AggregateId, Command) {
-    let value = repeated_value(random.chance(500));
-    let command = match random.below(6) {
-        0 => Command::RemoveAirport,
-        1 | 2 => Command::RegisterAirport(value),
-        _ => Command::ChangeAirportMinimumGroundTime(value),
-    };
-    (*random.pick(&REPEATED_AIRPORTS), command)
 }
 
 /// Whether a statement creates an airport, airplane or rotation of the initial schedule.
@@ -358,21 +396,4 @@ pub(crate) fn founds(statement: &Statement) -> bool {
                 | Command::RegisterAirplane { .. }
         )
     })
-}
-
-/// Returns the number of events that a statement emits on commit, if it is predictable.
-pub(crate) fn events(statement: &Statement) -> Option<usize> {
-    // The event count of these commands depends on the airplane's current rotations.
-    let is_certain = |command: &Command| {
-        !matches!(
-            command,
-            Command::AssignRotation(_) | Command::AddRotation(_) | Command::UnassignRotation(_)
-        )
-    };
-    (!repeats_values(statement) && statement.iter().all(|(_, it)| is_certain(it)))
-        .then_some(statement.len())
-}
-
-fn shard_of_rotation(id: RotationId) -> u16 {
-    shard_of::<Schedule>(&AggregateId::Rotation(id), SHARDS).0
 }

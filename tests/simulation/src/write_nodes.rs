@@ -12,7 +12,7 @@ use rotabase_raft::stores_shard;
 use rotabase_raft::type_config::{NodeId, ReplicaId};
 
 use crate::clients::{World, read_strongly};
-use crate::host::{Host, LOG, Process, Role, SHARDS};
+use crate::host::{Host, LOG, Process, Role};
 use crate::random::SeededRandom;
 
 /// The interval at which the replicas of the write nodes are observed.
@@ -35,7 +35,10 @@ pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
         }
         // A write node has no projections, so the client picks existing legs on a full node.
         let statement = match world.processes(Role::Member).first() {
-            Some(full) => world.workload.any(&random, &full.projections().snapshot()),
+            Some(full) => {
+                let kind = world.shape.statement_kind(&random);
+                world.workload.statement(kind, &random, &full.projections().snapshot())
+            }
             None => world.workload.rename_group(&random),
         };
         world.execute(&random, process, statement).await;
@@ -51,7 +54,7 @@ pub(crate) async fn watch_replicas(world: Arc<World>) {
         tokio::time::sleep(WATCH_INTERVAL).await;
         for process in world.processes(Role::WriteNode) {
             let node_id = process.life.node_id;
-            for shard in (0..SHARDS).map(ShardId) {
+            for shard in (0..world.shape.shards).map(ShardId) {
                 if let Some(replica) = process.node.replica_id(shard) {
                     if deleted.remove(&(shard, replica)) {
                         world.history.wrong(format!("node {node_id} opened the deleted replica {replica} of shard {shard} again"));
@@ -83,7 +86,7 @@ pub(crate) fn misplaced(process: &Process) -> Option<ShardId> {
 /// Checks that a write node has the same log as `full` in the shards that it stores, and no row of any other shard.
 pub(crate) fn check(world: &World, host: &Host, process: &Process, full: &Process) {
     let id = host.id;
-    for shard in (0..SHARDS).map(ShardId) {
+    for shard in (0..world.shape.shards).map(ShardId) {
         if process.node.stores(shard) {
             match (log_of(process, shard), log_of(full, shard)) {
                 (Ok(rows), Ok(expected)) if rows == expected => {}

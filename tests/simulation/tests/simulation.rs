@@ -18,6 +18,9 @@ const WRITE_NODE_SEEDS: [u64; 2] = [9, 6];
 /// The number of seeds that run with shrunk thresholds: plain, with contention, and with write nodes.
 const SHRUNK_SEEDS: [u64; 3] = [28, 14, 4];
 
+/// The number of seeds that run without reservations.
+const UNRESERVED_SEEDS: u64 = 28;
+
 /// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
     let next = AtomicUsize::new(0);
@@ -161,6 +164,34 @@ fn same_seed_reproduces_the_same_run() {
     assert_eq!(run(shrunk), run(shrunk), "seed 1 with shrunk thresholds");
     let other = run(Options { seed: 2, ..Options::default() });
     assert_ne!(run(Options { seed: 1, ..Options::default() }).trace, other.trace);
+}
+
+/// Replay a failure with `cargo simulate --seed N --planted ReservationsIgnored`.
+#[test]
+#[ignore = "slow"]
+fn claims_alone_keep_the_log_correct() {
+    let planted = Some(Bug::ReservationsIgnored);
+    let seeds: Vec<u64> = (0..UNRESERVED_SEEDS).collect();
+    let reports = for_all(&seeds, |&seed| run(Options { seed, planted, ..Options::default() }));
+
+    for (seed, report) in reports.iter().enumerate() {
+        let expected = usize::from(report.claim_conflicts > 0);
+        assert_eq!(report.wrong.len(), expected, "seed {seed}: {report}");
+    }
+    let changes_leaders = |report: &&Report| report.faults.contains_key(&Fault::DeposedLeader);
+    let conflicts: u64 = reports.iter().filter(changes_leaders).map(|it| it.claim_conflicts).sum();
+    assert!(conflicts > 1000, "only {conflicts} writes met a claim");
+}
+
+#[test]
+fn seeds_choose_small_and_large_workloads_with_and_without_faults() {
+    let shapes: Vec<_> =
+        (0..SEEDS).map(|seed| Options { seed, ..Options::default() }.shape()).collect();
+
+    assert!(shapes.iter().any(|it| it.shards == 1 && it.clients >= 36));
+    assert!(shapes.iter().any(|it| it.shards == 16));
+    assert!(shapes.iter().any(|it| it.clients == 2));
+    assert!((20..60).contains(&shapes.iter().filter(|it| !it.has_faults).count()));
 }
 
 /// The planted bugs, each with the seed to try first. Other seeds follow, because any code change alters a seed's

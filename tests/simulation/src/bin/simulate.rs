@@ -3,7 +3,7 @@
 //! - `--seed N` runs one seed deterministically, and `--seeds A..B` runs a range.
 //! - `--planted NAME` (or `all`) enables a planted bug and prints the first seed that detects it.
 //! - `--notes yes` prints a timeline of the run.
-//! - `--contention yes` makes clients compete for unique keys, references and row locks.
+//! - `--contention yes` makes most writes compete for unique keys, references and row locks.
 //! - `--write-nodes yes` simulates a cluster with write nodes.
 //! - `--shrink yes` lets the seed shrink the thresholds of bytes and counts.
 
@@ -82,7 +82,7 @@ fn main() -> ExitCode {
                 Options { seed, steps, planted: None, contention, write_nodes, thresholds, notes };
             let what = if options.is_single_node() { "a single node" } else { "a cluster" };
             let report = run(options);
-            println!("seed {seed}, {what}: {report}");
+            println!("seed {seed}, {what}, {}: {report}", options.shape());
             if !report.wrong.is_empty() {
                 code = ExitCode::FAILURE;
             }

@@ -1,4 +1,5 @@
-//! Several nodes insert the same leg id into different aggregates. At most one of them may succeed.
+//! Inserts of legs with client-chosen ids. If several nodes insert the same id into different aggregates, at most one of
+//! them may succeed.
 
 use std::time::Duration;
 
@@ -6,12 +7,14 @@ use futures::future::join_all;
 use rotabase_engine::schedule::{Carrier, Command, FlightNumber, Leg, LegId};
 use rotabase_queries::projection::{LegIdChanges, Snapshot, key_lock_aggregate};
 use rotabase_raft::remote::RetryBudget;
-use rotabase_raft::{KeyLocks, Outcome, Request};
+use rotabase_raft::{KeyLocks, Outcome};
 use uuid::Uuid;
 
 use super::{Contender, Written, catch_up, refused, write_failed};
-use crate::clients::{DEADLINE, metadata};
+use crate::clients::{DEADLINE, World, metadata, requests};
 use crate::host::Process;
+use crate::random::SeededRandom;
+use crate::workload::Statement;
 
 /// The carrier of the contested legs. No other workload uses it.
 const CARRIER: &str = "KY";
@@ -31,8 +34,9 @@ pub(super) async fn race(contender: Contender<'_>) {
         let number = FlightNumber::new(1 + random.below(FLIGHTS).cast_signed());
         leg.designator.flight.carrier = carrier();
         leg.designator.flight.number = number.expect("a flight number");
+        let statement = vec![(leg.flight(), Command::ScheduleOpenLeg(Box::new(leg)))];
         let pause = contender.pause();
-        contender.write(move |process, transaction| insert(process, transaction, leg, pause))
+        contender.write(move |process, transaction| insert(process, transaction, statement, pause))
     };
     let stored = join_all((0..2 + random.below(2)).map(attempt)).await;
     if stored.into_iter().filter(|stored| *stored).count() > 1 {
@@ -40,17 +44,30 @@ pub(super) async fn race(contender: Contender<'_>) {
     }
 }
 
-/// Inserts a leg with a client-chosen id, and retries when a leader change interrupts the wait for the key locks.
-async fn insert(process: Process, transaction: Uuid, leg: Leg, pause: Duration) -> Written {
-    let command = Command::ScheduleOpenLeg(Box::new(leg));
+/// Inserts legs with new ids into several rotations, which the other clients change too.
+pub(crate) async fn insert_keyed(world: &World, random: &SeededRandom) {
+    let statement = (0..2 + random.below(2)).map(|_| world.workload.add_leg(random)).collect();
+    let work = |process, transaction| insert(process, transaction, statement, Duration::ZERO);
+    Contender { world, random }.write(work).await;
+}
+
+/// Inserts legs with client-chosen ids, and retries when a leader change interrupts the wait for the key locks.
+async fn insert(
+    process: Process,
+    transaction: Uuid,
+    statement: Statement,
+    pause: Duration,
+) -> Written {
     let mut changes = LegIdChanges::default();
-    changes.note_command(&command);
+    for (_, command) in &statement {
+        changes.note_command(command);
+    }
     let ids = changes.into_new_ids().map_err(refused)?;
     let (until, mut moves) = (tokio::time::Instant::now() + DEADLINE, RetryBudget::default());
     loop {
         let mut write = process.node.begin(metadata(transaction));
-        let request = Request::new(leg.flight(), command.clone());
-        let decided = write.decide(vec![request], DEADLINE).await.map_err(write_failed)?;
+        let decided =
+            write.decide(requests(statement.clone()), DEADLINE).await.map_err(write_failed)?;
         let locking = write.lock_keys(KeyLocks::new(ids.keys(), key_lock_aggregate));
         let positions = match tokio::time::timeout_at(until, locking).await.map_err(refused)? {
             Ok(positions) => positions,

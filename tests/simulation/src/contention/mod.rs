@@ -8,8 +8,6 @@ mod references;
 mod retries;
 mod row_locks;
 
-use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rotabase_engine::planted::Bug;
@@ -22,7 +20,9 @@ use crate::clients::{DEADLINE, World, failed};
 use crate::history::Answer;
 use crate::host::{Process, Role, wait_for};
 use crate::random::SeededRandom;
+use crate::shape::RaceKind;
 
+pub(crate) use keys::insert_keyed;
 pub(crate) use row_locks::{check_deadlock_detection, foundation};
 
 /// The planted bugs that only these workloads can find.
@@ -35,29 +35,28 @@ pub const CONTENTION_BUGS: [Bug; 6] = [
     Bug::KeyFencesSkipped,
 ];
 
-/// Runs one race after another until the simulation stops its clients.
-pub(crate) async fn client(world: Arc<World>, random: SeededRandom) {
-    world.clients.fetch_add(1, Ordering::Relaxed);
-    while !world.stop.load(Ordering::Relaxed) {
-        tokio::time::sleep(random.milliseconds(1, 120)).await;
-        let contender = Contender { world: &world, random: &random };
-        match random.below(3) {
-            0 if random.chance(500) => retries::race(contender).await,
-            0 => keys::race(contender).await,
-            1 => references::race(contender).await,
-            _ => row_locks::race(contender).await,
-        }
+/// Runs one race.
+pub(crate) async fn race(world: &World, random: &SeededRandom, kind: RaceKind) {
+    let contender = Contender { world, random };
+    match kind {
+        RaceKind::LegId => keys::race(contender).await,
+        RaceKind::IdempotencyKey => retries::race(contender).await,
+        RaceKind::Reference => references::race(contender).await,
+        RaceKind::RowLock => row_locks::race(contender).await,
     }
-    world.clients.fetch_sub(1, Ordering::Relaxed);
 }
 
 /// Checks the final rows of one node.
 pub(crate) fn check(world: &World, process: &Process) {
     let snapshot = process.projections().snapshot();
-    for check in [keys::check, references::check, retries::check, row_locks::check] {
-        if let Err(failure) = check(&snapshot) {
-            world.history.wrong(format!("node {}: {failure}", process.life.node_id));
-        }
+    let results = [
+        keys::check(&snapshot),
+        references::check(&snapshot),
+        retries::check(&snapshot),
+        row_locks::check(&snapshot, world.shape.shards),
+    ];
+    for failure in results.into_iter().filter_map(Result::err) {
+        world.history.wrong(format!("node {}: {failure}", process.life.node_id));
     }
 }
 

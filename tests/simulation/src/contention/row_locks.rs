@@ -10,7 +10,6 @@ use futures::future::{join, join_all};
 use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::{AggregateId, AirportCode, Command, MinimumGroundTime, Schedule};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::placement::shard_of;
 use rotabase_raft::{LockError, RowLock, WriteError};
 use uuid::Uuid;
 
@@ -19,24 +18,16 @@ use super::{Contender, Written, catch_up, refused, write_failed};
 use crate::clients::{DEADLINE, World, metadata};
 use crate::counting::{increment, lost};
 use crate::history::History;
-use crate::host::{Process, Role, SHARDS};
+use crate::host::{Process, Role};
 use crate::random::SeededRandom;
-use crate::workload::Statement;
+use crate::workload::{Statement, airport_in};
 
 /// The time for which each transaction of the planned deadlock holds its first row before it asks for the second.
 const FIRST_LOCK_TIME: Duration = Duration::from_millis(200);
 
-/// Two airports in different shards, whose ground times are the counters.
-fn counters() -> [AirportCode; 2] {
-    let code = |letter| format!("LK{letter}").parse().expect("an airport code");
-    [0, 1].map(|number| {
-        let found = ('A'..='Z').map(code).find(|code| shard(*code) == ShardId(number));
-        found.expect("each shard has one of the codes")
-    })
-}
-
-fn shard(counter: AirportCode) -> ShardId {
-    shard_of::<Schedule>(&AggregateId::Airport(counter), SHARDS)
+/// Two airports in the first and the last shard, whose ground times are the counters.
+fn counters(shards: u16) -> [AirportCode; 2] {
+    [airport_in('K', ShardId(0), shards), airport_in('L', ShardId(shards - 1), shards)]
 }
 
 fn row(counter: AirportCode) -> Vec<RowLock<Schedule>> {
@@ -44,17 +35,17 @@ fn row(counter: AirportCode) -> Vec<RowLock<Schedule>> {
 }
 
 /// The statement that creates the airports and airplanes of the contention workloads.
-pub(crate) fn foundation() -> Statement {
+pub(crate) fn foundation(shards: u16) -> Statement {
     let zero = MinimumGroundTime::new(0, 0, 0).expect("not negative");
     let airport = |code| (AggregateId::Airport(code), Command::RegisterAirport(zero));
     let register = Command::RegisterAirplane { aircraft_type: None, minimum_ground_time: zero };
     let airplane = |registration| (AggregateId::Airplane(registration), register.clone());
-    counters().map(airport).into_iter().chain(airplanes().map(airplane)).collect()
+    counters(shards).map(airport).into_iter().chain(airplanes().map(airplane)).collect()
 }
 
 pub(super) async fn race(contender: Contender<'_>) {
     let Contender { world, random } = contender;
-    let mut order = counters().to_vec();
+    let mut order = counters(world.shape.shards).to_vec();
     order.rotate_left(random.index(2));
     order.truncate(if random.chance(250) { 2 } else { 1 });
     let counter = order[0];
@@ -79,8 +70,9 @@ struct Locker {
 impl Locker {
     async fn run(self, process: Process, transaction: Uuid) -> Written {
         let (node, counter) = (&process.node, self.order[0]);
+        let shard = node.shard_of(&AggregateId::Airport(counter));
         let leadership = || {
-            let status = node.status().into_iter().find(|status| status.shard == shard(counter));
+            let status = node.status().into_iter().find(|status| status.shard == shard);
             status.filter(|status| status.leading).map(|status| status.term)
         };
         let term = leadership();
@@ -92,7 +84,7 @@ impl Locker {
             node.wait_for_writers(vec![AggregateId::Airport(counter)]).await.map_err(refused)
         };
         tokio::time::timeout(DEADLINE, locking).await.map_err(refused)??;
-        let settled = node.settled_barrier_in(&[shard(counter)].into(), DEADLINE).await;
+        let settled = node.settled_barrier_in(&[shard].into(), DEADLINE).await;
         catch_up(&process, &settled.map_err(refused)?).await?;
         let request = increment(&process.projections().snapshot(), counter)?;
         tokio::time::sleep(self.pause).await;
@@ -106,8 +98,8 @@ impl Locker {
     }
 }
 
-pub(super) fn check(snapshot: &Snapshot) -> Result<(), String> {
-    counters().into_iter().find_map(|counter| lost(snapshot, counter)).map_or(Ok(()), Err)
+pub(super) fn check(snapshot: &Snapshot, shards: u16) -> Result<(), String> {
+    counters(shards).into_iter().find_map(|counter| lost(snapshot, counter)).map_or(Ok(()), Err)
 }
 
 /// Builds a deadlock in a cluster without faults, and transfers a leadership while both transactions wait.
@@ -116,7 +108,7 @@ pub(super) fn check(snapshot: &Snapshot) -> Result<(), String> {
 /// left a lock behind, that holders lock their rows again at the new leader, and that waiters keep waiting.
 pub(crate) async fn check_deadlock_detection(world: &World, random: &SeededRandom) {
     let processes = world.member_processes();
-    let [first, second] = counters();
+    let [first, second] = counters(world.shape.shards);
     let lock_both = |[own, other]: [AirportCode; 2]| {
         let process = random.pick(&processes);
         let mut held = process.node.lock_rows_for(random.uuid());
@@ -128,7 +120,7 @@ pub(crate) async fn check_deadlock_detection(world: &World, random: &SeededRando
     };
     let transfer = async {
         tokio::time::sleep(2 * FIRST_LOCK_TIME).await;
-        transfer_leadership(world, &processes, shard(first)).await;
+        transfer_leadership(world, &processes, ShardId(0)).await;
     };
     let locking = join_all([[first, second], [second, first]].map(lock_both));
     let (results, ()) = join(locking, transfer).await;
