@@ -62,6 +62,11 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
         Some(0)
     }
 
+    /// Returns whether [`Domain::evolve`] can apply an event to `state`. Only a damaged log has other events.
+    fn fits(_state: &Self::State, _event: &Self::Event) -> bool {
+        true
+    }
+
     /// Applies a recorded event to `state`.
     fn evolve(state: &mut Self::State, event: &Self::Event);
 

@@ -13,7 +13,7 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use crate::aggregates::snapshot;
-use crate::aggregates::{fold, read_entry, resolve};
+use crate::aggregates::{damaged, fold, read_entry, resolve};
 use crate::db::{Direction, KeyRange, StoreError};
 use crate::domain::Domain;
 use crate::entry::{CommitStep, Entry, ResolvedEntry};
@@ -63,6 +63,9 @@ pub fn verify<D: Domain>(
 ) -> Result<VerifyReport, StoreError> {
     let mut verifier = Verifier { store, problems_max, report: VerifyReport::default() };
     for shard in store.shards() {
+        for aggregate in store.index().damaged(shard) {
+            verifier.problem(shard, &damaged(&D::decode_id(&aggregate)?).to_string());
+        }
         let events = verifier.verify_log::<D>(shard)?;
         verifier.verify_versions(shard, events)?;
     }

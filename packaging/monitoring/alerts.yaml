@@ -40,6 +40,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is cut off from the leaders of {{ $value }} shards"
           description: Other nodes can reach the leaders. This node rejects writes and strong reads (57P03).
+      - alert: RotabaseLogDamaged
+        expr: rotabase_damaged_aggregates > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The log of {{ $labels.instance }} repeats or skips versions of {{ $value }} aggregates"
+          description: Writes to these aggregates fail (XX001). Follow "Repeated versions" in the manual's recovery page.
       - alert: RotabaseLag
         expr: rotabase_projection_lag_seconds > 30
         for: 2m

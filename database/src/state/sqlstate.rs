@@ -1,7 +1,9 @@
 //! Converts write failures and domain refusals into client errors with SQLSTATE, message, detail and hint.
 //! `docs/reference/errors.md` documents them.
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::EVENT_BYTES_MAX;
+use rotabase_engine::index::DAMAGE_HINT;
 use rotabase_engine::schedule::{
     AggregateId, ChildKey, Leg, Refusal, Registration, RotationId, Schedule,
 };
@@ -70,6 +72,9 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
                     "Split it into several transactions, each of which changes fewer rotations \
                      or flights.",
                 )
+        }
+        WriteError::Store(error @ StoreError::Corrupted(_)) => {
+            SqlError::from(error).with_detail("Nothing was stored.").with_hint(DAMAGE_HINT)
         }
         WriteError::Store(error) => error.into(),
         WriteError::Key(error) => key_error(error),

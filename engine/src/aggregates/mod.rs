@@ -10,6 +10,7 @@
 mod cache;
 pub(crate) mod snapshot;
 
+use std::fmt::Display;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -165,7 +166,10 @@ impl<D: Domain> Aggregates<D> {
         }
         self.encoded.clear();
         D::encode_id(id, &mut self.encoded);
-        if !self.writer.store().index().is_known_absent(self.shard, &self.encoded)? {
+        let index = self.writer.store().index();
+        if index.is_damaged(self.shard, &self.encoded)
+            || !index.is_known_absent(self.shard, &self.encoded)?
+        {
             return Ok(false);
         }
         count(&self.counters.misses);
@@ -235,11 +239,20 @@ impl<D: Domain> Aggregates<D> {
             if event.version <= cached.version {
                 continue;
             }
-            evolve::<D>(&mut cached.state, &mut cached.version, event)?;
+            if !try_evolve::<D>(&mut cached.state, &mut cached.version, event)? {
+                return Err(damaged(&id));
+            }
             self.update_size(&id, place);
         }
         self.passivate();
         Ok(())
+    }
+
+    /// Returns whether the aggregate cannot be loaded because the log repeats or skips one of its versions.
+    pub fn is_damaged(&mut self, id: &D::Id) -> bool {
+        self.encoded.clear();
+        D::encode_id(id, &mut self.encoded);
+        self.writer.store().index().is_damaged(self.shard, &self.encoded)
     }
 
     /// Empties the cache. Used when the shard no longer receives commands on this node.
@@ -254,6 +267,10 @@ impl<D: Domain> Aggregates<D> {
         D::encode_id(id, &mut self.encoded);
         let Self { shard, writer, entries, encoded, entries_bytes_max, .. } = self;
         let (shard, store) = (*shard, writer.store());
+        if store.index().is_damaged(shard, encoded) {
+            return Err(damaged(id));
+        }
+
         let kept = snapshot::read::<D>(store.db(), store.families(), shard, id, encoded)?;
         let (mut state, snapshot) = kept.unwrap_or_else(|| (D::initial(id), Version(0)));
         let mut version = snapshot;
@@ -373,7 +390,11 @@ pub(crate) fn fold<D: Domain>(
             if event.aggregate != aggregate || event.version != expected {
                 return Err(corrupt_index(shard, run.index, "which holds a different event"));
             }
-            evolve::<D>(state, version, event)?;
+            if !try_evolve::<D>(state, version, event)? {
+                // The check of an older index does not see archived entries.
+                store.index().mark_damaged(shard, aggregate);
+                return Err(damaged(&D::decode_id(aggregate)?));
+            }
         }
         Ok(ControlFlow::Continue(()))
     })
@@ -386,21 +407,24 @@ fn corrupt_index(shard: ShardId, index: LogIndex, why: &str) -> StoreError {
     ))
 }
 
-/// Applies the next event of an aggregate.
-fn evolve<D: Domain>(
+pub(crate) fn damaged(id: &dyn Display) -> StoreError {
+    StoreError::Corrupted(format!("the log repeats or skips a version of aggregate {id}"))
+}
+
+/// Applies the next event of an aggregate. Returns `false` if the event does not continue its version or its state.
+fn try_evolve<D: Domain>(
     state: &mut D::State,
     version: &mut Version,
-    event: StoredEvent<'_>,
-) -> Result<(), StoreError> {
-    if event.version != version.next() {
-        return Err(StoreError::Corrupted(format!(
-            "version {} of an aggregate follows version {version}",
-            event.version
-        )));
+    stored: StoredEvent<'_>,
+) -> Result<bool, StoreError> {
+    let event = D::decode_event(stored.kind, stored.payload)?;
+    if stored.version != version.next() || !D::fits(state, &event) {
+        return Ok(false);
     }
-    D::evolve(state, &D::decode_event(event.kind, event.payload)?);
-    *version = event.version;
-    Ok(())
+
+    D::evolve(state, &event);
+    *version = stored.version;
+    Ok(true)
 }
 
 fn is_snapshot_due<S>(cached: &Cached<S>, bytes: usize) -> bool {

@@ -5,8 +5,10 @@ use smallvec::SmallVec;
 
 use super::IndexProgress;
 use super::row::{
-    applied_key, decision_key, encode_applied, events_key, prepared_key, void_key, write_ordinals,
+    applied_key, checked_key, damaged_key, decision_key, encode_applied, events_key, prepared_key,
+    void_key, write_ordinals,
 };
+use super::versions::VersionCheck;
 use crate::db::RowBuffer;
 use crate::entry::{Attempt, CommitStep, Entry, ResolvedEntry};
 use crate::env::Timestamp;
@@ -34,6 +36,8 @@ pub struct Indexer {
     rows: RowBuffer,
     /// The keys of the index rows to delete.
     deleted: Vec<Vec<u8>>,
+    /// `None` if the indexer only recomputes rows for a comparison.
+    versions: Option<VersionCheck>,
 }
 
 /// A batch of index changes, to be written after the log entries that it covers.
@@ -91,7 +95,12 @@ const ROW_OVERHEAD_BYTES: usize = 24;
 impl Indexer {
     /// Creates an indexer that resumes after `applied`.
     pub fn new(shard: ShardId, applied: Option<IndexProgress>) -> Self {
-        Self { shard, applied, rows: RowBuffer::default(), deleted: Vec::new() }
+        Self { shard, applied, rows: RowBuffer::default(), deleted: Vec::new(), versions: None }
+    }
+
+    /// Makes the indexer check the versions of the events that it applies.
+    pub(super) fn checking(self, versions: VersionCheck) -> Self {
+        Self { versions: Some(versions), ..self }
     }
 
     /// Returns the progress after the last applied entry.
@@ -150,6 +159,13 @@ impl Indexer {
     /// Takes the changes buffered since the last call. Returns `None` if no entry has ever been applied.
     pub fn take(&mut self) -> Option<IndexUpdate> {
         let applied = self.applied?;
+        if let Some(versions) = &mut self.versions {
+            versions.end_batch();
+            if versions.covers_all_entries() {
+                self.push(&checked_key(self.shard), applied.index.0.to_be_bytes().to_vec());
+            }
+        }
+
         let key = applied_key(self.shard);
         self.push(&key, encode_applied(&applied));
         let rows = std::mem::take(&mut self.rows);
@@ -178,14 +194,27 @@ impl Indexer {
 
     fn add_events(&mut self, index: LogIndex, entry: &Entry) {
         for ordinals in &ordinals_by_aggregate(entry) {
-            assert!(are_consecutive(entry, ordinals), "an aggregate's versions have no gaps");
-            let first = entry.events.at(ordinals[0]);
-            let mut value = Vec::new();
-            varint::write_unsigned(index.0, &mut value);
-            write_ordinals(ordinals, &mut value);
-            let key = events_key(self.shard, first.aggregate, first.version);
-            self.push(&key, value);
+            // An aggregate has one run per entry, unless it is damaged.
+            for run in ordinals.chunk_by(|one, next| are_consecutive(entry, &[*one, *next])) {
+                self.add_run(index, entry, run);
+            }
         }
+    }
+
+    /// Adds the row for events of one aggregate that have consecutive versions.
+    fn add_run(&mut self, index: LogIndex, entry: &Entry, ordinals: &[usize]) {
+        let first = entry.events.at(ordinals[0]);
+        let last = entry.events.at(ordinals[ordinals.len() - 1]);
+        if let Some(versions) = &mut self.versions
+            && !versions.advance(index, first.aggregate, first.version, last.version)
+        {
+            self.push(&damaged_key(self.shard, first.aggregate), Vec::new());
+        }
+
+        let mut value = Vec::new();
+        varint::write_unsigned(index.0, &mut value);
+        write_ordinals(ordinals, &mut value);
+        self.push(&events_key(self.shard, first.aggregate, first.version), value);
     }
 
     fn push(&mut self, key: &[u8], mut value: Vec<u8>) {

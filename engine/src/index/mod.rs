@@ -13,10 +13,13 @@
 //!        shard u16 . 2 . length u8 . aggregate . version u64   events starting at that version
 //!        shard u16 . 3 . attempt . index u64                   a prepare without an outcome
 //!        shard u16 . 4 . attempt                               the decision of a transaction
+//!        shard u16 . 5 . aggregate                             an aggregate with a repeated or skipped version
+//!        shard u16 . 6                                         progress of the check of versions
 //! value  progress   index, term, node, entries, timestamp u64 each . index + 1 of the newest membership entry u64
 //!        events     log index . for each range of adjacent events: ordinals skipped, ordinals included; all varints
 //!        prepare    the deciding shard u16
 //!        decision   its log index u64
+//!        check      the last checked log index u64
 //! ```
 //!
 //! Each value ends with a CRC-32C of the key and the value. The aggregate id is length-prefixed, so that no key of one
@@ -27,8 +30,9 @@
 
 mod indexer;
 mod row;
+mod versions;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 
@@ -39,8 +43,10 @@ pub use self::indexer::{Effect, IndexUpdate, Indexer};
 pub(crate) use self::row::is_prepared_key;
 use self::row::{
     EVENTS, PREPARED, VOID, aggregate_of, decision_key, decode_prepared, decode_run, events_key,
-    events_prefix, read_applied,
+    events_prefix, read_applied, read_checked, read_damaged,
 };
+use self::versions::VersionCheck;
+pub use self::versions::{DAMAGE_HINT, check_older_index};
 use crate::db::{Db, Direction, KeyRange, StoreError};
 use crate::entry::Attempt;
 use crate::env::Timestamp;
@@ -118,12 +124,12 @@ type VisitRow<'v> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreErro
 pub(crate) type VisitRun<'v> =
     dyn FnMut(&[u8], Result<EventRun, StoreError>) -> ControlFlow<()> + 'v;
 
-/// The event index of all shards of a store.
-#[derive(Debug)]
+/// The event index of all shards of a store. Clones share their state.
+#[derive(Clone, Debug)]
 pub struct Index {
     db: Arc<Db>,
     families: Families,
-    shards: Vec<Mutex<PendingUpdates>>,
+    shards: Arc<[Mutex<PendingUpdates>]>,
 }
 
 /// The in-memory state of one shard's index.
@@ -132,6 +138,10 @@ struct PendingUpdates {
     applied: Option<IndexProgress>,
     /// Updates that are submitted but not yet written, oldest first.
     updates: VecDeque<Arc<IndexUpdate>>,
+    /// The encoded ids of the [damaged](versions) aggregates.
+    damaged: BTreeSet<Vec<u8>>,
+    /// Whether a release without the check of versions has indexed some entries, also after a downgrade.
+    has_unchecked: bool,
 }
 
 impl PendingUpdates {
@@ -151,9 +161,13 @@ impl PendingUpdates {
 impl Index {
     pub(crate) fn load(db: Arc<Db>, families: Families, shards: u16) -> Result<Self, StoreError> {
         let load = |shard| {
+            let applied = read_applied(&db, families, ShardId(shard))?;
+            let checked = read_checked(&db, families, ShardId(shard))?;
             Ok(Mutex::new(PendingUpdates {
-                applied: read_applied(&db, families, ShardId(shard))?,
+                applied,
+                has_unchecked: checked != applied.map(|applied| applied.index),
                 updates: VecDeque::new(),
+                damaged: read_damaged(&db, families, ShardId(shard))?,
             }))
         };
         let shards = (0..shards).map(load).collect::<Result<_, StoreError>>()?;
@@ -169,9 +183,25 @@ impl Index {
         self.shard(shard).lock().applied
     }
 
-    /// Returns an indexer that resumes after the shard's last applied entry.
+    /// Returns an indexer that resumes after the shard's last applied entry, and marks damaged aggregates. Submit each
+    /// of its updates before it applies further entries.
     pub fn indexer(&self, shard: ShardId) -> Indexer {
-        Indexer::new(shard, self.applied(shard))
+        Indexer::new(shard, self.applied(shard)).checking(VersionCheck::new(self.clone(), shard))
+    }
+
+    /// Returns whether the log is known to repeat or skip a version of the aggregate.
+    pub fn is_damaged(&self, shard: ShardId, aggregate: &[u8]) -> bool {
+        self.shard(shard).lock().damaged.contains(aggregate)
+    }
+
+    /// Returns the encoded ids of a shard's damaged aggregates.
+    pub fn damaged(&self, shard: ShardId) -> Vec<Vec<u8>> {
+        self.shard(shard).lock().damaged.iter().cloned().collect()
+    }
+
+    /// Marks an aggregate as damaged, in memory only.
+    pub(crate) fn mark_damaged(&self, shard: ShardId, aggregate: &[u8]) {
+        self.shard(shard).lock().damaged.insert(aggregate.to_vec());
     }
 
     /// Returns the shard's void entries, whose events never take effect. Only leader failures cause them, so there are
@@ -371,7 +401,7 @@ impl Index {
 
     /// Clears the in-memory state after the index's column family was emptied.
     pub(crate) fn reset(&self) {
-        for shard in &self.shards {
+        for shard in self.shards.iter() {
             *shard.lock() = PendingUpdates::default();
         }
     }

@@ -1,6 +1,9 @@
 //! Encodes and decodes the keys and values of the index. The parent module documents the layout.
 
-use crate::db::{Db, StoreError};
+use std::collections::BTreeSet;
+use std::ops::ControlFlow;
+
+use crate::db::{Db, Direction, KeyRange, StoreError};
 use crate::domain::DecodeError;
 use crate::entry::Attempt;
 use crate::env::Timestamp;
@@ -16,6 +19,8 @@ pub(super) const VOID: u8 = 1;
 pub(super) const EVENTS: u8 = 2;
 pub(super) const PREPARED: u8 = 3;
 const DECISION: u8 = 4;
+const DAMAGED: u8 = 5;
+const CHECKED: u8 = 6;
 
 pub(super) fn applied_key(shard: ShardId) -> [u8; 3] {
     let [high, low] = shard.0.to_be_bytes();
@@ -33,6 +38,47 @@ pub(super) fn prepared_key(shard: ShardId, attempt: Attempt, index: LogIndex) ->
 
 pub(super) fn decision_key(shard: ShardId, attempt: Attempt) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), &[DECISION], attempt.0.as_bytes()].concat()
+}
+
+pub(super) fn damaged_key(shard: ShardId, aggregate: &[u8]) -> Vec<u8> {
+    [shard.0.to_be_bytes().as_slice(), &[DAMAGED], aggregate].concat()
+}
+
+pub(super) fn checked_key(shard: ShardId) -> Vec<u8> {
+    [shard.0.to_be_bytes().as_slice(), &[CHECKED]].concat()
+}
+
+/// Returns the index of the last entry whose versions have been checked.
+pub(super) fn read_checked(
+    db: &Db,
+    families: Families,
+    shard: ShardId,
+) -> Result<Option<LogIndex>, StoreError> {
+    const WHAT: &str = "the checked position of the index";
+
+    let key = checked_key(shard);
+    let Some(value) = db.get(families.index, &key)? else { return Ok(None) };
+    let content = record::unseal_or_corrupted(WHAT, &key, &value)?;
+    Ok(Some(LogIndex(u64::from_be_bytes(Reader::new(WHAT, content).array()?))))
+}
+
+/// Returns the encoded ids of the aggregates that a shard's stored index marks as damaged.
+pub(super) fn read_damaged(
+    db: &Db,
+    families: Families,
+    shard: ShardId,
+) -> Result<BTreeSet<Vec<u8>>, StoreError> {
+    let prefix = damaged_key(shard, &[]);
+    let mut damaged = BTreeSet::new();
+    db.scan(
+        &KeyRange::prefix(families.index, prefix.clone()),
+        Direction::Forward,
+        &mut |key, _| {
+            damaged.insert(key[prefix.len()..].to_vec());
+            ControlFlow::Continue(())
+        },
+    )?;
+    Ok(damaged)
 }
 
 /// Returns whether the key belongs to a prepare, whose row is deleted when the outcome is applied.

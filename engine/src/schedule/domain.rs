@@ -9,7 +9,7 @@ use super::leg::Leg;
 use super::rotation::Rotation;
 use super::{
     AggregateId, ChildKey, Children, Command, Event, LegId, Refusal, RotationId, UtcTime, codec,
-    scenario,
+    conflicts, scenario,
 };
 use crate::domain::{DecodeError, Domain, EventKind, Events};
 
@@ -205,6 +205,10 @@ impl Domain for Schedule {
             | Command::RecordKey => None,
             _ => Some(0),
         }
+    }
+
+    fn fits(state: &AggregateState, event: &Event) -> bool {
+        conflicts::fits(state, event)
     }
 
     fn evolve(state: &mut AggregateState, event: &Event) {

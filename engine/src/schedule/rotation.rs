@@ -2,6 +2,9 @@
 //!
 //! Because legs do not overlap, departure order equals arrival order, and departure times are unique. An overlap check
 //! therefore examines only a leg's two neighbours, so each command takes O(log n) time in the number of legs.
+//!
+//! No command creates an overlap. The history of a [repaired log](super::conflicts) can have one, up to the change that
+//! resolved it.
 
 use std::collections::BTreeMap;
 use std::ops::Bound::{Excluded, Unbounded};
@@ -36,6 +39,8 @@ pub struct Rotation {
     legs: BTreeMap<UtcTime, Leg>,
     // Invariant: maps the id of each leg in `legs` to its key there.
     departures: FxHashMap<LegId, UtcTime>,
+    // Invariant: each of these further legs overlaps one in `legs`.
+    conflicting: Vec<Leg>,
 }
 
 /// Accessors and command handlers.
@@ -58,21 +63,28 @@ impl Rotation {
 
     /// Returns the number of legs.
     pub fn leg_count(&self) -> usize {
-        self.legs.len()
+        self.legs.len() + self.conflicting.len()
     }
 
-    /// Returns the legs in departure order.
+    /// Returns the legs in departure order. The overlapping legs of a damaged log come last.
     pub fn legs(&self) -> impl Iterator<Item = &Leg> {
-        self.legs.values()
+        self.legs.values().chain(&self.conflicting)
     }
 
     /// Returns the leg with this id.
     pub fn leg(&self, id: LegId) -> Option<&Leg> {
-        self.departures.get(&id).map(|departure| &self.legs[departure])
+        let ordered = self.departures.get(&id).map(|departure| &self.legs[departure]);
+        ordered.or_else(|| self.conflicting.iter().find(|leg| leg.id == id))
     }
 
     /// Returns the first leg in departure order that overlaps `block`, ignoring the leg with the id `except`.
     pub fn overlapping(&self, block: BlockTime, except: Option<LegId>) -> Option<&Leg> {
+        let overlaps = |leg: &&Leg| except != Some(leg.id) && leg.block.overlaps(block);
+        self.overlapping_neighbour(block, except).or_else(|| self.conflicting.iter().find(overlaps))
+    }
+
+    /// Searches `legs`, where only the two neighbours of a departure need a check.
+    fn overlapping_neighbour(&self, block: BlockTime, except: Option<LegId>) -> Option<&Leg> {
         // Imports add legs in departure order, and such a leg needs no search.
         if self
             .legs
@@ -128,7 +140,7 @@ impl Rotation {
 
     pub(super) fn add_leg(&self, id: AggregateId, leg: &Leg) -> Result<Decision, Refusal> {
         self.require(id)?;
-        if self.departures.contains_key(&leg.id) {
+        if self.leg(leg.id).is_some() {
             return Err(Refusal::LegExists(leg.id));
         }
         self.refuse_overlap(leg)?;
@@ -202,8 +214,11 @@ impl Rotation {
 
     pub(super) fn leg_added(&mut self, leg: Leg) {
         assert!(self.exists, "only an existing rotation gets legs");
-        // Checking the neighbours suffices, because the existing legs do not overlap each other.
-        assert!(self.overlapping(leg.block, None).is_none(), "no two legs of a rotation overlap");
+        if self.overlapping_neighbour(leg.block, None).is_some() {
+            assert!(self.leg(leg.id).is_none(), "a leg id occurs once");
+            return self.conflicting.push(leg);
+        }
+
         let departure = leg.block.departure();
         let taken = self.departures.insert(leg.id, departure);
         assert!(taken.is_none(), "a leg id occurs once");
@@ -216,22 +231,40 @@ impl Rotation {
     }
 
     pub(super) fn leg_removed(&mut self, id: LegId) -> Leg {
+        if let Some(at) = self.conflicting.iter().position(|leg| leg.id == id) {
+            return self.conflicting.remove(at);
+        }
+
         let departure = self.departures.remove(&id).expect("a removed leg exists in the rotation");
         let leg = self.legs.remove(&departure).expect("every indexed id has a leg");
         assert!(leg.id == id, "every leg is keyed by its departure time");
         if self.departures.len() * SPARSE_TABLE_RATIO <= self.departures.capacity() {
             self.departures.shrink_to_fit();
         }
+
+        for conflicting in std::mem::take(&mut self.conflicting) {
+            self.leg_added(conflicting);
+        }
         leg
     }
 
-    /// Sets the legs from a snapshot. Returns `false` if they are out of order, overlap or repeat an id.
+    /// Sets the legs from a snapshot. Returns `false` if they repeat an id.
     ///
     /// Building the maps from all legs at once is several times faster than inserting each, and fills their nodes.
     pub(super) fn restore_legs(&mut self, legs: &[Leg]) -> bool {
-        self.legs = legs.iter().map(|leg| (leg.block.departure(), *leg)).collect();
         self.departures = legs.iter().map(|leg| (leg.id, leg.block.departure())).collect();
-        legs.is_sorted_by(|leg, next| leg.block.arrival() <= next.block.departure())
-            && self.departures.len() == legs.len()
+        if self.departures.len() != legs.len() {
+            return false;
+        }
+
+        if legs.is_sorted_by(|leg, next| leg.block.arrival() <= next.block.departure()) {
+            self.legs = legs.iter().map(|leg| (leg.block.departure(), *leg)).collect();
+        } else {
+            self.departures.clear();
+            for leg in legs {
+                self.leg_added(*leg);
+            }
+        }
+        true
     }
 }

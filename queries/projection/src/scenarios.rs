@@ -118,16 +118,19 @@ pub(crate) fn apply(
     timestamp: Timestamp,
     event: &Event,
 ) -> Result<()> {
-    let missing = || corrupted("an event belongs to no existing scenario");
-    let AggregateId::Scenario(id) = *aggregate else { return Err(missing()) };
-    let mut row = match event {
-        Event::ScenarioCreated(new) => ScenarioRow {
+    let AggregateId::Scenario(id) = *aggregate else {
+        return Err(corrupted("an event of a scenario belongs to another aggregate"));
+    };
+    let mut row = match (rows.get(&scenario_key(id), ScenarioRow::decode)?, event) {
+        (Some(row), _) => row,
+        (None, Event::ScenarioCreated(new)) => ScenarioRow {
             attributes: (**new).clone(),
             created_at: timestamp,
             changed_at: timestamp,
             entries: 0,
         },
-        _ => rows.get(&scenario_key(id), ScenarioRow::decode)?.ok_or_else(missing)?,
+        // Only a log with repeated versions changes a dropped scenario.
+        (None, _) => return Ok(()),
     };
     row.changed_at = timestamp;
     match event {

@@ -12,7 +12,8 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::position::{Positions, ShardId, Version};
 use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{
-    Action, Happened, MemoryFeed, Model, actions, leg_id, leg_of, registration, rotation,
+    Action, Happened, MemoryFeed, Model, actions, damaged_history, leg_id, leg_of, registration,
+    rotation,
 };
 use rotabase_test_size::sized;
 
@@ -111,6 +112,21 @@ proptest! {
 
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(sized(6, 24)))]
+
+    #[test]
+    fn both_folds_apply_a_log_with_repeated_versions(
+        history in damaged_history(),
+        batch in 1usize..40,
+        bulk_threshold in prop::sample::select(&[0, 10, usize::MAX][..]),
+    ) {
+        let directory = tempfile::tempdir().unwrap();
+        let feed = MemoryFeed::new(3, 1000);
+        let mut follower = follower(directory.path(), &feed).with_bulk_threshold(bulk_threshold);
+        for statements in history.chunks(batch) {
+            feed.append(&statements.concat());
+            catch_up(&mut follower);
+        }
+    }
 
     #[test]
     fn bulk_fold_matches_event_by_event_fold(

@@ -297,8 +297,7 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Discards all unproposed work and waits for the in-flight proposals to finish.
     async fn drain(&mut self) {
-        // Unproposed decisions depend on the speculative state, which is no longer valid.
-        self.entry = EntryBuilder::new();
+        // Unproposed parts depend on the speculative state, which is no longer valid.
         self.parts.clear();
         self.attempts.end_leadership();
         self.shard.reservations.refuse_waiting();
@@ -306,9 +305,6 @@ impl<D: Domain> LeaderTask<D> {
         // The next leader recovers orphaned prepares from the log.
         self.shard.orphans.lock().clear();
         self.newest = None;
-        for response in std::mem::take(&mut self.responses) {
-            response.refuse(self.shard.id);
-        }
         self.requeue_waiting();
         loop {
             self.finish_durable().await;

@@ -132,7 +132,7 @@ impl<D: Domain> LeaderTask<D> {
                 return;
             }
             self.follow_part_orders(leader).await;
-            if self.pipeline.is_broken() {
+            if self.pipeline.is_broken() || self.attempts.has_unknown_effects {
                 return;
             }
             self.take_queued();

@@ -154,7 +154,7 @@ impl<D: Domain> LeaderTask<D> {
     /// Removes a part in order to log its entries. Returns `None` if it is lost, and aborts it if it has failed.
     pub(super) fn take_part_to_log(&mut self, write: WriteId) -> Option<StatementPart<D>> {
         if self.parts.get(&write)?.has_failed {
-            self.drop_parts(vec![write]);
+            self.drop_parts([write]);
         }
         self.parts.remove(&write)
     }
@@ -187,7 +187,7 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Discards the parts of aborted statements and releases their aggregates. Prepared entries first get an outcome in
     /// the log.
-    pub(super) fn drop_parts(&mut self, aborted: Vec<WriteId>) {
+    pub(super) fn drop_parts(&mut self, aborted: impl IntoIterator<Item = WriteId>) {
         for write in aborted {
             match self.parts.remove(&write) {
                 Some(StatementPart { early: Some(early), claim, .. }) => {
@@ -195,7 +195,7 @@ impl<D: Domain> LeaderTask<D> {
                 }
                 // A prepared part keeps its reservations until the decision is known.
                 None if self.attempts.abandon(write) => {}
-                _ => self.release_unless_aborting(write),
+                _ => self.release_unless_prepared(write),
             }
         }
         self.orphan_abandoned();
@@ -231,7 +231,7 @@ impl<D: Domain> LeaderTask<D> {
     }
 
     pub(super) fn refuse_part(&self, write: WriteId, reply: oneshot::Sender<PartOutcome>) {
-        self.release_unless_aborting(write);
+        self.release_unless_prepared(write);
         let outcome = PartOutcome {
             refused: true,
             leader: self.shard.leader_elsewhere(),
@@ -268,7 +268,10 @@ impl<D: Domain> LeaderTask<D> {
                 self.prepare(leader, (write, attempt), deciding, reply).await;
             }
             Order::Decide { attempt, if_undecided, reply } => {
+                let last_order_of = if_undecided.own_part();
                 self.decide_attempt(leader, attempt, if_undecided, reply).await;
+                // If the attempt had already aborted, the part is still here, and its coordinator may never return.
+                self.drop_parts(last_order_of);
             }
             Order::Conclude { attempt, write, verdict, reply } => {
                 self.conclude(leader, (attempt, write), verdict, reply).await;
@@ -292,7 +295,10 @@ impl<D: Domain> LeaderTask<D> {
                     self.parts.remove(&write);
                     self.refuse_part(write, reply);
                 }
-                Order::Decide { reply, .. } => {
+                Order::Decide { if_undecided, reply, .. } => {
+                    if let Some(write) = if_undecided.own_part() {
+                        self.shard.reservations.release(write);
+                    }
                     // The requester may have gone.
                     let _ = reply.send(DecisionResponse::Refused(self.shard.leader_elsewhere()));
                 }

@@ -1,11 +1,11 @@
-//! Sends a leader task sequences of requests that the coordinators of this release never produce.
+//! Sends a leader task sequences of requests that the simulation does not produce, such as those of older peers.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use futures::future::BoxFuture;
-use rotabase_engine::entry::{Attempt, Metadata};
+use rotabase_engine::entry::{Attempt, EVENT_BYTES_MAX, EntryCounts, Metadata};
 use rotabase_engine::env::{Clock, Random, Timestamp};
 use rotabase_engine::position::{ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Command, RotationId, Schedule};
@@ -19,10 +19,11 @@ use crate::remote::message::PartRequest;
 use crate::router::Router;
 use crate::shard::Shard;
 use crate::storage::memory::{MemoryLog, MemoryStore};
-use crate::transactions::orders::{Order, PartDecided, PartFailure, PartOutcome};
+use crate::transactions::orders::{IfUndecided, Order, PartDecided, PartFailure, PartOutcome};
 use crate::transactions::reservation::WriteId;
-use crate::{Environment, Node, NodeConfig, Request, WriteError};
+use crate::{Environment, Node, NodeConfig, Request, RowLock, WriteError};
 
+const DEADLINE: Duration = Duration::from_secs(20);
 const SHARD: ShardId = ShardId(0);
 const A: AggregateId = AggregateId::Rotation(RotationId(Uuid::from_u128(1)));
 const B: AggregateId = AggregateId::Rotation(RotationId(Uuid::from_u128(2)));
@@ -63,7 +64,7 @@ impl Leader {
         let node = Node::open(config, environment).await.unwrap();
 
         let create = [A, B].map(|id| Request::new(id, Command::CreateRotation(None)));
-        node.execute(create.into(), Metadata::default(), Duration::from_secs(20)).await.unwrap();
+        node.execute(create.into(), Metadata::default(), DEADLINE).await.unwrap();
         Self { shard: node.inner.shard(SHARD).unwrap(), node }
     }
 
@@ -176,4 +177,87 @@ async fn failed_part_is_neither_stored_nor_prepared() {
         assert!(leader.order(order).await.refused);
         assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(2));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn part_is_released_if_recovery_has_aborted_its_attempt() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(WRITE, vec![A], true);
+    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+
+    let parts = EntryCounts(vec![(SHARD, 1)]);
+    let commit = IfUndecided::Commit { write: WRITE, after: Timestamp(1), parts, own_part: true };
+    for if_undecided in [IfUndecided::Abort, commit] {
+        let (reply, response) = oneshot::channel();
+        leader.shard.order(Order::Decide { attempt: attempt(), if_undecided, reply });
+        response.await.unwrap();
+    }
+
+    assert!(leader.shard.reservations.is_empty());
+    assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn part_does_not_change_a_row_that_another_transaction_has_locked() {
+    let leader = Leader::open().await;
+    let mut locks = leader.node.lock_rows_for(Uuid::max());
+    locks.lock(vec![RowLock { row: (A, 0), shared: false }], true).await.unwrap();
+    leader.shard.reserve(WRITE, vec![A], true);
+
+    let part = leader.queue_part(WRITE, vec![rename(A, "part")]).await;
+    assert!(matches!(part, Err(PartFailure::Other(WriteError::Conflict))), "{part:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn repeated_first_piece_is_not_decided_twice() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(WRITE, vec![A], true);
+    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+
+    let again = leader.queue_part(WRITE, vec![rename(A, "again")]).await;
+    assert!(matches!(again, Err(PartFailure::Other(WriteError::Unavailable { .. }))), "{again:?}");
+    assert!(leader.order(store).await.committed);
+    assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn expected_versions_refer_to_the_state_before_the_statement() {
+    let leader = Leader::open().await;
+    let execute = |expected| {
+        let second = rename(A, "second").expecting(Some(Version(expected)));
+        leader.node.execute(vec![rename(A, "first"), second], Metadata::default(), DEADLINE)
+    };
+
+    assert!(matches!(execute(2).await, Err(WriteError::VersionMismatch { .. })));
+    assert_eq!(execute(1).await.unwrap().versions, [Version(2), Version(3)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn oversized_event_ends_its_write_and_uses_no_version() {
+    let leader = Leader::open().await;
+    let oversized = rename(A, &"x".repeat(EVENT_BYTES_MAX));
+    let statement = version(leader.queue_statement(oversized.clone())).await;
+    assert!(matches!(statement, Err(WriteError::TooLarge)));
+
+    // The larger piece is decided in partitions.
+    for others in [1, 8] {
+        let mut requests = vec![rename(A, "part"); others];
+        requests.push(oversized.clone());
+        let mut write = leader.node.begin(Metadata::default());
+        assert!(matches!(write.decide(requests, DEADLINE).await, Err(WriteError::TooLarge)));
+        write.decide(vec![rename(B, "later")], DEADLINE).await.unwrap_err();
+        write.commit(DEADLINE).await.unwrap_err();
+    }
+    assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(2));
+}
+
+#[tokio::test(start_paused = true)]
+async fn commit_without_requests_releases_the_held_aggregates() {
+    let leader = Leader::open().await;
+    let mut write = leader.node.begin(Metadata::default());
+    write.hold(&[(A, None)].into()).await.unwrap();
+    write.commit(DEADLINE).await.unwrap();
+
+    let next = leader.node.execute(vec![rename(A, "next")], Metadata::default(), DEADLINE).await;
+    assert_eq!(next.unwrap().versions, [Version(2)]);
 }

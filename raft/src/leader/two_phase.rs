@@ -47,6 +47,8 @@ pub(super) struct Attempts<D: Domain> {
     held: BTreeMap<Attempt, WriteId>,
     /// The decisions of this leadership, which may not be applied yet, with their entries' sequence numbers.
     decisions: BTreeMap<Attempt, (u64, CommitDecision)>,
+    /// Whether a part has committed without a draft. The leader must then restart from the applied state.
+    pub(super) has_unknown_effects: bool,
     recovered: u128,
 }
 
@@ -56,7 +58,7 @@ struct PreparedPart<D: Domain> {
     claim: Claim<D>,
     /// The shard that logs the commit decision.
     deciding: ShardId,
-    /// The states after a commit, or `None` if the part can only abort. A recovered part has none if its abort has
+    /// The states after a commit, or `None` if the part should only abort. A recovered part has none if its abort has
     /// already ended an earlier prepare of one of its aggregates, or if another write has changed one.
     draft: Option<Draft<D>>,
     /// The number of events in each prepare.
@@ -71,11 +73,6 @@ enum Prepares {
 }
 
 impl<D: Domain> PreparedPart<D> {
-    /// Returns whether the part's events still continue the versions of their aggregates.
-    fn can_commit(&self) -> bool {
-        self.draft.is_some() && self.claim.is_intact()
-    }
-
     /// Returns whether none of the part's prepares is still in flight.
     fn is_quiet(&self) -> bool {
         match &self.prepares {
@@ -102,6 +99,7 @@ impl<D: Domain> Default for Attempts<D> {
             abandoned: Vec::new(),
             held: BTreeMap::new(),
             decisions: BTreeMap::new(),
+            has_unknown_effects: false,
             recovered: 0,
         }
     }
@@ -115,6 +113,7 @@ impl<D: Domain> Attempts<D> {
         self.held.extend(prepared.map(|(attempt, part)| (attempt, part.write)));
         self.decisions.clear();
         self.abandoned.clear();
+        self.has_unknown_effects = false;
     }
 
     /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
@@ -291,10 +290,10 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Releases a write's aggregates, unless its early prepares still wait for [`Self::end_aborted`]. A leader of an
-    /// earlier release cannot recover a prepare whose aggregates have changed before its outcome.
-    pub(super) fn release_unless_aborting(&self, write: WriteId) {
-        if self.attempts.aborted.iter().all(|(_, part)| part.write != write) {
+    /// Releases a write's aggregates, unless it has prepares that wait for their outcome.
+    pub(super) fn release_unless_prepared(&self, write: WriteId) {
+        let aborted = self.attempts.aborted.iter().map(|(_, part)| part);
+        if aborted.chain(self.attempts.prepared.values()).all(|part| part.write != write) {
             self.shard.reservations.release(write);
         }
     }
@@ -436,12 +435,6 @@ impl<D: Domain> LeaderTask<D> {
             return refuse(reply);
         }
         self.shard.orphans.lock().remove(&attempt);
-        if verdict.commit && prepared.is_some_and(|part| !part.can_commit()) {
-            // Either outcome would add to the damage, so the part stays prepared. It keeps its reservations and blocks the
-            // barriers that wait for prepares, because these would miss its events.
-            tracing::error!(shard = self.shard.id.0, %attempt, "the log is corrupted: a committed transaction was prepared on other versions of its aggregates");
-            return refuse(reply);
-        }
         let part = self.attempts.prepared.remove(&attempt);
         let prepares = part.as_ref().map(|part| part.prepares.indexes()).unwrap_or_default();
         if let Some(write) = write {
@@ -450,7 +443,7 @@ impl<D: Domain> LeaderTask<D> {
                 Some(StatementPart { early: Some(early), claim, .. }) => {
                     self.attempts.end_later(write, claim, early);
                 }
-                _ => self.release_unless_aborting(write),
+                _ => self.release_unless_prepared(write),
             }
         }
         if let Some(part) = part.as_ref().filter(|_| prepares.is_empty()) {
@@ -463,7 +456,14 @@ impl<D: Domain> LeaderTask<D> {
             let timestamp = self.shard.clock.tick();
             return self.confirm(leader, timestamp, vec![Response::Part(progress)]);
         };
-        let PreparedPart { write, draft, events, .. } = part;
+        let PreparedPart { write, claim, draft, events, .. } = part;
+        let draft = draft.filter(|_| claim.is_intact());
+        if verdict.commit && draft.is_none() {
+            // An earlier release let another write overtake the prepare. The decision is final, and withholding its outcome
+            // would block the shard's barriers for good. The index will mark the aggregates as damaged.
+            tracing::error!(shard = self.shard.id.0, %attempt, "a committed transaction was prepared on other versions of its aggregates");
+            self.attempts.has_unknown_effects = true;
+        }
         assert!(prepares.len() <= events.len(), "every committed prepare gets an outcome");
         debug_assert!(prepares.is_sorted(), "outcomes keep the order of their prepares");
         if let Some(draft) = draft.filter(|_| verdict.commit) {

@@ -156,6 +156,11 @@ impl<D: Domain> Node<D> {
         self.inner.log.corruption()
     }
 
+    /// Returns the number of aggregates for which the logs are known to repeat or skip a version.
+    pub fn damaged_aggregates(&self) -> usize {
+        self.inner.log.damaged_aggregates()
+    }
+
     /// Returns the approximate total size of the logs, in bytes.
     pub fn log_bytes(&self) -> u64 {
         self.inner.log.bytes()

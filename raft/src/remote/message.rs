@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::{DecodeError, Domain};
 use rotabase_engine::entry::{Attempt, Metadata};
 use rotabase_engine::env::Timestamp;
@@ -393,6 +394,11 @@ impl<D: Domain> Codec for WriteError<D> {
             Self::Conflict => out.push(8),
             Self::TooLarge => out.push(9),
             Self::Removed => out.push(10),
+            // A retry cannot help. A release up to 0.1.2 lacks this code, and treats the response as lost.
+            Self::Store(StoreError::Corrupted(reason)) => {
+                out.push(11);
+                reason.put(out);
+            }
             // A remote client only needs to know that nothing was stored, so the storage error is logged here and sent
             // as `Deadline`.
             Self::Store(error) => {
@@ -414,6 +420,7 @@ impl<D: Domain> Codec for WriteError<D> {
             8 => Self::Conflict,
             9 => Self::TooLarge,
             10 => Self::Removed,
+            11 => Self::Store(StoreError::Corrupted(Codec::get(from)?)),
             kind => return Err(from.error(format!("unknown error type {kind}"))),
         })
     }
@@ -456,4 +463,38 @@ fn put_refusal<D: Domain>(refusal: &D::Refusal, out: &mut Vec<u8>) {
 
 fn get_refusal<D: Domain>(from: &mut Reader<'_>) -> Read<D::Refusal> {
     D::decode_refusal(from.bytes()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use rotabase_engine::schedule::Schedule;
+
+    use super::*;
+    use crate::remote::codec::{pack, unpack};
+    use crate::transactions::orders::DecisionResponse;
+
+    /// Checks that a value survives its encoding, and that an unknown type number is an error.
+    fn check<T: Codec + std::fmt::Debug>(value: T) {
+        let decoded: T = unpack(&pack(&value)).unwrap();
+        assert_eq!(format!("{decoded:?}"), format!("{value:?}"));
+        assert!(unpack::<T>(&pack(&99_u64)).is_err());
+    }
+
+    #[test]
+    fn rare_messages_keep_their_meaning() {
+        let damaged = WriteError::Store(StoreError::Corrupted("a repeated version".to_owned()));
+        check(PartFailure::<Schedule>::Other(damaged));
+        check(WriteError::<Schedule>::TooLarge);
+        check(WriteError::<Schedule>::Removed);
+        check(LockError::<Schedule>::Deadlock);
+        check(DecisionResponse::Unknown);
+        check(OrderMessage::Store { write: WriteId(1) });
+        check(LeaderRequest::<Schedule>::ReadIndex { shards: vec![ShardId(3)], instant: None });
+    }
+
+    #[test]
+    fn storage_failure_reaches_a_peer_as_a_retryable_error() {
+        let failure = WriteError::<Schedule>::Store(StoreError::Io("a failed read".to_owned()));
+        assert!(matches!(unpack(&pack(&failure)), Ok(WriteError::<Schedule>::Deadline)));
+    }
 }

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt as _;
 use openraft::base::BoxFuture;
 use parking_lot::Mutex;
+use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
@@ -26,7 +27,7 @@ use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
 use crate::row_locks::LockError;
-use crate::transactions::orders::{DecisionResponse, IfUndecided, Order, PartDecided, PartFailure};
+use crate::transactions::orders::{DecisionResponse, Order, PartDecided, PartFailure};
 use crate::transactions::reservation::{Reserved, WriteId};
 use crate::transport::{Service, Session};
 
@@ -190,7 +191,7 @@ impl<D: Domain> NodeSession<D> {
                 async move {
                     let statement = (requests, metadata, transaction);
                     let response = node.execute_in(shard, statement, timeouts, nowait).await;
-                    pack(&outcome_of(response))
+                    pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
                 }
                 .boxed()
             }
@@ -291,13 +292,8 @@ impl<D: Domain> NodeSession<D> {
             OrderMessage::Store { write } | OrderMessage::Conclude { write: Some(write), .. } => {
                 Some(*write)
             }
-            OrderMessage::Decide {
-                if_undecided: IfUndecided::Commit { write, own_part: true, .. },
-                ..
-            } => Some(*write),
-            OrderMessage::Prepare { .. }
-            | OrderMessage::Decide { .. }
-            | OrderMessage::Conclude { .. } => None,
+            OrderMessage::Decide { if_undecided, .. } => if_undecided.own_part(),
+            OrderMessage::Prepare { .. } | OrderMessage::Conclude { .. } => None,
         };
         if let Some(write) = ended {
             self.touched.lock().remove(&(write, shard));
@@ -312,12 +308,27 @@ fn handle_part<D: Domain>(
     part: PartRequest<D>,
 ) -> BoxFuture<'static, Bytes> {
     let decided = node.inner.shard(shard).map(|here| decide(here, part));
+    let node = node.clone();
     async move {
         let response: Result<PartDecided, PartFailure<D>> = match decided {
             Some(decided) => decided.await,
             None => Err(PartFailure::Other(WriteError::Unavailable { shard })),
         };
-        pack(&response)
+        pack(&response.map_err(|failure| match failure {
+            PartFailure::Other(error) => PartFailure::Other(for_peer(&node, error)),
+            refusal => refusal,
+        }))
     }
     .boxed()
+}
+
+/// Reports corruption of this node's own files as a storage failure, which the peer's client may retry. Only a damaged
+/// aggregate would fail on the next leader too.
+fn for_peer<D: Domain>(node: &Node<D>, error: WriteError<D>) -> WriteError<D> {
+    match error {
+        WriteError::Store(StoreError::Corrupted(reason)) if node.damaged_aggregates() == 0 => {
+            WriteError::Store(StoreError::Io(reason))
+        }
+        error => error,
+    }
 }

@@ -27,6 +27,11 @@ pub trait AggregateSource<D: Domain>: Debug + Send + 'static {
     /// Caches a state whose events are all applied.
     fn put(&mut self, id: &D::Id, state: D::State, version: Version);
 
+    /// Returns whether an aggregate cannot be loaded because the log repeats or skips one of its versions.
+    fn is_damaged(&mut self, _id: &D::Id) -> bool {
+        false
+    }
+
     /// Empties the cache.
     fn clear(&mut self);
 }

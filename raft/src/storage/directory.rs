@@ -13,7 +13,7 @@ use rotabase_engine::aggregates::{
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
-use rotabase_engine::index::{IndexProgress, Indexer, Prepared};
+use rotabase_engine::index::{IndexProgress, Indexer, Prepared, check_older_index};
 use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
@@ -51,6 +51,11 @@ impl DirectoryStore {
         if let Some(torn) = store.torn_tail() {
             tracing::warn!("{torn}");
         }
+        // The database may well be usable with a corrupt old entry.
+        if let Err(error) = check_older_index(&store) {
+            tracing::warn!(%error, "could not check the log for repeated versions");
+        }
+
         let writer = LogWriter::start(Arc::clone(&store), on_fatal)?;
         Ok(Self::with(store, writer))
     }
@@ -169,6 +174,10 @@ impl<D: Domain> AggregateSource<D> for Aggregates<D> {
         Self::put(self, id, state, version);
     }
 
+    fn is_damaged(&mut self, id: &D::Id) -> bool {
+        Self::is_damaged(self, id)
+    }
+
     fn clear(&mut self) {
         Self::clear(self);
     }
@@ -231,6 +240,10 @@ impl ShardLog for DirectoryLog {
 
     fn indexer(&self, shard: ShardId) -> Indexer {
         self.store.index().indexer(shard)
+    }
+
+    fn damaged_aggregates(&self) -> usize {
+        self.store.shards().map(|shard| self.store.index().damaged(shard).len()).sum()
     }
 
     fn void_entries(&self, shard: ShardId) -> Result<Vec<LogIndex>, StoreError> {

@@ -96,6 +96,11 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Describes the log corruption that reads have encountered, if any.
     fn corruption(&self) -> Option<String>;
 
+    /// Returns the number of aggregates for which the logs are known to repeat or skip a version.
+    fn damaged_aggregates(&self) -> usize {
+        0
+    }
+
     /// Returns the approximate total size of the logs, in bytes.
     fn bytes(&self) -> u64;
 

@@ -126,6 +126,16 @@ pub(crate) enum IfUndecided {
     Abort,
 }
 
+impl IfUndecided {
+    /// Returns the write whose part is stored with the decision. The shard gets no further order for it.
+    pub(crate) fn own_part(&self) -> Option<WriteId> {
+        match self {
+            Self::Commit { write, own_part: true, .. } => Some(*write),
+            Self::Commit { .. } | Self::Abort => None,
+        }
+    }
+}
+
 /// The commit or abort decision of a two-phase commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CommitDecision {

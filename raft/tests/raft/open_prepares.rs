@@ -4,18 +4,19 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::{Attempt, CommitStep, Entry, EntryBuilder, EntryCounts, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::WriteTask;
-use rotabase_raft::Node;
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
+use rotabase_raft::{Node, WriteError};
 
 use crate::accounts::{Accounts, Event};
 use crate::history::{check, current_entries, happened};
 use crate::transactions::wait_for_open_prepares;
-use crate::world::{deposit, execute, open_single_node};
+use crate::world::{DEADLINE, deposit, execute, open_single_node};
 
 const SHARD: ShardId = ShardId(0);
 const ACCOUNT: u32 = 1;
@@ -80,6 +81,18 @@ async fn tags_after_a_write(node: Node<Accounts>) -> Vec<u64> {
     happened(&entries).iter().map(|it| it.tag).collect()
 }
 
+/// Asserts that all prepares end, and that the shard serves barriers and writes, except those to the account.
+async fn assert_account_is_damaged(node: Node<Accounts>) {
+    wait_for_open_prepares(&node, 0).await;
+    execute(&node, vec![deposit(ACCOUNT + 1, 1, 8)]).await.unwrap();
+    node.settled_barrier(DEADLINE).await.unwrap();
+
+    let refused = execute(&node, vec![deposit(ACCOUNT, 1, 9)]).await;
+    assert!(matches!(refused, Err(WriteError::Store(StoreError::Corrupted(_)))), "{refused:?}");
+    assert_eq!(node.damaged_aggregates(), 1);
+    node.shutdown().await;
+}
+
 /// Asserts that one prepare stays open, and that the shard accepts writes, except to the account.
 async fn assert_account_is_reserved(node: Node<Accounts>) {
     execute(&node, vec![deposit(ACCOUNT + 1, 1, 8)]).await.unwrap();
@@ -130,17 +143,17 @@ async fn later_of_two_prepares_commits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn overtaken_prepare_gets_no_outcome_if_the_decision_is_to_commit() {
+async fn overtaken_prepare_that_has_committed_damages_only_its_aggregate() {
     let log = StoppedLog::new().await;
     log.append(&prepare(1), &[(2, 2)]);
     log.append(&CommitStep::Events, &[(2, 3)]);
     let parts = EntryCounts(vec![(SHARD, 1)]);
     log.append(&CommitStep::Decision { attempt: attempt(1), commit: true, parts }, &[]);
-    assert_account_is_reserved(log.open().await).await;
+    assert_account_is_damaged(log.open().await).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_prepares_of_one_version_never_both_commit() {
+async fn two_committed_prepares_of_one_version_damage_only_their_aggregate() {
     let log = StoppedLog::new().await;
     log.append(&prepare(1), &[(2, 2)]);
     log.append(&prepare(2), &[(2, 3)]);
@@ -148,11 +161,17 @@ async fn two_prepares_of_one_version_never_both_commit() {
         let parts = EntryCounts(vec![(SHARD, 1)]);
         log.append(&CommitStep::Decision { attempt: attempt(number), commit: true, parts }, &[]);
     }
+    assert_account_is_damaged(log.open().await).await;
+}
 
-    let node = log.open().await;
-    wait_for_open_prepares(&node, 1).await;
-    let outcome = execute(&node, vec![deposit(ACCOUNT, 1, 9)]).await.unwrap();
-    assert_eq!(outcome.versions, [Version(3)]);
-    assert_eq!(node.open_prepares(), 1);
-    node.shutdown().await;
+#[tokio::test(flavor = "multi_thread")]
+async fn prepare_on_a_damaged_aggregate_gets_its_outcome() {
+    for (version, prepared) in [(1, 2), (3, 4)] {
+        let log = StoppedLog::new().await;
+        log.append(&CommitStep::Events, &[(version, 2)]);
+        log.append(&prepare(1), &[(prepared, 3)]);
+        let parts = EntryCounts(vec![(SHARD, 1)]);
+        log.append(&CommitStep::Decision { attempt: attempt(1), commit: true, parts }, &[]);
+        assert_account_is_damaged(log.open().await).await;
+    }
 }

@@ -99,6 +99,30 @@ pub fn actions(count: std::ops::Range<usize>) -> impl Strategy<Value = Vec<Actio
     prop::collection::vec(action, count)
 }
 
+/// Generates the statements of a log with repeated versions. After a common beginning, two lines of statements
+/// alternate, and each was decided without the other.
+pub fn damaged_history() -> impl Strategy<Value = Vec<Vec<Happened>>> {
+    (actions(0..120), actions(20..60), actions(20..60)).prop_map(|(common, one, other)| {
+        let mut concurrent = [statements(&common, &one), statements(&common, &other)].concat();
+        concurrent.sort_by_key(|statement| statement[0].timestamp);
+
+        let mut history = [statements(&[], &common), concurrent].concat();
+        for (timestamp, statement) in (10 << 11..).zip(&mut history) {
+            for happened in statement {
+                happened.timestamp = Timestamp(timestamp);
+            }
+        }
+        history
+    })
+}
+
+/// Returns the events of each accepted one of `actions`, when they follow those of `before`.
+fn statements(before: &[Action], actions: &[Action]) -> Vec<Vec<Happened>> {
+    let skipped = Model::of(before).happened.len();
+    let events = Model::of(&[before, actions].concat()).happened;
+    events[skipped..].chunk_by(|a, b| a.timestamp == b.timestamp).map(<[_]>::to_vec).collect()
+}
+
 pub fn airport(number: u8) -> AirportCode {
     ["FRA", "JFK", "MUC"][usize::from(number)].parse().unwrap()
 }

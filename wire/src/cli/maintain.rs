@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
+use rotabase_engine::index::{DAMAGE_HINT, check_older_index};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_engine::rebuild::{complete_index, delete_derived, recorded_commit_index};
 use rotabase_engine::schedule::Schedule;
@@ -63,7 +64,8 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
         Err(error) => return Err(error.into()),
     };
     delete_derived(&data.join(LOG_DIRECTORY))?;
-    let report = complete_index(&open_log(data)?, &|store, shard| {
+    let store = open_log(data)?;
+    let report = complete_index(&store, &|store, shard| {
         let known = known_ends.get(usize::from(shard.0)).copied().flatten();
         Ok(committed_end(store, shard)?.max(known))
     })?;
@@ -71,7 +73,8 @@ pub(crate) fn rebuild(data: &Path) -> Result<(), CliError> {
     print(&format!(
         "rebuilt the index from {} log entries with {} events; projections will be rebuilt at the next start",
         report.rows, report.events
-    ))
+    ))?;
+    print_damage(&store)
 }
 
 /// Verifies the log with its index and snapshots, then a member's system shard, and then the internal consistency of
@@ -116,6 +119,10 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
     if let Err(error) = complete_index(store, &committed_end) {
         print(&format!("{name}: could not bring the index up to date: {error}"))?;
     }
+    if let Err(error) = check_older_index(store) {
+        print(&format!("{name}: could not check for repeated versions: {error}"))?;
+    }
+
     let report = verify::verify::<D>(store, PROBLEMS_PRINTED_MAX)?;
     for problem in &report.first_problems {
         print(problem)?;
@@ -129,7 +136,18 @@ fn verify_log<D: Domain>(name: &str, store: &Arc<LogStore>) -> Result<u64, CliEr
         report.snapshots,
         report.problems
     ))?;
+    print_damage(store)?;
     Ok(report.problems)
+}
+
+/// Prints the remedy if the log repeats or skips a version.
+fn print_damage(store: &LogStore) -> Result<(), CliError> {
+    match store.shards().map(|shard| store.index().damaged(shard).len()).sum() {
+        0_usize => Ok(()),
+        damaged => print(&format!(
+            "log: {damaged} aggregates have repeated or skipped versions\nhint: {DAMAGE_HINT}"
+        )),
+    }
 }
 
 /// Prints the torn transactions that no other node can complete, and returns their number.

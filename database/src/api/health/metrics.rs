@@ -86,6 +86,11 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
         read(|watched| float(count(watched.database.node().open_prepares()))),
     );
     metrics.gauge(
+        "rotabase_damaged_aggregates",
+        "Aggregates for which this node's log repeats or skips a version. Their writes fail.",
+        read(|watched| float(count(watched.database.node().damaged_aggregates()))),
+    );
+    metrics.gauge(
         "rotabase_leaderless_shards",
         "Shards that have no leader reachable from this node.",
         read(|watched| float(count(watched.database.node().leaderless().count()))),

@@ -10,12 +10,13 @@
 //! - No leg in a rotation's state overlaps a leg that has not been looked up.
 
 use rotabase_engine::domain::Domain as _;
+use rotabase_engine::index::DAMAGE_HINT;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
     AggregateId, AggregateState, BlockTime, Command, Event, Leg, LegId, Registration, RotationId,
     Schedule,
 };
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::{Result, error};
 use rotabase_queries::projection::{RotationLeg, Snapshot, part_of};
 use rustc_hash::FxHashMap;
 
@@ -257,9 +258,8 @@ impl PartialAggregate {
         if let AggregateState::Rotation(rotation) = &self.state
             && rotation.overlapping(leg.block, None).is_some()
         {
-            let message =
-                format!("the stored legs of rotation {} do not match its events", self.id);
-            return Err(SqlError::internal(message));
+            let error = error!(DATA_CORRUPTED, "the stored legs of rotation {} overlap", self.id);
+            return Err(error.with_hint(DAMAGE_HINT));
         }
         self.insert_leg(leg);
         self.looked_up.insert(leg.id, true);

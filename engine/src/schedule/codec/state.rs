@@ -191,7 +191,7 @@ fn read_rotation(mut rotation: Rotation, reader: &mut Reader<'_>) -> Result<Rota
     rotation.created(if presence == PRESENT_WITH_OPTION { Some(reader.text()?) } else { None });
     rotation.revised(revision);
     if !rotation.restore_legs(&read_legs(reader)?) {
-        return Err(reader.error("a leg overlaps another leg of its rotation"));
+        return Err(reader.error("a leg id occurs twice"));
     }
     Ok(rotation)
 }

@@ -15,10 +15,15 @@ impl<R: WriteRows> Fold<R> {
         registration: Registration,
         aircraft_type: Option<AircraftType>,
         minimum_ground_time: MinimumGroundTime,
-    ) {
+    ) -> Result<()> {
         let row = AirplaneRow { registration, aircraft_type, minimum_ground_time, revision: 1 };
+        if self.airplane(registration)?.is_some() {
+            return self.change_airplane(registration, |existing| *existing = row);
+        }
+
         self.rows.put(Key::airplane(registration), &row.encode());
         self.count(Count::Airplanes, 1);
+        Ok(())
     }
 
     pub(super) fn change_airplane(
@@ -62,6 +67,10 @@ impl<R: WriteRows> Fold<R> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         // `Fold::settle` fills in `ends` and `is_taken` later.
         let assigned = AssignedRotation { registration, rotation, ends: None, is_taken: false };
+        if self.rows.get(&assigned.key(), |_| Ok(()))?.is_some() {
+            return Ok(());
+        }
+
         self.rows.put(assigned.key(), &assigned.encode());
         self.count(Count::AirplaneRotations, 1);
         self.mark_rotation_due(rotation);
@@ -77,11 +86,10 @@ impl<R: WriteRows> Fold<R> {
     ) -> Result<()> {
         let Some(row) = self.airplane(registration)? else { return Ok(()) };
         let key = Key::assignment(registration, rotation);
-        if let Some(assigned) =
-            self.rows.get(&key, |value| AssignedRotation::decode(&key, value))?
-        {
-            self.mark_assignment(&assigned)?;
-        }
+        let assigned = self.rows.get(&key, |value| AssignedRotation::decode(&key, value))?;
+        let Some(assigned) = assigned else { return Ok(()) };
+
+        self.mark_assignment(&assigned)?;
         self.rows.delete(key);
         self.count(Count::AirplaneRotations, -1);
         self.mark_unassigned(registration, rotation);

@@ -8,6 +8,9 @@
 //! airplane may be assigned a rotation that does not exist yet, and a leg may appear to have two owners or none. The
 //! rows depend only on the set of applied events, not on their interleaving. `tests.rs` checks this property.
 //!
+//! A log with repeated versions can also add a row twice, or change a deleted one. The fold must not fail on such an
+//! event, because every node would stop.
+//!
 //! # Cost
 //!
 //! An event needs one or two lookups for the row that it changes. A leg in a rotation is checked only against its
@@ -144,8 +147,7 @@ impl<R: WriteRows> Fold<R> {
             }
             Event::AirportRemoved => self.set_airport(airport(aggregate)?, None),
             Event::AirplaneRegistered { aircraft_type, minimum_ground_time } => {
-                self.register_airplane(airplane(aggregate)?, *aircraft_type, *minimum_ground_time);
-                Ok(())
+                self.register_airplane(airplane(aggregate)?, *aircraft_type, *minimum_ground_time)
             }
             Event::AirplaneChanged { .. } => {
                 self.change_airplane(airplane(aggregate)?, |row| row.change(event))
@@ -162,14 +164,15 @@ impl<R: WriteRows> Fold<R> {
             }
             Event::Revised { revision } => self.revise(aggregate, event, *revision),
             Event::AirplaneRemoved => self.remove_airplane(airplane(aggregate)?),
-            Event::RotationCreated { name } => {
+            Event::RotationCreated { name } if self.rotation(rotation(aggregate)?)?.is_none() => {
                 self.create_rotation(rotation(aggregate)?, name.clone());
                 Ok(())
             }
-            Event::RotationRenamed { name } => self.change_rotation(rotation(aggregate)?, |row| {
-                row.name.clone_from(name);
-                row.revision = row.revision.wrapping_add(1);
-            }),
+            Event::RotationCreated { name } | Event::RotationRenamed { name } => self
+                .change_rotation(rotation(aggregate)?, |row| {
+                    row.name.clone_from(name);
+                    row.revision = row.revision.wrapping_add(1);
+                }),
             Event::RotationRemoved => self.remove_rotation(rotation(aggregate)?),
             Event::LegAdded(leg) => {
                 self.claim(LegOwner::Rotation(rotation(aggregate)?), timestamp, leg)

@@ -95,7 +95,7 @@ impl<R: WriteRows> Fold<R> {
         self.restore_children(id, &periods)?;
         let key = Key::airplane(registration);
         if self.rows.get(&key, |_| Ok(()))?.is_none() {
-            self.register_airplane(registration, then.aircraft_type, then.minimum_ground_time);
+            self.register_airplane(registration, then.aircraft_type, then.minimum_ground_time)?;
         }
         self.change_airplane(registration, |row| *row = then)?;
         let mut missing: BTreeSet<RotationId> = rotations.into_iter().collect();

@@ -185,14 +185,19 @@ impl<D: Domain> Speculation<D> {
         for event in events {
             let id = D::decode_id(event.aggregate)?;
             if !draft.states.contains_key(&id) {
+                // A damaged aggregate accepts no further command, so its state is not needed.
+                if self.source_mut().is_damaged(&id) {
+                    continue;
+                }
                 draft.states.insert(id.clone(), self.drafted(&id)?);
                 draft.order.push(id.clone());
             }
             let drafted = draft.states.get_mut(&id).expect("the draft was inserted earlier");
-            if event.version != drafted.version.next() {
+            let decoded = D::decode_event(event.kind, event.payload)?;
+            if event.version != drafted.version.next() || !D::fits(&drafted.state, &decoded) {
                 return Ok(None);
             }
-            D::evolve(&mut drafted.state, &D::decode_event(event.kind, event.payload)?);
+            D::evolve(&mut drafted.state, &decoded);
             drafted.version = event.version;
         }
         Ok(Some(draft))

@@ -152,11 +152,15 @@ impl<D: Domain> Speculation<D> {
         missing
     }
 
-    /// Loads aggregates on a blocking thread.
+    /// Loads aggregates on a blocking thread. A damaged one is no failure of this node, because every replica has the same
+    /// log. Only its own requests fail, when they are decided.
     pub(crate) async fn load(&mut self, ids: Vec<D::Id>) -> Result<(), StoreError> {
         let mut source = self.source.take().expect("the aggregate cache is present between loads");
         let loading = crate::runtime::spawn_blocking(move || {
-            let loaded = ids.iter().try_for_each(|id| source.load(id).map(|_| ()));
+            let loaded = ids.iter().try_for_each(|id| match source.load(id).map(drop) {
+                Err(_) if source.is_damaged(id) => Ok(()),
+                loaded => loaded,
+            });
             (source, loaded)
         });
         let (source, loaded) = loading.await.expect("reading aggregates does not panic");
