@@ -8,6 +8,7 @@ mod lifetime;
 mod memory;
 #[cfg(debug_assertions)]
 mod panics;
+mod repeated_versions;
 mod slow_network;
 mod statements;
 mod storage_failure;

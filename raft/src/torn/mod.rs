@@ -9,8 +9,11 @@
 //!
 //! Earlier releases converted logs without this repair. If the converted database has acknowledged writes that build on a
 //! torn transaction, the surviving entries of that transaction are kept as independent changes.
+//!
+//! A restore then also applies a [`Renumbering`], which needs the same survey of the logs.
 
 mod dependencies;
+mod renumber;
 mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +29,7 @@ use rotabase_engine::writer::WriteTask;
 use uuid::Uuid;
 
 use self::dependencies::{Dependencies, Unit};
+pub use self::renumber::{Renumbering, ReplacedEvent, ResolveConflict};
 use self::survey::Survey;
 use crate::storage::directory::DirectoryStore;
 use crate::storage::shard_log::submit_and_wait;

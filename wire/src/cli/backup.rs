@@ -218,6 +218,7 @@ pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
         print(&format!(
             "restored {events} events up to {at}; all checksums and aggregate versions verified"
         ))?;
+        done.repairs.iter().try_for_each(|it| print(it))?;
         done.losses.iter().try_for_each(|it| print(&describe_effect(it)))?;
         print(&format!("start it with: rotabase start --data {}", arguments.data.display()))?;
         match done.losses.len() {

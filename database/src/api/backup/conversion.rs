@@ -1,5 +1,5 @@
 //! Turns a stopped node's log into that of a single-node database with whole transactions only. Restore, promotion and
-//! recovery share this step.
+//! recovery share these steps.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -15,26 +15,31 @@ use uuid::Uuid;
 use crate::state::node::PROJECTIONS_DIRECTORY;
 use crate::state::sqlstate::utc;
 
-/// Converts the log `store` of the directory `data`, and closes it. `reopen` opens it again. Returns the transactions that
-/// were dropped or kept in part.
-pub(super) async fn convert(
+/// Closes the log `store` of the directory `data`, and drops its torn transactions. Returns the transactions that were
+/// dropped or kept in part. `cluster` is the database's new cluster ID.
+pub(super) fn drop_torn(
     data: &Path,
-    mut store: Arc<DirectoryStore>,
-    reopen: impl FnOnce() -> Result<Arc<DirectoryStore>>,
-    (cluster, clock): (Uuid, Arc<dyn Clock>),
+    store: Arc<DirectoryStore>,
+    cluster: Uuid,
 ) -> Result<Vec<AffectedTransaction>> {
+    store.close();
     let repair = TornRepair::plan(store.log_store())?;
     if !repair.transactions().is_empty() {
-        store.close();
         delete_projections(&data.join(PROJECTIONS_DIRECTORY))?;
         repair.apply(store.log_store(), cluster.as_u64_pair().1)?;
-        drop(store);
-        store = reopen()?;
     }
+    Ok(repair.transactions().to_vec())
+}
+
+/// Makes a log without torn transactions that of a single-node database, and closes it.
+pub(super) async fn take_over(
+    store: Arc<DirectoryStore>,
+    cluster: Uuid,
+    clock: Arc<dyn Clock>,
+) -> Result<()> {
     let converted = rotabase_raft::rebootstrap(&store, cluster, clock).await;
     store.close();
-    converted.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
-    Ok(repair.transactions().to_vec())
+    converted.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))
 }
 
 /// Returns the torn transactions of a full node's log whose missing entries exist on no node. With `is_single_node`, no other

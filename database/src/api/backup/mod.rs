@@ -16,6 +16,7 @@ mod deprecated;
 mod error;
 mod offline;
 pub(crate) mod promotion;
+mod repeated_versions;
 mod restore;
 mod run;
 mod source;

@@ -12,7 +12,7 @@ use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
 use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
 
 use super::archive::{attach, check_readable};
-use super::conversion::{convert, describe_effect};
+use super::conversion::{describe_effect, drop_torn, take_over};
 use super::restore::io_error;
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::state::node::archive_options::ArchiveOptions;
@@ -148,7 +148,8 @@ pub async fn convert_with_archive(
     random: &dyn Random,
 ) -> Result<()> {
     let (log, failures) = (data.join(LOG_DIRECTORY), FailurePolicy::poison());
-    let open = || {
+    let open = || -> Result<_> {
+        failures.check()?;
         let store = DirectoryStore::open(&log, &LogOptions::default(), failures.on_fatal())?;
         reject_write_node(store.log_store(), data)?;
         attach(store.log_store(), archive)?;
@@ -159,9 +160,10 @@ pub async fn convert_with_archive(
     if is_member(data) {
         newest_catalog(data)?.save()?;
     }
-    for transaction in convert(data, store, open, (cluster, clock)).await? {
+    for transaction in drop_torn(data, store, cluster)? {
         tracing::warn!("{}", describe_effect(&transaction));
     }
+    take_over(open()?, cluster, clock).await?;
     failures.check()?;
     // Remove the cluster state last, so that an interrupted conversion can be repeated.
     let cluster = data.join(CLUSTER_DIRECTORY);

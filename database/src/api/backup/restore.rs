@@ -18,9 +18,10 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::AffectedTransaction;
 
-use super::conversion::convert;
+use super::conversion::{drop_torn, take_over};
 use super::error::backup_error;
-use crate::state::node::{LOG_DIRECTORY, make_directory};
+use super::repeated_versions::{Repair, enforce_rules, renumber};
+use crate::state::node::{DatabaseConfig, LOG_DIRECTORY, make_directory};
 use crate::state::roles::CATALOG_FILE;
 
 /// The subdirectory that holds the log until the restore is complete.
@@ -51,6 +52,8 @@ pub struct RestoredDatabase {
     pub report: verify::VerifyReport,
     /// The transactions up to the recovery target that were not restored whole, because the backup lacks log entries.
     pub losses: Vec<AffectedTransaction>,
+    /// One line about each change that repaired the effects of repeated versions.
+    pub repairs: Vec<String>,
 }
 
 /// Restores a backup into a new data directory.
@@ -64,12 +67,24 @@ pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<Restored
     }
     std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
     let log = unfinished.join(LOG_DIRECTORY);
-    let (mut restored, mut losses) = write_log(copy, options, &log).await?;
+
+    let (mut restored, mut losses, mut repair) = write_log(copy, options, &log).await?;
+    if !repair.aggregates.is_empty() {
+        let config = DatabaseConfig {
+            clock: Arc::clone(&options.clock),
+            random: Arc::clone(&options.random),
+            disk_reserve: Some(0),
+            ..DatabaseConfig::new(&unfinished)
+        };
+        enforce_rules(config, &mut repair).await?;
+    }
+
     // A backup normally ends with transactions that were in flight. They are later than the time that it covers.
     let is_covered = |it: &AffectedTransaction| Some(it.timestamp.microseconds()) <= copy.at();
     if !losses.iter().any(|it| it.precedes_conversion || is_covered(it)) {
         losses.clear();
     }
+
     let report = verify_log(&log)?;
     restored.events = report.events;
     if let Some(catalog) = &restored.catalog {
@@ -77,16 +92,17 @@ pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<Restored
             .map_err(failed("write roles and views"))?;
     }
     std::fs::rename(&log, data.join(LOG_DIRECTORY)).map_err(failed("move the log into place"))?;
-    std::fs::remove_dir(&unfinished).map_err(failed("remove the restore's working directory"))?;
+    std::fs::remove_dir_all(&unfinished)
+        .map_err(failed("remove the restore's working directory"))?;
     sync_directory(data).map_err(failed("sync the directory"))?;
-    Ok(RestoredDatabase { restored, report, losses })
+    Ok(RestoredDatabase { restored, report, losses, repairs: repair.report })
 }
 
 async fn write_log(
     copy: &Backup,
     options: &RestoreOptions,
     log: &Path,
-) -> Result<(RestoreSummary, Vec<AffectedTransaction>)> {
+) -> Result<(RestoreSummary, Vec<AffectedTransaction>, Repair)> {
     let cluster = copy.database().parse().map_err(|_| {
         error!(DATA_CORRUPTED, "invalid cluster ID in backup: \"{}\"", copy.database())
     })?;
@@ -98,12 +114,14 @@ async fn write_log(
     let create = Some(Identity { cluster, shards: copy.shards() });
     let log_options = LogOptions { create, db, ..LogOptions::default() };
     let failure = Arc::new(Mutex::new(None));
+    let check_writes = || failure.lock().clone().map_or(Ok(()), Err);
     let open = || {
         let noted = Arc::clone(&failure);
         let on_fatal = Box::new(move |error: &StoreError| *noted.lock() = Some(error.clone()));
-        Ok(DirectoryStore::open(log, &log_options, on_fatal)?)
+        DirectoryStore::open(log, &log_options, on_fatal)
     };
-    let store: Arc<DirectoryStore> = open()?;
+
+    let store = open()?;
     let name = options.random.uuid_v7(options.clock.now_microseconds());
     let (_, random) = name.as_u64_pair();
     let restored = copy.restore_as_fork(&options.wanted, random, |shard, rows| {
@@ -114,11 +132,13 @@ async fn write_log(
         store.writer().submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) })
     });
     let restored = restored.await.map_err(backup_error)?;
-    let losses = convert(&options.data, store, open, (name, Arc::clone(&options.clock))).await?;
-    match failure.lock().take() {
-        Some(error) => Err(error.into()),
-        None => Ok((restored, losses)),
-    }
+
+    let losses = drop_torn(&options.data, store, name)?;
+    check_writes()?;
+    let repair = renumber(&LogStore::open(log, &log_options)?, random)?;
+    take_over(open()?, name, Arc::clone(&options.clock)).await?;
+    check_writes()?;
+    Ok((restored, losses, repair))
 }
 
 /// Verifies every checksum in the restored log, and that each aggregate's versions are consecutive.
