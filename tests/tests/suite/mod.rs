@@ -92,6 +92,7 @@ mod redaction;
 mod references;
 mod released;
 mod repairs;
+mod repeated_versions;
 mod replica;
 mod replica_connections;
 mod replication_view;

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::net::UdpSocket;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use futures::TryStreamExt as _;
-use rotabase_tests::cluster::eventually;
+use rotabase_tests::cluster::{eventually, poll};
 use rotabase_tests::files::{in_repository, read, unpack, with_extension};
-use rotabase_tests::server::{Server, binary};
+use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
 use tokio_postgres::error::SqlState;
@@ -190,21 +191,34 @@ impl Fixture {
     /// Starts the nodes of a cluster, and waits until all are ready.
     fn start_cluster(&self, nodes: usize) -> Vec<Server> {
         let start = |number: usize| {
-            let peer = format!("127.0.0.1:258{number}3");
-            let arguments = ["--peer", &peer, "--set", "peer_round_trip_ms=150"];
-            let server = Server::start_on(&self.data.join(format!("node{number}")), &arguments);
+            let server = start_member(&self.data, number);
             self.check_protocol(&server);
             server
         };
         let servers: Vec<Server> = (1..=nodes).map(start).collect();
-        for server in &servers {
-            eventually("the node is ready", || {
-                let (status, body) = server.http("/readyz");
-                status.contains("200").then_some(()).ok_or(body)
-            });
-        }
+        servers.iter().for_each(wait_until_ready);
         servers
     }
+}
+
+/// Waits until no other test runs a stored cluster, because all of them have the same peer addresses.
+pub(super) fn lock_peer_ports() -> UdpSocket {
+    let bind = || UdpSocket::bind("127.0.0.1:25813").map_err(|error| error.to_string());
+    poll("no other test uses the peer ports", (Duration::from_millis(50), 10 * DEADLINE), bind)
+}
+
+/// Starts a node of a stored cluster.
+pub(super) fn start_member(cluster: &Path, number: usize) -> Server {
+    let peer = format!("127.0.0.1:258{number}3");
+    let arguments = ["--peer", &peer, "--set", "peer_round_trip_ms=150"];
+    Server::start_on(&cluster.join(format!("node{number}")), &arguments)
+}
+
+pub(super) fn wait_until_ready(server: &Server) {
+    eventually("the node is ready", || {
+        let (status, body) = server.http("/readyz");
+        status.contains("200").then_some(()).ok_or(body)
+    });
 }
 
 /// Legs loaded by a release that kept no filings are matched to the next SSIM file.
@@ -266,10 +280,7 @@ async fn check_backup(release: &'static str) {
 }
 
 async fn check_clusters(release: &'static str) {
-    // The nodes' peer addresses are fixed, so another run of this test must wait.
-    let _lock = eventually("no other test uses the peer ports", || {
-        UdpSocket::bind("127.0.0.1:25813").map_err(|error| error.to_string())
-    });
+    let _lock = lock_peer_ports();
     for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
         let fixture = Fixture::new(release, name);
         let servers = fixture.start_cluster(nodes);
@@ -333,6 +344,22 @@ async fn backup_of_bf880692_restores_to_its_end_and_to_a_timestamp() {
     check_backup("bf880692").await;
 }
 
+#[tokio::test]
+async fn restored_directory_of_e659bd12_opens_with_both_timelines() {
+    Fixture::new("e659bd12", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_e659bd12_open() {
+    check_single_nodes("e659bd12").await;
+}
+
+#[tokio::test]
+async fn backup_of_e659bd12_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("e659bd12").await;
+}
+
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
 #[ignore = "slow"]
@@ -340,4 +367,5 @@ async fn clusters_of_all_releases_open() {
     check_clusters("91ed30c").await;
     check_clusters("47dd4662").await;
     check_clusters("bf880692").await;
+    check_clusters("e659bd12").await;
 }
