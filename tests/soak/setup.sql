@@ -14,3 +14,7 @@ INSERT INTO legs (id, rotation_id, aircraft_type,
   SELECT md5('leg' || n)::uuid, md5('shared')::uuid, '359', 'SH', n, date '2026-11-01' + n, 'FRA', 'MUC',
     date '2026-11-01' + n + time '08:00', date '2026-11-01' + n + time '09:00'
   FROM generate_series(1, 4) n ON CONFLICT DO NOTHING;
+-- The crowd competes for these rotations.
+--: maybe-empty
+INSERT INTO rotations (id) SELECT md5('crowd' || n)::uuid FROM generate_series(0, {rotations} - 1) n
+  ON CONFLICT DO NOTHING;

@@ -25,6 +25,7 @@ pub mod random_select;
 pub mod register;
 pub mod schedule;
 pub mod server;
+pub mod shape;
 pub mod small_disk;
 pub mod ssim;
 pub mod tool;

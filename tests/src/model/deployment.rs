@@ -1,15 +1,13 @@
 //! The server processes of one seed.
 
-use std::process::Command;
 use std::sync::Arc;
-
-use tempfile::TempDir;
 
 use super::Failure;
 use super::client::Client;
 use crate::cluster::Cluster;
-use crate::server::{Server, binary};
-use crate::tool;
+use crate::command::{back_up, offline, restore};
+use crate::shape::Shape;
+use crate::tool::ProgramOutput;
 
 /// The nodes of a cluster.
 pub(super) const NODES: usize = 3;
@@ -24,43 +22,64 @@ pub enum Topology {
     SingleNode(u16),
     /// Three nodes with three shards.
     Cluster,
+    /// This number of nodes, with the shape that a seed has chosen.
+    Drawn(usize, Shape),
+}
+
+impl Topology {
+    pub(super) fn nodes(self) -> usize {
+        match self {
+            Self::SingleNode(_) => 1,
+            Self::Cluster => NODES,
+            Self::Drawn(nodes, _) => nodes,
+        }
+    }
+
+    pub(super) fn shape(self) -> Shape {
+        match self {
+            Self::SingleNode(shards) => Shape::small(shards),
+            Self::Cluster => Shape::small(CLUSTER_SHARDS),
+            Self::Drawn(_, shape) => shape,
+        }
+    }
 }
 
 #[derive(Debug)]
-pub(super) enum Deployment {
-    SingleNode { server: Box<Server>, directory: TempDir },
-    Cluster(Arc<Cluster>),
+pub(super) struct Deployment {
+    topology: Topology,
+    servers: Arc<Cluster>,
 }
 
 impl Deployment {
     pub(super) fn start(topology: Topology) -> Self {
-        let Topology::SingleNode(shards) = topology else {
-            return Self::Cluster(Arc::new(Cluster::start_with_shards(NODES, CLUSTER_SHARDS)));
-        };
-        let directory = tempfile::tempdir().expect("a temporary directory");
-        let data = directory.path().join("data");
-        let mut init = Command::new(binary());
-        init.args(["init", "--shards", &shards.to_string(), "--data"]).arg(&data);
-        tool::run(&mut init, "").expect_success();
-        Self::SingleNode { server: Box::new(Server::start_on(&data, &[])), directory }
+        let mut servers = topology.shape().cluster();
+        if topology.nodes() == 1 {
+            servers.adopt(1, servers.launch(&servers.data(1), &[]));
+        } else {
+            let numbers: Vec<usize> = (0..topology.nodes()).map(|_| servers.add()).collect();
+            servers.wait_for_voters(&numbers);
+        }
+        Self { topology, servers: Arc::new(servers) }
     }
 
     /// Opens connections, spread over the nodes.
     pub(super) async fn connect(&self, count: usize) -> Result<Vec<Client>, Failure> {
-        let connect = |index: usize| match self {
-            Self::SingleNode { server, .. } => Client::connect(server),
-            Self::Cluster(cluster) => Client::connect(cluster.node(1 + index % NODES)),
-        };
+        let connect = |index| Client::connect(self.servers.node(1 + index % self.topology.nodes()));
         futures::future::try_join_all((0..count).map(connect)).await
     }
 
-    /// Asks for the leadership of each shard to move. Shard `n` goes to the node `offset + n`, modulo the nodes.
+    /// Asks for the leadership of the first shards to move. Shard `n` goes to the node `offset + n`, modulo the nodes.
     pub(super) async fn transfer_leaders(&self, offset: usize) {
-        let Self::Cluster(cluster) = self else { return };
-        let cluster = Arc::clone(cluster);
+        let nodes = self.topology.nodes();
+        if nodes == 1 {
+            return;
+        }
+
+        let shards = self.topology.shape().shards.min(CLUSTER_SHARDS);
+        let cluster = Arc::clone(&self.servers);
         let transfer = move || {
-            for shard in 0..usize::from(CLUSTER_SHARDS) {
-                let node = 1 + (offset + shard) % NODES;
+            for shard in 0..usize::from(shards) {
+                let node = 1 + (offset + shard) % nodes;
                 // The command may lose a race with the cluster's own balancing, which is also a transfer.
                 cluster.command(1, &["transfer-leader", &shard.to_string(), &node.to_string()]);
             }
@@ -68,24 +87,20 @@ impl Deployment {
         tokio::task::spawn_blocking(transfer).await.expect("the command starts");
     }
 
-    /// Stops the database, or one node of a cluster, and runs `rotabase verify` on its directory.
+    /// Backs up the last node and stops it. Then verifies its directory, and restores the backup.
     pub(super) fn verify(self) -> Result<(), Failure> {
-        let verify = |data| {
-            let printed =
-                tool::run(Command::new(binary()).args(["verify", "--data"]).arg(data), "");
-            let failure = || format!("rotabase verify failed: {}{}", printed.out, printed.err);
-            printed.success.then_some(()).ok_or_else(failure)
-        };
-        match self {
-            Self::SingleNode { mut server, directory } => {
-                server.terminate();
-                verify(directory.path().join("data"))
-            }
-            Self::Cluster(cluster) => {
-                let mut cluster = Arc::into_inner(cluster).expect("no transfer is running");
-                cluster.stop(NODES);
-                verify(cluster.data(NODES))
-            }
-        }
+        let mut servers = Arc::into_inner(self.servers).expect("no transfer is running");
+        let last = self.topology.nodes();
+        let [backup, restored] = ["backup", "restored"].map(|it| servers.directory().join(it));
+
+        require_success("backup", back_up(servers.node(last), &backup))?;
+        servers.stop(last);
+        require_success("verify", offline(&["verify"], &servers.data(last)))?;
+        require_success("restore", restore(&backup, &restored, &[]))
     }
+}
+
+fn require_success(command: &str, printed: ProgramOutput) -> Result<(), Failure> {
+    let failure = || format!("rotabase {command} failed: {}{}", printed.out, printed.err);
+    printed.success.then_some(()).ok_or_else(failure)
 }

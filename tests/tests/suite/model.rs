@@ -111,6 +111,12 @@ async fn arbitrary_serializable_transactions_have_a_serial_order() {
 
 #[tokio::test]
 #[ignore = "slow"]
+async fn workloads_that_seeds_choose_have_a_serial_order() {
+    for_each_seed(0..8, async |seed| concurrent::run_drawn(seed, ROUNDS / 2).await).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
 async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
     let test = async |seed| {
         for topology in [SINGLE_NODES[0], SINGLE_NODES[1], Topology::Cluster] {

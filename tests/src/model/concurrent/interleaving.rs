@@ -30,7 +30,7 @@ pub(super) struct Attempt {
 enum Step {
     /// The client with this index sends its next statement.
     Statement(usize),
-    /// All shards change their leader.
+    /// Up to three shards change their leader.
     Transfer { offset: usize },
 }
 

@@ -12,13 +12,23 @@ pub use workload::Workload;
 
 use super::Failure;
 use super::client::Client;
-use super::deployment::Topology;
+use super::deployment::{NODES, Topology};
 use super::generator::Generator;
 use super::harness::Harness;
 use crate::random::SplitMix;
+use crate::shape::Shape;
 use interleaving::Interleaving;
 
-const CLIENTS: usize = 4;
+/// The most clients in a round whose transactions do not commute. The check of such a round tries all their orders.
+const ORDERED_CLIENTS_MAX: usize = 6;
+
+/// Runs `rounds` rounds of the workload that a seed chooses, on a database whose shape it chooses too.
+pub async fn run_drawn(seed: u64, rounds: u32) -> Result<(), Failure> {
+    let random = SplitMix::new(!seed);
+    let shape = Shape::draw(&random);
+    let nodes = *random.pick(&[1, NODES, NODES]);
+    run(Workload::draw(&random, shape), Topology::Drawn(nodes, shape), seed, rounds).await
+}
 
 /// Runs `rounds` rounds of a workload and a seed against a new database.
 pub async fn run(
@@ -29,7 +39,10 @@ pub async fn run(
 ) -> Result<(), Failure> {
     let random = SplitMix::new(seed);
     let mut harness = Harness::start(topology, &random).await?;
-    let clients = harness.deployment.connect(CLIENTS).await?;
+    harness.note(&format!("-- {workload:?}"));
+
+    let most = if workload.commutes() { usize::MAX } else { ORDERED_CLIENTS_MAX };
+    let clients = harness.deployment.connect(topology.shape().clients.min(most)).await?;
     let run = Run { workload, topology, seed, clients };
     let result = run.rounds(&mut harness, rounds).await;
     drop(run);
@@ -64,7 +77,7 @@ impl Run {
         for statement in self.workload.setup(&Generator { random, model: &harness.model, step }) {
             harness.execute(&statement, false).await?;
         }
-        let clients = &self.clients[..2 + random.index(CLIENTS - 1)];
+        let clients = &self.clients[..2 + random.index(self.clients.len() - 1)];
         let mut scripts = Vec::new();
         for client in clients {
             let label = harness.next_label();
@@ -72,14 +85,15 @@ impl Run {
             let generator = Generator { random, model: &harness.model, step };
             scripts.push(self.workload.script(&generator, label));
         }
-        let has_transfers = self.topology == Topology::Cluster;
+        let has_transfers = self.topology.nodes() > 1;
         let interleaving = Interleaving::new(random, &scripts, has_transfers);
         let attempts = interleaving.run(harness, clients, scripts).await?;
         harness.ids.changes = harness.observer.read_changes().await?;
         let rows = harness.observer.read_schedule(&harness.ids).await?;
         let is_stored = |label| harness.ids.changes.contains_key(&label);
         serial_order::check_errors(&attempts, &is_stored, has_transfers)?;
-        harness.model = serial_order::find(&harness.model, &attempts, &is_stored, &rows)?;
+        harness.model =
+            serial_order::find(self.workload, &harness.model, &attempts, &is_stored, &rows)?;
         Ok(attempts.iter().filter(|attempt| is_stored(attempt.script.label)).count())
     }
 }

@@ -1,5 +1,6 @@
 //! Checks the results of a round: its errors must be justified, and a serial order must explain the rest.
 
+use super::Workload;
 use super::interleaving::Attempt;
 use crate::model::Failure;
 use crate::model::client::LEADER_TIMEOUT;
@@ -88,6 +89,7 @@ pub(super) fn check_errors(
 
 /// Searches for an order of the stored attempts that leads from `start` to `rows`. Returns the model after it.
 pub(super) fn find(
+    workload: Workload,
     start: &Database,
     attempts: &[Attempt],
     is_stored: &dyn Fn(Label) -> bool,
@@ -95,7 +97,7 @@ pub(super) fn find(
 ) -> Result<Database, Failure> {
     let stored: Vec<&Attempt> = attempts.iter().filter(|it| is_stored(it.script.label)).collect();
     let mut states = Vec::new();
-    let Some(end) = search(start, &stored, rows, &mut states) else {
+    let Some(end) = search(workload, start, &stored, rows, &mut states) else {
         let changed = start.committed.differences(rows);
         let change = |key| (start.committed.rows.get(key), rows.rows.get(key));
         let changes: Vec<_> = changed.iter().map(change).collect();
@@ -113,16 +115,19 @@ pub(super) fn find(
 
 /// Tries every order of `remaining`, and adds the intermediate states of all successful orders to `states`.
 fn search(
+    workload: Workload,
     model: &Database,
     remaining: &[&Attempt],
     rows: &Schedule,
     states: &mut Vec<Database>,
 ) -> Option<Database> {
     let mut end = (remaining.is_empty() && model.committed == *rows).then(|| model.clone());
-    for index in 0..remaining.len() {
+    // If the attempts commute, one order is as good as all.
+    let choices = if workload.commutes() { remaining.len().min(1) } else { remaining.len() };
+    for index in 0..choices {
         let mut rest = remaining.to_vec();
         if let Some(next) = rest.remove(index).replay(model) {
-            end = end.or(search(&next, &rest, rows, states));
+            end = end.or(search(workload, &next, &rest, rows, states));
         }
     }
     if end.is_some() {

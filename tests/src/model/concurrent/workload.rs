@@ -3,12 +3,16 @@
 //! Below SERIALIZABLE, scripts address rows only by key. COMMIT checks such reads at every isolation level, so these
 //! transactions must be serializable too.
 
-use crate::model::generator::{AIRPLANES, AIRPORTS, FIRST_DAY, Generator, ISOLATION_LEVELS};
+use crate::model::generator::{
+    AIRPLANES, AIRPORTS, FIRST_DAY, Generator, ISOLATION_LEVELS, LEG_IDS, ROTATION_IDS,
+};
 use crate::model::schema::Column::*;
 use crate::model::schema::{Column, DAY, DESIGNATOR, Row, Table, Value, project};
 use crate::model::statement::{
     Condition, Expression, Isolation, Label, Lock, OnConflict, Statement, Write, by_key,
 };
+use crate::random::SplitMix;
+use crate::shape::Shape;
 
 /// The resource for which the clients compete.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,6 +27,15 @@ pub enum Workload {
     ChangeGuards,
     /// SERIALIZABLE transactions run arbitrary statements.
     Serializable,
+    /// Any number of clients add and retime the legs of some rotations, in single statements.
+    Crowd {
+        /// The number of rotations.
+        rotations: i64,
+        /// The share of the statements that insert, per thousand.
+        inserts: u64,
+        /// The most legs in one insert.
+        rows_max: usize,
+    },
 }
 
 /// One transaction: a single statement, or several between BEGIN and COMMIT.
@@ -41,6 +54,29 @@ pub(in crate::model) const LEGS: [i64; 4] = [0, 2, 4, 5];
 const ROTATIONS: i64 = 3;
 
 impl Workload {
+    /// Draws a workload. Half of them are crowds, because only those use all clients of `shape`.
+    pub(super) fn draw(random: &SplitMix, shape: Shape) -> Self {
+        if random.chance(500) {
+            return *random.pick(&[
+                Self::Keys,
+                Self::References,
+                Self::RowLocks,
+                Self::ChangeGuards,
+                Self::Serializable,
+            ]);
+        }
+        Self::Crowd {
+            rotations: i64::from(shape.rotations).min(ROTATION_IDS),
+            inserts: *random.pick(&[250, 500, 1000]),
+            rows_max: 1 + random.index(3),
+        }
+    }
+
+    /// Whether the stored transactions of a round have the same results in every order.
+    pub(super) fn commutes(self) -> bool {
+        matches!(self, Self::Crowd { .. })
+    }
+
     /// Returns statements that restore the rows for which the next round competes.
     pub(in crate::model) fn setup(self, generator: &Generator<'_>) -> Vec<Statement> {
         let random = generator.random;
@@ -72,6 +108,13 @@ impl Workload {
                 let open = |id| with(leg(generator, id), RotationId, Value::Null);
                 writes.push(ensure(Table::Legs, vec![open(LEGS[3])]));
             }
+            Self::Crowd { rotations, .. } => {
+                // Each rotation starts with the leg that has its number.
+                let first_leg = |id: i64| with(leg(generator, id), RotationId, id.into());
+                writes.push(Write::Truncate(Table::Legs));
+                writes.push(ensure(Table::Rotations, (0..rotations).map(rotation).collect()));
+                writes.push(ensure(Table::Legs, (0..rotations).map(first_leg).collect()));
+            }
             _ => {}
         }
         writes.into_iter().map(Statement::Write).collect()
@@ -89,6 +132,22 @@ impl Workload {
                 let work = set_ground_time(&generator.value(Code), label);
                 let body = vec![Statement::Correlate(job), Statement::CountChanges(job), work];
                 transaction(Isolation::Serializable, body)
+            }
+            Self::Crowd { rotations, inserts, rows_max } if random.chance(inserts) => {
+                let rows = generator.several(rows_max, || later_leg(generator, rotations));
+                let on_conflict = OnConflict::Fail;
+                vec![Statement::Write(Write::Insert {
+                    table: Table::Legs,
+                    rows,
+                    on_conflict,
+                    copy: false,
+                })]
+            }
+            Self::Crowd { rotations, .. } => {
+                vec![Statement::Write(Write::Advance {
+                    leg: generator.below(rotations).into(),
+                    minutes: 1,
+                })]
             }
             Self::Serializable => {
                 let body = generator.several(3, || generator.data_statement());
@@ -153,6 +212,13 @@ pub(in crate::model) fn leg(generator: &Generator<'_>, id: i64) -> Row {
         (departure + 60).into(),
         Value::Null,
     ])
+}
+
+/// Returns a leg that departs after the first leg of its rotation. Its id and its times can each be taken.
+fn later_leg(generator: &Generator<'_>, rotations: i64) -> Row {
+    let later = || ROTATION_IDS + generator.below(LEG_IDS - ROTATION_IDS);
+    let row = with(leg(generator, later()), LegKey, later().into());
+    with(row, RotationId, generator.below(rotations).into())
 }
 
 fn update(table: Table, key: &Value, column: Column, value: Expression) -> Write {

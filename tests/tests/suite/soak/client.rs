@@ -21,10 +21,10 @@ const RETRYABLE: [&str; 4] = ["40001", "40P01", "53300", "57P03"];
 /// The share of the statements that are cancelled at random, in thousandths.
 const CANCELLED_SHARE: u64 = 50;
 
-/// Starts the clients of all scripts, and returns their number.
+/// Starts the clients of the workload's scripts, and returns their number.
 pub(super) fn spawn_all(deployment: &mut Deployment) -> usize {
     let mut count = 0;
-    for (turn, script) in Script::of_clients().into_iter().map(Arc::new).enumerate() {
+    for (turn, script) in deployment.workload.scripts.clone().into_iter().enumerate() {
         assert!(!script.clients.is_empty(), "{} has no clients", script.name);
         for (servers, number) in script.clients.iter().zip(1..) {
             let client = Client::new(Arc::clone(&deployment.state), Arc::clone(&script), number);
@@ -120,6 +120,7 @@ impl Client {
         let mut connection = Connection::open(conninfo).await?;
         let variables = [
             ("client", self.number.to_string()),
+            ("rotations", self.state.rotations.to_string()),
             ("unique", self.random.uuid().to_string()),
             ("scale", if is_development_build() { "1" } else { "100" }.to_owned()),
         ];

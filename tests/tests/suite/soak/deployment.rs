@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rotabase_tests::binary::is_development_build;
 use rotabase_tests::cluster::Cluster;
-use rotabase_tests::command::{self, text};
+use rotabase_tests::command::text;
 use rotabase_tests::http::ask;
 use rotabase_tests::server::DEADLINE;
 use tokio::runtime::Runtime;
@@ -16,12 +16,14 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use super::operations::{back_up, rotabase, wait_for_vote, watch_health};
 use super::state::{FOUNDERS, JOINED, REPLICA, RESTORED, State, server_name};
+use super::workload::Workload;
 
 /// Each server's `memory_limit_bytes`.
 const MEMORY_LIMIT: u64 = 512 << 20;
 
 /// The texts that no line of a log may contain.
-const FORBIDDEN: [&str; 3] = ["panic", "XX000", "XX001"];
+const FORBIDDEN: [&str; 5] =
+    ["panic", "XX000", "XX001", "beside an undecided one", "repeats or skips a version"];
 
 /// The number of warnings and errors that a failure prints for each server.
 const LOG_LINES_MAX: usize = 10;
@@ -42,6 +44,7 @@ struct Monitor {
 
 pub(super) struct Deployment {
     pub(super) state: Arc<State>,
+    pub(super) workload: Workload,
     began: Instant,
     monitors: BTreeMap<usize, Monitor>,
     // The tasks end before the servers are killed, and the runtime then finds no request that blocks.
@@ -53,14 +56,14 @@ pub(super) struct Deployment {
 
 impl Deployment {
     /// Starts three nodes and a replica.
-    pub(super) fn start(workers: usize) -> Self {
-        let mut cluster = Cluster::start(0);
-        cluster.set_variable("TOKIO_WORKER_THREADS", &workers.to_string());
+    pub(super) fn start(workload: Workload) -> Self {
+        let mut cluster = workload.shape.cluster();
+        cluster.set_variable("TOKIO_WORKER_THREADS", &workload.workers.to_string());
         cluster.set_variable("ROTABASE_MEMORY_LIMIT_BYTES", &MEMORY_LIMIT.to_string());
         cluster.set_variable("RUST_BACKTRACE", "1");
-        command::init(&cluster.data(FOUNDERS[0]), if is_development_build() { 3 } else { 16 });
         let mut deployment = Self {
-            state: Arc::default(),
+            state: Arc::new(State::new(workload.shape.rotations)),
+            workload,
             began: Instant::now(),
             monitors: BTreeMap::new(),
             tasks: JoinSet::new(),
@@ -86,12 +89,14 @@ impl Deployment {
         self.cluster.directory().join("backup")
     }
 
-    /// Adds a node, and waits until it votes.
+    /// Adds a node, and waits until it votes. A single shard keeps its three voters.
     pub(super) fn join(&mut self, timeout: Duration) {
         self.cluster.add_with(raft_timing());
         self.admit(JOINED, timeout);
-        let voting = wait_for_vote(self.cluster.node(JOINED).conninfo());
-        self.complete("the new node votes", timeout, voting);
+        if self.workload.shape.shards > 1 {
+            let voting = wait_for_vote(self.cluster.node(JOINED).conninfo());
+            self.complete("the new node votes", timeout, voting);
+        }
     }
 
     /// Completes the backup, and starts a server from it.
@@ -139,8 +144,9 @@ impl Deployment {
         }
     }
 
-    /// Asserts that all servers have run with this number of runtime workers.
-    pub(super) fn assert_workers(&self, workers: usize) {
+    /// Asserts that all servers have run with the workload's number of runtime workers.
+    pub(super) fn assert_workers(&self) {
+        let workers = self.workload.workers;
         let line = format!("applied TOKIO_WORKER_THREADS workers={workers}\n");
         for &number in self.monitors.keys() {
             let name = server_name(number);

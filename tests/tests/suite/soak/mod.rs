@@ -13,6 +13,7 @@ mod deployment;
 mod operations;
 mod script;
 mod state;
+mod workload;
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,27 +22,50 @@ use rotabase_tests::command;
 use rotabase_tests::server::DEADLINE;
 
 use deployment::Deployment;
-use state::{FOUNDERS, JOINED, Phase, REPLICA, RESTORED};
+use state::{FOUNDERS, JOINED, Phase, REPLICA, RESTORED, State};
+use workload::Workload;
 
 /// The minimum duration of the load without `SOAK_SECONDS`.
 const SECONDS_DEFAULT: u64 = 3;
 
+/// The number of seeds that choose a workload.
+const SEEDS: u32 = 3;
+
 #[test]
 #[ignore = "slow"]
 fn survives_with_one_worker() {
-    soak(1);
+    coverage::assert_complete(&soak(Workload::complete(1), duration()).covered());
 }
 
 #[test]
 fn survives_with_two_workers() {
-    soak(2);
+    coverage::assert_complete(&soak(Workload::complete(2), duration()).covered());
 }
 
-fn soak(workers: usize) {
+/// `SOAK_SEED` selects a single seed. Otherwise, the seeds share the duration.
+#[test]
+#[ignore = "slow"]
+fn survives_the_workloads_that_seeds_choose() {
+    let (seeds, duration) = match std::env::var("SOAK_SEED") {
+        Ok(seed) => (vec![seed.parse().expect("SOAK_SEED is a whole number")], duration()),
+        Err(_) => ((0..SEEDS.into()).collect(), duration() / SEEDS),
+    };
+    for seed in seeds {
+        let workload = Workload::draw(seed);
+        println!("SOAK_SEED={seed}: {:?}", workload.shape);
+        soak(workload, duration);
+    }
+}
+
+fn duration() -> Duration {
     let seconds = std::env::var("SOAK_SECONDS")
         .map_or(SECONDS_DEFAULT, |it| it.parse().expect("SOAK_SECONDS is a whole number"));
-    let duration = Duration::from_secs(seconds);
-    let mut deployment = Deployment::start(workers);
+    Duration::from_secs(seconds)
+}
+
+/// Runs all stages, and returns their statistics.
+fn soak(workload: Workload, duration: Duration) -> Arc<State> {
+    let mut deployment = Deployment::start(workload);
     let state = Arc::clone(&deployment.state);
     deployment.complete("the setup is stored", DEADLINE, client::set_up(Arc::clone(&state)));
     run_load(&mut deployment, duration);
@@ -64,7 +88,8 @@ fn soak(workers: usize) {
     deployment.complete("the new node's data is verified", timeout, async move {
         operations::rotabase(&["verify", "--data", command::text(&data)], timeout).await;
     });
-    deployment.assert_workers(workers);
+    deployment.assert_workers();
+    state
 }
 
 /// Runs the clients, the backups and the join. Lasts beyond `duration` until each client has completed its script.
@@ -84,5 +109,4 @@ fn run_load(deployment: &mut Deployment, duration: Duration) {
     deployment.wait_for_tasks("the load ends");
     let ending = operations::wait_for_sessions_to_end(Arc::clone(&state));
     deployment.complete("the sessions end", 2 * DEADLINE, ending);
-    coverage::assert_complete(&state.covered());
 }

@@ -13,6 +13,8 @@ pub(super) struct Script {
     pub(super) name: String,
     /// For each client of the script, the numbers of the servers that it uses in turn.
     pub(super) clients: Vec<RangeInclusive<usize>>,
+    /// Whether any number of clients can run the script. The workload then chooses them.
+    pub(super) is_for_crowd: bool,
     /// The time between two rounds.
     pub(super) pause: Duration,
     /// The SQLSTATEs that end a round without failing the test.
@@ -91,6 +93,7 @@ impl Script {
         let words = value.split(' ');
         match name {
             "clients" => self.clients = words.map(servers).collect(),
+            "crowd" => self.is_for_crowd = true,
             "pause" => self.pause = Duration::from_millis(value.parse().expect("milliseconds")),
             "tolerates" => self.tolerated = words.map(str::to_owned).collect(),
             "covers" => next.covers = words.map(str::to_owned).collect(),
@@ -102,7 +105,7 @@ impl Script {
     }
 }
 
-fn servers(word: &str) -> RangeInclusive<usize> {
+pub(super) fn servers(word: &str) -> RangeInclusive<usize> {
     match word {
         "nodes" => FOUNDERS[0]..=JOINED,
         "joined" => JOINED..=JOINED,

@@ -54,6 +54,8 @@ pub(super) struct Progress {
 
 #[derive(Debug, Default)]
 pub(super) struct State {
+    /// The number of rotations for which the crowd competes.
+    pub(super) rotations: u16,
     phase: watch::Sender<Phase>,
     /// The connection string of each server that has become ready.
     servers: Mutex<BTreeMap<usize, String>>,
@@ -61,6 +63,10 @@ pub(super) struct State {
 }
 
 impl State {
+    pub(super) fn new(rotations: u16) -> Self {
+        Self { rotations, ..Self::default() }
+    }
+
     pub(super) fn phase(&self) -> Phase {
         *self.phase.borrow()
     }
