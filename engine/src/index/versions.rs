@@ -59,7 +59,7 @@ impl VersionCheck {
             None => {
                 // The check only reports damage, so an unreadable index row must not stop the shard.
                 let indexed = self.indexed_version(aggregate).unwrap_or_else(|error| {
-                    tracing::warn!(shard = self.shard.0, %error, "could not check an aggregate's version");
+                    tracing::warn!(shard = self.shard.0, %error, "could not check a version");
                     Version(first.0 - 1)
                 });
                 self.recent.insert(aggregate.into(), last.max(indexed));
