@@ -21,6 +21,7 @@ use rotabase_model::{Happened, damaged_history, transaction_of};
 use rotabase_queries::projection;
 use rotabase_raft::placement::shard_of;
 use rotabase_raft::{DirectoryStore, Request, WriteError};
+use rotabase_test_size::sized;
 use uuid::Uuid;
 
 const SHARDS: u16 = 3;
@@ -180,8 +181,8 @@ async fn check_repair(history: &[Statement]) {
 }
 
 proptest! {
-    // Each case opens several databases. `PROPTEST_CASES` overrides the number.
-    #![proptest_config(ProptestConfig { cases: 8, max_shrink_iters: 0, ..ProptestConfig::default() })]
+    // Each case opens several databases.
+    #![proptest_config(ProptestConfig { cases: sized(4, 64), max_shrink_iters: 0, ..ProptestConfig::default() })]
 
     #[test]
     fn damaged_log_refuses_exactly_the_aggregates_with_repeated_versions(history in damaged_history()) {

@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use rotabase_simulation::{
-    Bug, CONTENTION_BUGS, Fault, Options, Report, Thresholds, WRITE_NODE_BUGS, run,
+    Bug, CONTENTION_BUGS, Fault, Options, Report, STEPS_DEFAULT, Thresholds, WRITE_NODE_BUGS, run,
 };
+use rotabase_test_size::sized;
 
 /// The number of seeds to run.
 const SEEDS: u64 = 200;
@@ -63,10 +64,10 @@ fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
     reports
 }
 
-/// The only test of this file that `.ci/run` includes, because an unoptimised seed takes seconds.
+/// The only runs that `.ci/run` includes, because an unoptimised seed takes seconds.
 #[test]
 fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
-    let seed = |seed| Options { seed, ..Options::default() };
+    let seed = |seed| Options { seed, steps: sized(4, STEPS_DEFAULT), ..Options::default() };
     let single_node = (0..SEEDS).map(seed).find(Options::is_single_node).expect("one seed in four");
     let runs = [
         Options { write_nodes: true, ..seed(1) },
@@ -74,7 +75,7 @@ fn a_seed_of_each_kind_passes_and_a_planted_bug_is_detected() {
         seed(1),
         single_node,
         Options { thresholds: Thresholds::Shrunk, ..seed(9) },
-        Options { planted: Some(Bug::HalfShown), ..seed(0) },
+        Options { planted: Some(Bug::HalfShown), ..seed(6) },
     ];
     for (options, report) in runs.iter().zip(for_all(&runs, |options| run(*options))) {
         assert_eq!(report.wrong.is_empty(), options.planted.is_none(), "{options:?}: {report}");

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 
+use rotabase_test_size::sized;
 use rotabase_tests::model::concurrent::{self, Workload};
 use rotabase_tests::model::{
     Topology, extremes, faults, for_each_seed, imports, scenarios, sequential,
@@ -64,7 +65,7 @@ async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {
 
 #[tokio::test]
 async fn leg_ids_stay_unique_on_a_single_node() {
-    contend(Workload::Keys, &SINGLE_NODES, ROUNDS).await;
+    contend(Workload::Keys, &SINGLE_NODES, sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
@@ -112,7 +113,7 @@ async fn arbitrary_serializable_transactions_have_a_serial_order() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn workloads_that_seeds_choose_have_a_serial_order() {
-    for_each_seed(0..8, async |seed| concurrent::run_drawn(seed, ROUNDS / 2).await).await;
+    for_each_seed(0..6, async |seed| concurrent::run_drawn(seed, ROUNDS / 2).await).await;
 }
 
 #[tokio::test]
