@@ -28,7 +28,7 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
             format!("shard {shard} is led by another node"),
         )
         .with_detail("Nothing was stored.")
-        .with_hint(format!("The leader is node {}.", leader.address)),
+        .with_hint(format!("The leader is node {}.", leader.id)),
         WriteError::Unavailable { shard } => {
             error!(CANNOT_CONNECT_NOW, "shard {shard} currently has no leader")
                 .with_detail("Nothing was stored.")

@@ -25,8 +25,8 @@ const REMEMBERED_MAX: Threshold = Threshold::new(1 << 16, 1);
 const READ_BYTES: Threshold = Threshold::new(4 << 20, 128);
 
 /// The remedy for a damaged aggregate, as the hint of an error.
-pub const DAMAGE_HINT: &str = "If the log repeats a version, run \"rotabase backup\", and then \
-    \"rotabase restore\" into a new directory. The restore repairs the log.";
+pub const DAMAGE_HINT: &str = "To repair repeated versions, stop the applications, run \
+    \"rotabase backup\", and then \"rotabase restore\" into a new directory.";
 
 /// The highest version of each aggregate, by its encoded id.
 type Versions = FxHashMap<SmallVec<[u8; 24]>, Version>;

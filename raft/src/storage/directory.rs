@@ -13,7 +13,7 @@ use rotabase_engine::aggregates::{
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
-use rotabase_engine::index::{IndexProgress, Indexer, Prepared, check_older_index};
+use rotabase_engine::index::{DAMAGE_HINT, IndexProgress, Indexer, Prepared, check_older_index};
 use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
@@ -57,7 +57,13 @@ impl DirectoryStore {
         }
 
         let writer = LogWriter::start(Arc::clone(&store), on_fatal)?;
-        Ok(Self::with(store, writer))
+        let opened = Self::with(store, writer);
+
+        let aggregates = opened.log.damaged_aggregates();
+        if aggregates > 0 {
+            tracing::error!(aggregates, hint = DAMAGE_HINT, "the log has damaged aggregates");
+        }
+        Ok(opened)
     }
 
     /// Opens the directory without writer threads. The caller must step [`DirectoryStore::writer`] whenever `on_due` is

@@ -161,6 +161,7 @@ async fn damaged_cluster_serves_its_other_aggregates_and_can_be_repaired() {
     let _lock = lock_peer_ports();
     let servers = [1, 2, 3].map(|number| start_member(&doubled, number));
     servers.iter().for_each(wait_until_ready);
+    servers[0].wait_for_log("the log has damaged aggregates");
     servers[2].wait_for_log("the log repeats or skips a version");
 
     let observer = TestClient::strong(&servers[0]).await;
