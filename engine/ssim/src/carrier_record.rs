@@ -3,6 +3,7 @@
 use rotabase_engine::schedule::{Carrier, DayOfOrigin};
 
 use super::error::Fault;
+use super::export_scope::ExportScope;
 use super::findings::Findings;
 use super::leg_fields;
 use super::leg_record::Block;
@@ -19,6 +20,16 @@ pub struct SsimCarrier {
     pub period: Option<(DayOfOrigin, DayOfOrigin)>,
     /// Whether the period's dates are in UTC instead of local time.
     pub utc: bool,
+}
+
+/// The claims of a carrier record.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct CarrierBlock {
+    /// The standard fields.
+    pub record: SsimCarrier,
+    /// The scope of a block that Rotabase has exported.
+    pub export: Option<ExportScope>,
 }
 
 impl SsimCarrier {

@@ -4,9 +4,10 @@
 //! and a trailer. Zero records are padding and may appear anywhere.
 
 use super::assembly::Assembly;
-use super::carrier_record::{self, SsimCarrier};
+use super::carrier_record::{self, CarrierBlock, SsimCarrier};
 use super::error::Fault;
 use super::expansion::SsimRecord;
+use super::export_scope::ExportScope;
 use super::findings::Findings;
 use super::leg_record::{self, Block, LastLeg};
 use super::reader::SsimOptions;
@@ -41,7 +42,7 @@ pub(super) struct Grammar {
 /// The carrier blocks read so far.
 #[derive(Debug, Default)]
 struct Blocks {
-    carriers: Vec<SsimCarrier>,
+    carriers: Vec<CarrierBlock>,
     /// Whether a block lacks its carrier record or trailer, which suggests a truncated file.
     is_cut: bool,
 }
@@ -175,7 +176,7 @@ impl Grammar {
     }
 
     /// Returns the carrier records, and whether the file's structure is complete.
-    pub(super) fn into_carriers(self) -> (Vec<SsimCarrier>, bool) {
+    pub(super) fn into_carriers(self) -> (Vec<CarrierBlock>, bool) {
         let Blocks { mut carriers, is_cut } = self.blocks;
         carriers.sort_unstable();
         carriers.dedup();
@@ -274,7 +275,11 @@ impl Grammar {
         let serial = self.serial(record, findings);
         let fields = carrier_record::read(record, &mut block, findings);
         self.modes.note(block.mode, findings);
-        self.blocks.carriers.extend(SsimCarrier::of(&block, self.options.horizon));
+        if let Some(carrier) = SsimCarrier::of(&block, self.options.horizon) {
+            self.blocks
+                .carriers
+                .push(CarrierBlock { record: carrier, export: ExportScope::read(record) });
+        }
         if let Some(before) = &mut self.block {
             before.mode = before.mode.or(block.mode);
             let is_outside = before.is_outside;

@@ -150,6 +150,13 @@ pub fn is_from_ssim(leg: &Leg) -> bool {
         || named_leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation) == leg.id
 }
 
+/// Like [`is_from_ssim`], but the id must also be one of the leg's day of origin.
+pub fn has_id_of_its_day(leg: &Leg) -> bool {
+    let flight_and_day = |id: LegId| id.0.as_u128() >> 54;
+    flight_and_day(leg.id) == flight_and_day(leg_id(&leg.designator, 1, 1))
+        || named_leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation) == leg.id
+}
+
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeSet;

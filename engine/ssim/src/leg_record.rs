@@ -150,7 +150,9 @@ pub(super) fn read(
         return Ok(None);
     };
     if key.sequence == 1 {
-        operation::check_validity(record, &period, block.validity, findings)?;
+        // In local time, a first leg that is delayed past midnight keeps its flight's date.
+        let delay_days = if mode == TimeMode::Local { departure_days } else { 0 };
+        operation::check_validity(record, &period, delay_days, block.validity, findings)?;
     }
     let (departure, arrival) = times(record, &fields, mode, departure_days, findings)?;
     let origin = departure_days * DAY;

@@ -57,6 +57,7 @@ mod codeshare;
 mod details;
 mod error;
 mod expansion;
+mod export_scope;
 mod findings;
 mod grammar;
 mod grouping;
@@ -69,6 +70,7 @@ mod operation;
 mod operator;
 mod reader;
 mod record;
+mod sections;
 mod segment;
 mod series;
 mod value;
@@ -76,11 +78,17 @@ mod waiting;
 mod writer;
 
 pub use attributes::{NoSsimAttributes, SsimAttributes};
+#[doc(hidden)]
+pub use carrier_record::CarrierBlock;
 pub use carrier_record::SsimCarrier;
 pub use details::SsimDetails;
 pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
+#[doc(hidden)]
+pub use export_scope::ExportScope;
 pub use grouping::{FlightSeries, flight_series};
+#[doc(hidden)]
+pub use leg_id::has_id_of_its_day;
 pub use leg_id::{flight_of_leg_id, is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
 pub use message::{
     DistantMove, DistantMoves, FlightVersions, Instruction, LayeredLeg, Leftovers,

@@ -111,11 +111,12 @@ fn date_name(day: i32) -> String {
 pub(super) fn check_validity(
     record: Record<'_>,
     period: &Period,
+    delay_days: i32,
     validity: Option<(i32, Limit)>,
     findings: &mut Findings,
 ) -> Result<(), Fault> {
     let Some((from, to)) = validity else { return Ok(()) };
-    let mut dates = period.dates();
+    let mut dates = period.dates().map(|date| date - delay_days);
     let first = dates.next().expect("the period contains a day of operation");
     let last = dates.next_back().unwrap_or(first);
     if first >= from && !matches!(to, Limit::Day(to) if to < last) {

@@ -5,7 +5,7 @@
 
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
 
-use super::carrier_record::SsimCarrier;
+use super::carrier_record::{CarrierBlock, SsimCarrier};
 use super::error::{SsimRefused, SsimWarning};
 use super::expansion::SsimRecord;
 use super::findings::Findings;
@@ -148,9 +148,18 @@ impl SsimReader {
 
     /// Like [`Self::finish`], but passes unexpanded records.
     pub fn finish_records(
-        mut self,
+        self,
         sink: &mut impl FnMut(SsimRecord),
     ) -> Result<SsimSummary, SsimRefused> {
+        self.finish_blocks(sink).map(|(summary, _)| summary)
+    }
+
+    /// Like [`Self::finish_records`], but also returns the distinct carrier blocks, sorted.
+    #[doc(hidden)]
+    pub fn finish_blocks(
+        mut self,
+        sink: &mut impl FnMut(SsimRecord),
+    ) -> Result<(SsimSummary, Vec<CarrierBlock>), SsimRefused> {
         if !self.line.is_empty() && self.form == Form::Undecided {
             let start = std::mem::take(&mut self.line);
             let tape = start.len().is_multiple_of(RECORD_BYTES)
@@ -167,9 +176,11 @@ impl SsimReader {
             self.findings.refuse(fault);
         }
         let legs = self.grammar.legs();
-        let (carriers, complete) = self.grammar.into_carriers();
+        let (blocks, complete) = self.grammar.into_carriers();
+        let mut carriers: Vec<SsimCarrier> = blocks.iter().map(|block| block.record).collect();
+        carriers.dedup();
         let warnings = self.findings.into_result()?;
-        Ok(SsimSummary { records: self.records, legs, carriers, complete, warnings })
+        Ok((SsimSummary { records: self.records, legs, carriers, complete, warnings }, blocks))
     }
 
     fn decide(&mut self) -> bool {

@@ -2,20 +2,23 @@
 //!
 //! Legs arrive in flight order. The writer groups an airline's legs into series, and writes them when the next airline
 //! begins. A combination of flight, itinerary variation and leg sequence may occur only once per carrier block. If its
-//! dates need several records, the additional records go into additional blocks of the same airline.
+//! dates need several records, the additional records go into additional blocks of the same airline. All blocks of
+//! one [`Section`] declare the same period.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use rotabase_engine::schedule::{Carrier, DAY_MINUTES, FlightId, Leg, UtcTime};
+use rotabase_engine::schedule::{Carrier, DAY_MINUTES, DayOfOrigin, FlightId, Leg, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::chain::{self, Chain, Moment, Shape, Written};
 use super::codeshare;
 use super::error::ERRORS_MAX;
 use super::expansion::Period;
+use super::export_scope::ExportScope;
 use super::operator;
 use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, RECORD_BYTES};
+use super::sections::{Heading, Section, Sections};
 use super::series;
 use super::value::{self, TimeMode};
 
@@ -55,6 +58,15 @@ impl SsimExportError {
         chain::shape(leg, None).err()
     }
 
+    /// Returns the additional limit of a file in UTC that a leg exceeds, if any.
+    #[doc(hidden)]
+    pub fn utc_reason_for(leg: &Leg) -> Option<&'static str> {
+        // The flight's UTC date can precede its day of origin, which adds one to the date variations.
+        let latest = UtcTime::at_minute(leg.designator.day_of_origin, 7 * DAY_MINUTES)?;
+        (leg.block.arrival() > latest)
+            .then_some("it arrives more than a week after its day of origin")
+    }
+
     pub(super) fn new(leg: &Leg, reason: &'static str) -> Self {
         Self { leg: Box::new(*leg), reason }
     }
@@ -90,15 +102,14 @@ pub struct SsimWriter {
     flight: Option<FlightId>,
     legs: Vec<Written>,
     left_out: SsimLeftOut,
-    /// The current airline's series, by the index of their carrier block.
-    blocks: BTreeMap<usize, Vec<Series>>,
+    /// The current airline's series, by their section and the index of their carrier block.
+    blocks: BTreeMap<Section, BTreeMap<usize, Vec<Series>>>,
     /// The number of records written so far, including zero records.
     records: u64,
     serial: u32,
     /// The airline whose trailer is pending. A trailer states whether another block follows, so it is written late.
     trailer: Option<Carrier>,
-    /// The first and the last date of each airline's cancelled legs.
-    cancelled: BTreeMap<Carrier, (i32, i32)>,
+    sections: BTreeMap<Carrier, Sections>,
 }
 
 /// A chain and its period of days of origin. Each leg of the chain becomes one record.
@@ -121,6 +132,11 @@ fn moments(shape: &Shape, mode: TimeMode) -> (Moment, Moment) {
     if mode == TimeMode::Utc { shape.utc_moments() } else { shape.moments() }.expect(CHECKED)
 }
 
+/// Returns the date of a flight from its day of origin and its first leg.
+fn flight_date(day: i32, first: &Shape, mode: TimeMode) -> i32 {
+    if mode == TimeMode::Utc { day + moments(first, mode).0.days } else { day }
+}
+
 impl SsimWriter {
     /// Creates a writer for a file with the creation time `created`.
     pub fn new(created: UtcTime) -> Self {
@@ -134,7 +150,7 @@ impl SsimWriter {
             records: 0,
             serial: 0,
             trailer: None,
-            cancelled: BTreeMap::new(),
+            sections: BTreeMap::new(),
         }
     }
 
@@ -148,10 +164,20 @@ impl SsimWriter {
     /// schedule cancels it too. Call this before adding legs.
     pub fn cover_cancelled(&mut self, leg: &Leg) {
         let Ok(shape) = chain::shape(leg, None) else { return };
-        let shift = moments(&shape, self.mode).0.days - moments(&shape, TimeMode::Local).0.days;
-        let date = leg.designator.day_of_origin.0 + shift;
-        let period = self.cancelled.entry(leg.carrier()).or_insert((date, date));
-        *period = (period.0.min(date), period.1.max(date));
+        // A later leg does not show the UTC date of its flight.
+        if self.mode == TimeMode::Utc && leg.leg_sequence > 1 {
+            return;
+        }
+
+        let day = leg.designator.day_of_origin.0;
+        let sections = self.sections.entry(leg.carrier()).or_default();
+        sections.covered.insert((day, flight_date(day, &shape, self.mode)));
+    }
+
+    /// Declares that the file lacks a leg of an airline on a day of origin, so that a receiver cancels no leg of that day.
+    /// Call this before adding legs.
+    pub fn omit(&mut self, carrier: Carrier, day: DayOfOrigin) {
+        self.sections.entry(carrier).or_default().omitted.insert(day.0);
     }
 
     /// Adds a leg without attributes, and appends any completed records to `out`. Legs must arrive in flight order. The
@@ -173,10 +199,10 @@ impl SsimWriter {
             }
         }
         self.flight = Some(flight);
-        // The flight's UTC date can precede its day of origin, which adds one to the date variations.
-        let latest = UtcTime::at_minute(leg.designator.day_of_origin, 7 * DAY_MINUTES);
-        if self.mode == TimeMode::Utc && latest.is_some_and(|it| leg.block.arrival() > it) {
-            let reason = "it arrives more than a week after its day of origin";
+        if self.mode == TimeMode::Utc
+            && let Some(reason) = SsimExportError::utc_reason_for(leg)
+        {
+            self.sections.entry(flight.carrier).or_default().omits_unwritable = true;
             return self.left_out.add(SsimExportError::new(leg, reason));
         }
         self.legs.push((*leg, attributes.cloned()));
@@ -198,7 +224,9 @@ impl SsimWriter {
             let airline = airline.unwrap_or_else(|| {
                 NO_AIRLINE.parse().expect("the placeholder is a valid airline designator")
             });
-            self.write_block(airline, &[], out);
+            let (today, _) = self.today();
+            let scope = ExportScope { complete_days: None, omits_unwritable: false };
+            self.write_block(airline, Heading { period: (today, today), scope }, &[], out);
         }
         self.write_trailer(b'E', out);
         self.left_out
@@ -207,30 +235,62 @@ impl SsimWriter {
     /// Groups the current flight's legs into series.
     fn end_flight(&mut self) {
         let Some(flight) = self.flight else { return };
-        let mut blocks_used: BTreeMap<u32, usize> = BTreeMap::new();
-        for (chain, days) in chain::chains(std::mem::take(&mut self.legs), &mut self.left_out) {
+        let sections = self.sections.entry(flight.carrier).or_default();
+        let left_out_before = self.left_out.count;
+        let chains = chain::chains(std::mem::take(&mut self.legs), &mut self.left_out);
+        sections.omits_unwritable |= self.left_out.count > left_out_before;
+
+        let mut blocks_used: BTreeMap<(Section, u32), usize> = BTreeMap::new();
+        for (chain, days) in chains {
             let chain = Rc::new(chain);
-            for period in series::cover(&days) {
-                let used = blocks_used.entry(chain.variation).or_default();
-                let block = self.blocks.entry(*used).or_default();
-                block.push(Series { flight, chain: Rc::clone(&chain), period });
-                *used += 1;
+            for days in days
+                .chunk_by(|one, next| sections.of(*one) == sections.of(*next))
+                .collect::<Vec<_>>()
+            {
+                let section = sections.of(days[0]);
+                for period in series::cover(days) {
+                    let dated = |day| (day, flight_date(day, &chain.legs[0], self.mode));
+                    sections.covered.extend([period.from, period.to].map(dated));
+
+                    let used = blocks_used.entry((section, chain.variation)).or_default();
+                    let block = self.blocks.entry(section).or_default().entry(*used).or_default();
+                    block.push(Series { flight, chain: Rc::clone(&chain), period });
+                    *used += 1;
+                }
             }
         }
     }
 
     fn end_airline(&mut self, carrier: Carrier, out: &mut Vec<u8>) {
-        for series in std::mem::take(&mut self.blocks).into_values() {
-            self.write_block(carrier, &series, out);
+        let sections = self.sections.remove(&carrier).unwrap_or_default();
+        if self.blocks.is_empty() {
+            return;
+        }
+
+        for (section, heading) in sections.headings(self.mode) {
+            let blocks = self.blocks.remove(&section).unwrap_or_default();
+            if blocks.is_empty() && section != Section::Incomplete {
+                // All flights of the section are cancelled.
+                self.write_block(carrier, heading, &[], out);
+            }
+            for series in blocks.into_values() {
+                self.write_block(carrier, heading, &series, out);
+            }
         }
     }
 
-    fn write_block(&mut self, carrier: Carrier, series: &[Series], out: &mut Vec<u8>) {
+    fn write_block(
+        &mut self,
+        carrier: Carrier,
+        heading: Heading,
+        series: &[Series],
+        out: &mut Vec<u8>,
+    ) {
         if self.records == 0 {
             self.write_header(out);
         }
         self.write_trailer(b'C', out);
-        self.write_carrier(carrier, series, out);
+        self.write_carrier(carrier, heading, out);
         for it in series {
             for (at, shape) in it.chain.legs.iter().enumerate() {
                 self.write_leg(it, at, shape, out);
@@ -251,13 +311,9 @@ impl SsimWriter {
         self.write_zeros(4, out);
     }
 
-    fn write_carrier(&mut self, carrier: Carrier, series: &[Series], out: &mut Vec<u8>) {
+    fn write_carrier(&mut self, carrier: Carrier, heading: Heading, out: &mut Vec<u8>) {
         let (today, minutes) = self.today();
-        let (first, last) = self.cancelled.remove(&carrier).unzip();
-        let from =
-            series.iter().map(|it| it.period.from + it.first_days(self.mode)).chain(first).min();
-        let to = series.iter().map(|it| it.period.to + it.first_days(self.mode)).chain(last).max();
-        let (from, to) = (from.unwrap_or(today), to.unwrap_or(today));
+        let (from, to) = heading.period;
         let mut line = Line::new(b'2');
         line.put(2, if self.mode == TimeMode::Utc { b"U" } else { b"L" });
         line.put(3, carrier.as_str().as_bytes());
@@ -266,7 +322,7 @@ impl SsimWriter {
         line.put(29, &date(today));
         line.put(36, b"SCHEDULE");
         line.put(72, b"P");
-        line.put(73, b"ROTABASE");
+        heading.scope.put(&mut line);
         line.put(191, &value::time_text(minutes));
         self.write(&line, "", out);
         self.write_zeros(4, out);

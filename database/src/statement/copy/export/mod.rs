@@ -2,5 +2,6 @@
 
 mod messages;
 pub(super) mod output;
+mod periods;
 mod ssim;
 mod stale_seats;

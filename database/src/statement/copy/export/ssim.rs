@@ -8,15 +8,15 @@ use futures::future::BoxFuture;
 use rotabase_engine::schedule::UtcTime;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::exec::{AggregateKind, Cursor, Evaluator, ExecContext};
+use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
 use rotabase_queries::plan::{Expr, Plan};
 use rotabase_queries::relation::{self, Bound, Relation};
-use rotabase_queries::sql::selects_schedule;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
 use rotabase_ssim::{SsimLeftOut, SsimWriter};
 use tokio::sync::mpsc;
 
+use super::periods::{declare_periods, incomplete_period};
 use super::stale_seats::StaleSeats;
 use crate::state::blocking::blocking;
 use crate::state::node::copy_progress::Entry;
@@ -58,35 +58,13 @@ pub(crate) async fn copy_ssim_out(
     Ok(stream(context, statement, move |pieces| {
         let writer = SsimWriter::new(created);
         let mut writer = if utc { writer.in_utc() } else { writer };
-        cover_cancelled(&mut writer, condition.as_ref(), &exec)?;
-        write(&legs, selection, &exec, writer, pieces, &entry)
+        let selected = declare_periods(&exec, &*legs, condition.as_ref(), &mut writer)?;
+        let (count, mut notices) = write(&legs, selection, &exec, writer, pieces, &entry)?;
+        if selected.divides_days() || (utc && selected.divides_utc_dates()) {
+            notices.push(incomplete_period());
+        }
+        Ok((count, notices))
     }))
-}
-
-/// Extends the carriers' periods to the dates that legs have left, by a deletion or a change. Only former values that
-/// match `condition` count.
-fn cover_cancelled(
-    writer: &mut SsimWriter,
-    condition: Option<&Expr>,
-    exec: &ExecContext,
-) -> Result<()> {
-    if condition.is_some_and(|it| !selects_schedule(it)) {
-        return Ok(());
-    }
-    let condition =
-        condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
-    let stopped = || exec.eval.cancel.check().is_err();
-    exec.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
-        let mut result = Vec::new();
-        if let Some(condition) = &condition {
-            condition.evaluate(&legs::leg_row(leg, None), &mut result)?;
-        }
-        if matches!(result.first(), None | Some(Datum::Bool(true))) {
-            writer.cover_cancelled(leg);
-        }
-        Ok(())
-    })?;
-    exec.eval.cancel.check()
 }
 
 /// The number of legs written, and the warnings about omitted legs and fields.

@@ -1,0 +1,144 @@
+//! Finds the dates for which an SSIM export is the complete schedule: it covers the dates that legs have left, but no day
+//! of a leg that its condition omits.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{Carrier, DayOfOrigin};
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::exec::{Evaluator, ExecContext};
+use rotabase_queries::plan::Expr;
+use rotabase_queries::relation::{AccessPath, Relation};
+use rotabase_queries::sql::selects_schedule;
+use rotabase_queries::tables::{Target, legs};
+use rotabase_queries::types::Datum;
+use rotabase_ssim::SsimWriter;
+
+use crate::state::session::api::{Notice, Severity};
+
+/// The number of legs scanned at a time.
+const SCAN_ROWS: usize = 4096;
+
+const DAY_MICROSECONDS: i64 = 86_400_000_000;
+
+/// The columns that [`selects_schedule`] allows in a condition.
+const COLUMNS: [&str; 4] = ["carrier", "day_of_origin", "departure_time", "arrival_time"];
+
+/// The dates of some legs, by carrier.
+#[derive(Default)]
+struct LegDates {
+    days: BTreeSet<(Carrier, DayOfOrigin)>,
+    utc_departures: BTreeSet<(Carrier, i64)>,
+}
+
+/// The dates of the legs that a condition selects, and of the others.
+#[derive(Default)]
+pub(super) struct SelectedDates {
+    selected: LegDates,
+    omitted: LegDates,
+}
+
+impl SelectedDates {
+    /// Returns whether only some legs of a carrier's day of origin are selected.
+    pub(super) fn divides_days(&self) -> bool {
+        !self.selected.days.is_disjoint(&self.omitted.days)
+    }
+
+    /// Returns whether only some of a carrier's departures on a UTC date are selected.
+    pub(super) fn divides_utc_dates(&self) -> bool {
+        !self.selected.utc_departures.is_disjoint(&self.omitted.utc_departures)
+    }
+}
+
+/// Passes the dates of former and omitted legs to `writer`, if `condition` refers only to carriers and times.
+pub(super) fn declare_periods(
+    exec: &ExecContext,
+    relation: &dyn Relation,
+    condition: Option<&Expr>,
+    writer: &mut SsimWriter,
+) -> Result<SelectedDates> {
+    if condition.is_some_and(|it| !selects_schedule(it)) {
+        return Ok(SelectedDates::default());
+    }
+    let condition =
+        condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
+
+    let stopped = || exec.eval.cancel.check().is_err();
+    exec.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
+        if condition.as_ref().map_or(Ok(true), |it| holds(it, &legs::leg_row(leg, None)))? {
+            writer.cover_cancelled(leg);
+        }
+        Ok(())
+    })?;
+    exec.eval.cancel.check()?;
+
+    let Some(condition) = condition else { return Ok(SelectedDates::default()) };
+    let dates = selected_dates(exec, relation, &condition)?;
+    for (carrier, day) in &dates.omitted.days {
+        writer.omit(*carrier, *day);
+    }
+    Ok(dates)
+}
+
+/// Returns the notice for a file whose periods include omitted legs.
+pub(super) fn incomplete_period() -> Notice {
+    let detail = "A remark in the carrier record protects them when Rotabase imports the file. \
+                  Another system may cancel them.";
+    let error =
+        error!(SUCCESSFUL_COMPLETION, "the file's period includes legs that the condition omits")
+            .with_detail(detail)
+            .with_hint("For another system, export whole days of origin in local time.");
+    Notice { severity: Severity::Notice, error }
+}
+
+fn selected_dates(
+    exec: &ExecContext,
+    relation: &dyn Relation,
+    condition: &Evaluator,
+) -> Result<SelectedDates> {
+    let names = Target::Legs.columns();
+    let columns =
+        COLUMNS.map(|name| names.iter().position(|it| *it == name).expect("a column of legs"));
+    let mut scan = relation.scan(exec, &AccessPath::Full, &columns)?;
+
+    let mut dates = SelectedDates::default();
+    let mut row = vec![Datum::Null; relation.schema().columns.len()];
+    let mut batch = Vec::new();
+    let mut has_more = true;
+    while has_more {
+        exec.eval.cancel.check()?;
+        batch.clear();
+        has_more = scan.next(SCAN_ROWS, &mut batch)?;
+
+        for values in batch.chunks_exact(columns.len()) {
+            for (column, value) in columns.iter().zip(values) {
+                row[*column].clone_from(value);
+            }
+            let side =
+                if holds(condition, &row)? { &mut dates.selected } else { &mut dates.omitted };
+            side.add(values)?;
+        }
+    }
+    Ok(dates)
+}
+
+fn holds(condition: &Evaluator, row: &[Datum]) -> Result<bool> {
+    let mut result = Vec::new();
+    condition.evaluate(row, &mut result)?;
+    Ok(matches!(result.first(), Some(Datum::Bool(true))))
+}
+
+impl LegDates {
+    /// Adds a leg, given its [`COLUMNS`].
+    fn add(&mut self, values: &[Datum]) -> Result<()> {
+        let malformed = || SqlError::internal("a leg lacks its carrier or its dates");
+        let [Datum::Text(carrier), Datum::Date(day), Datum::TimestampTz(departure), _] = values
+        else {
+            return Err(malformed());
+        };
+        let carrier = carrier.parse().map_err(|_| malformed())?;
+
+        self.days.insert((carrier, DayOfOrigin(*day)));
+        self.utc_departures.insert((carrier, departure.div_euclid(DAY_MICROSECONDS)));
+        Ok(())
+    }
+}

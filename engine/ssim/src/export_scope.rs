@@ -1,0 +1,68 @@
+//! The remark by which an export states that it is not the complete schedule for its period.
+//!
+//! A period cannot describe every selection: the flights of one day of origin have up to three UTC dates, and a range of
+//! departure times can divide a flight. The remark is free text in the carrier record's general information.
+
+use super::record::{Line, Record};
+use super::value;
+
+/// The creator reference of an export, in bytes 73 to 107.
+const CREATOR: &[u8] = b"ROTABASE";
+
+/// The texts at byte 109. The first is followed by two dates.
+const COMPLETE_DAYS: &[u8] = b"COMPLETE DAYS OF ORIGIN";
+const INCOMPLETE: &[u8] = b"INCOMPLETE";
+
+/// The text at byte 149.
+const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
+
+/// The part of its period for which a carrier block that Rotabase has written is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct ExportScope {
+    /// The first and the last day of origin of which the file has all legs. `None` if there is no such day.
+    pub complete_days: Option<(i32, i32)>,
+    /// Whether the carrier has further legs, which SSIM cannot represent.
+    pub omits_unwritable: bool,
+}
+
+impl ExportScope {
+    /// The `complete_days` of a block that only its period limits.
+    pub const ALL_DAYS: Option<(i32, i32)> = Some((i32::MIN, i32::MAX));
+
+    /// Reads a carrier record. Returns `None` if another program has written it.
+    pub(super) fn read(record: Record<'_>) -> Option<Self> {
+        if record.bytes(73, 107).trim_ascii_end() != CREATOR {
+            return None;
+        }
+
+        let remark = record.bytes(109, 168);
+        let complete_days = if remark.starts_with(COMPLETE_DAYS) {
+            value::date(record.array(133)).zip(value::date(record.array(141)))
+        } else if remark.starts_with(INCOMPLETE) {
+            None
+        } else {
+            Self::ALL_DAYS
+        };
+        let omits_unwritable = record.bytes(149, 168).starts_with(OMITS_UNWRITABLE);
+        Some(Self { complete_days, omits_unwritable })
+    }
+
+    /// Writes the creator reference and the remark into a carrier record.
+    pub(super) fn put(self, line: &mut Line) {
+        line.put(73, CREATOR);
+        match self.complete_days {
+            Self::ALL_DAYS => {}
+            Some((first, last)) => {
+                let text = |day| value::date_text(day).expect("an exported leg has a writable day");
+                line.put(109, COMPLETE_DAYS);
+                line.put(133, &text(first));
+                line.put(141, &text(last));
+            }
+            None => line.put(109, INCOMPLETE),
+        }
+        if self.omits_unwritable {
+            line.put(149, OMITS_UNWRITABLE);
+        }
+    }
+}
