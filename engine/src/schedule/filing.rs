@@ -168,6 +168,38 @@ impl FiledLegs {
 }
 
 impl Leg {
+    /// Returns the leg with the carrier's change from `filed` to `file`. All other fields keep their values. The route and
+    /// the times change as one unit.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_filed_change(&self, filed: &Self, file: &Self) -> Self {
+        let route = |leg: &Self| {
+            let offsets = (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes);
+            (leg.designator, leg.arrival_airport, leg.block, offsets)
+        };
+        let source = |is_repeated: bool| if is_repeated { self } else { file };
+
+        Self {
+            id: self.id,
+            revision: self.revision,
+            leg_sequence: source(filed.leg_sequence == file.leg_sequence).leg_sequence,
+            itinerary_variation: source(filed.itinerary_variation == file.itinerary_variation)
+                .itinerary_variation,
+            service_type: source(filed.service_type == file.service_type).service_type,
+            aircraft_type: source(filed.aircraft_type == file.aircraft_type).aircraft_type,
+            operating_carrier: source(filed.operating_carrier == file.operating_carrier)
+                .operating_carrier,
+            ..*source(route(filed) == route(file))
+        }
+    }
+
+    /// Returns whether two legs have the same flight and day of origin.
+    #[doc(hidden)]
+    pub fn has_flight_and_day_of(&self, other: &Self) -> bool {
+        self.designator.flight == other.designator.flight
+            && self.designator.day_of_origin == other.designator.day_of_origin
+    }
+
     /// Returns the leg shifted by `days`, with the id for its new day. Returns `None` if the id does not encode a day
     /// or the result is out of range.
     #[must_use]

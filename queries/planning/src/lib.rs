@@ -13,6 +13,8 @@ mod assign;
 mod chain;
 pub mod check;
 mod delay;
+#[doc(hidden)]
+pub mod filing_history;
 mod ground;
 mod maintenance;
 mod open_legs;

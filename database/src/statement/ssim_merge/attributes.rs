@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use rotabase_engine::schedule::{AircraftType, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{AircraftType, FiledLegs, FlightId, Leg, LegId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::wording::first_lines;
@@ -28,6 +28,7 @@ pub(crate) struct FiledRun {
     pub(crate) aircraft_type: Option<AircraftType>,
     pub(crate) attributes: SsimAttributes,
     details: OnceLock<SsimDetails>,
+    legs: FiledLegs,
 }
 
 impl FiledRun {
@@ -50,13 +51,14 @@ impl FlightRuns {
         let filed = snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)?;
         let (mut runs, mut by_id) = (Vec::with_capacity(filed.len()), FxHashMap::default());
         by_id.reserve(filed.iter().map(|run| run.days.len()).sum());
-        for (index, run) in filed.iter().enumerate() {
+        for (index, run) in filed.into_iter().enumerate() {
             by_id.extend(run.dated().map(|leg| (leg.id, index)));
             runs.push(FiledRun {
                 aircraft_type: run.leg.aircraft_type,
                 attributes: SsimAttributes::from_stored(&run.attributes)
                     .map_err(filing::malformed)?,
                 details: OnceLock::new(),
+                legs: run,
             });
         }
         Ok(Self { runs, by_id })
@@ -96,6 +98,11 @@ impl FiledAttributes {
     /// Returns the filed attributes of a leg, if any.
     pub(crate) fn of(&mut self, leg: &Leg) -> Result<Option<&SsimAttributes>> {
         Ok(self.run_of(leg)?.map(|run| &run.attributes))
+    }
+
+    /// Returns the filed values of a leg, if any.
+    pub(super) fn filed_leg(&mut self, leg: &Leg) -> Result<Option<Leg>> {
+        Ok(self.run_of(leg)?.and_then(|run| run.legs.dated().find(|it| it.id == leg.id)))
     }
 
     /// Returns the run in which a leg is filed, if any.

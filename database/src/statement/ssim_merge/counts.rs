@@ -7,7 +7,7 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::projection::LegRow;
 use rotabase_queries::tables::Target;
-use rotabase_queries::tables::overruled_edits::overruled_fields;
+use rotabase_queries::tables::overruled_edits::{overruled_fields, overwritten_fields};
 use rotabase_queries::types::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
@@ -70,9 +70,19 @@ impl ImportCounts {
             u64::from(!was_filed && difference(before, after) != Difference::None);
     }
 
-    /// Counts a leg if changing it from `before` to `after` overrules a planner's edit of the `filed` leg.
-    pub(super) fn count_overruled(&mut self, filed: &Leg, before: &Leg, after: Option<&Leg>) {
-        self.counts.overruled += u64::from(overruled_fields(filed, before, after).next().is_some());
+    /// Counts a leg if changing it from `before` to `after` overrules a planner's edit of the `filed` leg, or a leg that is
+    /// not filed.
+    pub(super) fn count_overruled(
+        &mut self,
+        filed: Option<&Leg>,
+        before: &Leg,
+        after: Option<&Leg>,
+    ) {
+        let field = match filed {
+            Some(filed) => overruled_fields(filed, before, after).next(),
+            None => after.and_then(|after| overwritten_fields(before, after).next()),
+        };
+        self.counts.overruled += u64::from(field.is_some());
     }
 
     /// Counts a leg that had to leave its rotation.

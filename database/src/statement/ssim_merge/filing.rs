@@ -3,10 +3,43 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::Filing;
+use rotabase_engine::schedule::{Filing, FilingLayer, Leg};
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{Result, SqlError};
 
-use super::flight::FileLeg;
+/// A dated leg from an SSIM file. After matching, its id is that of the corresponding stored leg.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct FileLeg {
+    pub(crate) leg: Leg,
+    pub(crate) attributes: Arc<[u8]>,
+    /// The number of the record that it comes from, or 0 for a leg from a filing.
+    pub(super) record: u64,
+}
+
+impl FileLeg {
+    pub(super) fn day(&self) -> i32 {
+        self.leg.designator.day_of_origin.0
+    }
+
+    pub(super) fn layer(&self) -> FilingLayer {
+        FilingLayer::split(&self.attributes).0
+    }
+}
+
+/// Returns the part of `legs`, which are ordered by day, with one day of origin.
+pub(super) fn on_day(legs: &[FileLeg], day: i32) -> &[FileLeg] {
+    &legs[legs.partition_point(|it| it.day() < day)..legs.partition_point(|it| it.day() <= day)]
+}
+
+/// Returns whether two filings have the same legs, in any order.
+pub(super) fn is_same(one: &[FileLeg], other: &[FileLeg]) -> bool {
+    let [one, other] = [one, other].map(|legs| {
+        let mut legs: Vec<_> = legs.iter().map(|it| (&it.leg, &it.attributes)).collect();
+        legs.sort_shared_by_key(|(leg, attributes)| (leg.id, *attributes));
+        legs
+    });
+    one == other
+}
 
 /// Converts a decoding error of a filing or its attributes.
 pub(crate) fn malformed(reason: impl std::fmt::Display) -> SqlError {

@@ -22,12 +22,14 @@ use rotabase_ssim::{
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::flight::{FileLeg, FlightMerge, LegChange, free_id, merged};
+use super::filing::FileLeg;
+use super::flight::{FlightMerge, LegChange, free_id};
+use super::import::MergedFlight;
 use super::message_input::{missing_zones, refusal};
 use super::message_notices::{
     notify, notify_leftovers, notify_moves, notify_restored, notify_skipped,
 };
-use super::{FiledAttributes, Import, ImportState, LoadOptions, MergedFlight, filing};
+use super::{FiledAttributes, ImportState, filing};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::outcome::LegCounts;
 use crate::statement::copy::CommandSink;
@@ -74,6 +76,7 @@ pub(crate) fn apply_messages(
         snapshot,
         filings: BTreeMap::new(),
         stored: FxHashMap::default(),
+        unfiled: FxHashSet::default(),
         renumbered: FiledAttributes::new(snapshot),
     };
     let mut schedule = MessageSchedule::default();
@@ -109,9 +112,7 @@ pub(crate) fn apply_messages(
         let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
         state.take(flight, MergedFlight { compared, before, filing }, output)?;
     }
-    let options = &LoadOptions::default();
-    Import { options, snapshot, is_empty: false, may_be_named: false, cancel }
-        .rotations(&mut state, output)?;
+    state.rotations(snapshot, cancel, output)?;
     state.tally.note_effects(&mut output.effects);
     state.tally.counts.superseded = report.superseded;
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = state.tally.counts;
@@ -199,6 +200,8 @@ struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
     filings: BTreeMap<FlightId, Filing>,
     stored: FxHashMap<LegId, LegRow>,
+    /// The stored legs that the filing of their flight lacks.
+    unfiled: FxHashSet<LegId>,
     renumbered: FiledAttributes,
 }
 
@@ -244,6 +247,7 @@ impl MessageMerge<'_> {
                 let attributes =
                     self.renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
                 schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
+                self.unfiled.insert(row.leg.id);
             }
             self.stored.insert(row.leg.id, row);
         }
@@ -256,10 +260,14 @@ impl MessageMerge<'_> {
         self.stored.get(&source.leg.id).filter(|row| row.leg.flight() == source.leg.flight())
     }
 
+    fn filed<'s>(&self, source: &'s SourceLeg) -> Option<&'s Leg> {
+        (!self.unfiled.contains(&source.leg.id)).then_some(&source.leg)
+    }
+
     fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
         let Some(now) = self.stored(source) else { return };
         merge.tally.counts.cancelled += 1;
-        merge.tally.count_overruled(&source.leg, &now.leg, None);
+        merge.tally.count_overruled(self.filed(source), &now.leg, None);
         merge.changes.push((0, LegChange::Cancelled(*now)));
     }
 
@@ -321,7 +329,7 @@ impl MessageMerge<'_> {
         // Another flight number alone does not overrule a planner's times.
         let mut base = source.leg;
         base.designator.flight = leg.designator.flight;
-        let mut result = merged(Some(&base), leg, &now.leg);
+        let mut result = now.leg.with_filed_change(&base, leg);
         result.designator.flight = leg.designator.flight;
         let unchanged = merge.tally.counts.same;
         merge.tally.merge_matched(&now.leg, &result, leg, true);
@@ -330,7 +338,7 @@ impl MessageMerge<'_> {
             merge.tally.counts.changed += 1;
         }
         if result != now.leg {
-            merge.tally.count_overruled(&source.leg, &now.leg, Some(&result));
+            merge.tally.count_overruled(self.filed(source), &now.leg, Some(&result));
             merge.changes.push((0, LegChange::Rescheduled(*now, result)));
         }
     }

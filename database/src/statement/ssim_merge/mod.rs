@@ -6,7 +6,7 @@
 //!        last filing and stored legs   └▶ the new filing ──filing──▶ commands
 //! ```
 //!
-//! Each flight stores the values from the last file (its [`Filing`]). They are the merge base, which distinguishes the
+//! Each flight stores the values from the last file (its filing). They are the merge base, which distinguishes the
 //! new file's changes from the planners' edits. The whole file is read first, because a flight's legs can appear
 //! anywhere in it. [`mod@flight`] then merges each flight, and [`mod@rotation`] applies the changes to legs in
 //! rotations.
@@ -18,11 +18,16 @@
 mod ad_hoc;
 mod attributes;
 mod counts;
+mod coverage;
 pub(crate) mod filing;
 mod flight;
+mod import;
+mod known;
+mod matching;
 mod message_input;
 mod message_notices;
 mod messages;
+mod options;
 mod rotation;
 #[cfg(test)]
 mod tests;
@@ -30,26 +35,23 @@ mod violations;
 
 use std::collections::BTreeMap;
 use std::io::Read;
-use std::sync::Arc;
 
-use ad_hoc::AdHocDays;
 pub(crate) use attributes::{FiledAttributes, FiledRun};
 use counts::ImportCounts;
-use flight::{FileLeg, FlightMerge, LegChange, MergeOptions, Period, compare};
+use flight::LegChange;
+use import::{Import, MergedFlight};
 pub(crate) use message_input::{missing_zones, read_messages};
 pub(crate) use messages::{apply_messages, with_offsets};
-use rotabase_engine::schedule::{
-    AggregateId, Carrier, Command, DayOfOrigin, Filing, FlightId, Leg, LegId, RotationId,
-};
+use rotabase_engine::schedule::{AggregateId, Command, FlightId, Leg, RotationId};
 use rotabase_queries::error::{Remedy, Result, SqlError, SqlState};
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::projection::{Count, Snapshot};
+use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::first_lines;
 use rotabase_raft::Request;
 use rotabase_ssim::{
-    SsimCarrier, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
-    is_schedule_message, leg_id_bounds,
+    CarrierBlock, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
+    is_schedule_message,
 };
 use rotation::{RotationLegChange, replan};
 use violations::ViolationCounter;
@@ -93,9 +95,14 @@ pub(crate) fn load(
     entry: &Entry,
     cancel: &Cancel,
 ) -> Result<u64> {
-    let (mut records, summary) = read(reader, options, entry, cancel)?;
+    let ParsedFile { mut records, summary, blocks } = read(reader, options, entry, cancel)?;
     if options.replace {
         check_whole(&summary)?;
+        if summary.legs > 0
+            && blocks.iter().filter_map(|it| it.export).any(|it| it.complete_days.is_none())
+        {
+            output.notice(Severity::Notice, incomplete_days());
+        }
     }
     for warning in &summary.warnings {
         let warning = SqlError::new(SqlState::WARNING, warning.to_string());
@@ -108,22 +115,18 @@ pub(crate) fn load(
     }
     output.leg_ids = LegIdSource::FoundFree;
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
-    let is_empty = snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?;
-    let may_be_named = snapshot.count(Count::NamedLegs)? > 0;
-    let load = Import { options, snapshot, is_empty, may_be_named, cancel };
+
+    let import = Import::new(snapshot, cancel, options, &blocks, &records)?;
+    let threads = std::thread::available_parallelism().map_or(1, usize::from).min(THREADS_MAX);
     let mut loaded = ImportState::default();
-    let mut records = records.as_slice();
-    let mut carriers = periods(&summary.carriers);
-    for record in records {
-        carriers.entry(record.template().carrier()).or_insert(None);
+    for flights in import.flights()?.chunks(FLIGHTS_TOGETHER * threads) {
+        cancel.check()?;
+        for (flight, merged) in flights.iter().zip(merge_in_parallel(&import, flights)?) {
+            loaded.take(*flight, merged, output)?;
+        }
     }
-    for (carrier, period) in carriers {
-        let of_carrier;
-        let end = records.partition_point(|record| record.template().carrier() <= carrier);
-        (of_carrier, records) = records.split_at(end);
-        load.carrier(carrier, period, of_carrier, &mut loaded, output)?;
-    }
-    load.rotations(&mut loaded, output)?;
+    loaded.rotations(snapshot, cancel, output)?;
+
     loaded.tally.note_effects(&mut output.effects);
     output.outcome(Outcome::Import(loaded.tally.outcome(summary.legs)));
     if let Some(warning) = loaded.tally.deleted_warning(summary.legs)
@@ -134,13 +137,19 @@ pub(crate) fn load(
     Ok(summary.legs)
 }
 
+struct ParsedFile {
+    records: Vec<SsimRecord>,
+    summary: SsimSummary,
+    blocks: Vec<CarrierBlock>,
+}
+
 /// Parses all records of a file.
 fn read(
     mut reader: Box<dyn Read + Send>,
     options: &LoadOptions,
     entry: &Entry,
     cancel: &Cancel,
-) -> Result<(Vec<SsimRecord>, SsimSummary)> {
+) -> Result<ParsedFile> {
     let mut ssim = SsimReader::new(options.ssim);
     if options.is_check {
         ssim.allow_early_departures();
@@ -159,8 +168,9 @@ fn read(
         ssim.feed_records(&buffer[..read], &mut sink);
         entry.rows(ssim.legs());
     }
-    let summary = ssim.finish_records(&mut sink).map_err(|refused| refusal(&refused, &head))?;
-    Ok((records, summary))
+    let (summary, blocks) =
+        ssim.finish_blocks(&mut sink).map_err(|refused| refusal(&refused, &head))?;
+    Ok(ParsedFile { records, summary, blocks })
 }
 
 /// Converts parse errors into one SQL error, with the first bad record in the message and a list in the detail.
@@ -201,20 +211,31 @@ fn check_whole(summary: &SsimSummary) -> Result<()> {
     Ok(())
 }
 
-/// Returns the period for which the file is each carrier's complete schedule, or `None` if it does not specify one.
-fn periods(carriers: &[SsimCarrier]) -> BTreeMap<Carrier, Option<Period>> {
-    let mut periods = BTreeMap::new();
-    for &SsimCarrier { carrier, period, utc } in carriers {
-        let period = period.map(|(DayOfOrigin(from), DayOfOrigin(to))| Period { from, to, utc });
-        let of_carrier = periods.entry(carrier).or_insert(period);
-        // Several sections for one carrier form one schedule.
-        *of_carrier = of_carrier.zip(period).map(|(one, other)| Period {
-            from: one.from.min(other.from),
-            to: one.to.max(other.to),
-            utc: one.utc || other.utc,
-        });
-    }
-    periods
+/// Returns the notice for an export that cannot replace all of its days.
+fn incomplete_days() -> SqlError {
+    let message = "REPLACE cancels no legs on the days that the file has only in part";
+    SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
+        .with_detail("The file is an export whose condition omits some legs of these days.")
+        .with_hint("Select the exported legs by day_of_origin.")
+}
+
+/// Merges `flights` and returns the results in the same order.
+fn merge_in_parallel(import: &Import<'_>, flights: &[FlightId]) -> Result<Vec<MergedFlight>> {
+    let merge = |flights: &[FlightId]| -> Result<Vec<MergedFlight>> {
+        flights.iter().map(|flight| import.flight(*flight)).collect()
+    };
+    let mut pieces = flights.chunks(FLIGHTS_TOGETHER);
+    let Some(first) = pieces.next() else { return Ok(Vec::new()) };
+
+    std::thread::scope(|scope| {
+        let others: Vec<_> = pieces.map(|piece| scope.spawn(|| merge(piece))).collect();
+        let mut merged = merge(first)?;
+        for other in others {
+            let ended = |_| SqlError::internal("a COPY worker thread exited unexpectedly");
+            merged.append(&mut other.join().map_err(ended)??);
+        }
+        Ok(merged)
+    })
 }
 
 /// The accumulated results of the flights merged so far.
@@ -225,179 +246,33 @@ struct ImportState {
     in_rotations: BTreeMap<RotationId, Vec<RotationLegChange>>,
 }
 
-/// The inputs of one import.
-struct Import<'a> {
-    options: &'a LoadOptions,
-    snapshot: &'a Snapshot,
-    /// Whether the database has no legs and no filings, so that all lookups can be skipped.
-    is_empty: bool,
-    /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
-    may_be_named: bool,
-    cancel: &'a Cancel,
-}
-
-/// The result of merging one flight, with its old and new filing.
-struct MergedFlight {
-    compared: FlightMerge,
-    before: Filing,
-    /// The new filing, if it differs from `before`.
-    filing: Option<Filing>,
-}
-
-/// Expands a flight's records into dated legs, ordered by day.
-fn legs_of(records: &[SsimRecord]) -> Vec<FileLeg> {
-    let mut legs = Vec::new();
-    for record in records {
-        let attributes: Arc<[u8]> = record.attributes.stored().into();
-        legs.extend(record.legs().map(|leg| FileLeg {
-            leg,
-            attributes: Arc::clone(&attributes),
-            record: record.number,
-        }));
-    }
-    // The sort is stable, so the legs of one day keep their record order.
-    legs.sort_by_key(FileLeg::day);
-    legs
-}
-
-impl Import<'_> {
-    /// Merges all flights of a carrier, including stored flights that `records` do not mention.
-    fn carrier(
-        &self,
-        carrier: Carrier,
-        period: Option<Period>,
-        records: &[SsimRecord],
-        loaded: &mut ImportState,
-        output: &mut CommandSink,
-    ) -> Result<()> {
-        let LoadOptions { overwrite, replace, .. } = *self.options;
-        let terms = MergeOptions { overwrite, replace, period, in_full: false };
-        let flight = |record: &SsimRecord| record.template().designator.flight;
-        let mut by_flight: BTreeMap<FlightId, &[SsimRecord]> = records
-            .chunk_by(|one, next| flight(one) == flight(next))
-            .map(|records| (flight(&records[0]), records))
-            .collect();
-        let mut in_full = true;
-        if !self.is_empty {
-            let (from, to) = period.map_or((i32::MIN, i32::MAX), |it| (it.from, it.to));
-            in_full = !self.snapshot.has_legs_between(carrier, from, to)?;
-            for flight in self.snapshot.flights_of_carrier(carrier)? {
-                by_flight.entry(flight).or_default();
-            }
-        }
-        let flights: Vec<(FlightId, &[SsimRecord])> = by_flight.into_iter().collect();
-        let terms = MergeOptions { in_full, ..terms };
-        let threads = std::thread::available_parallelism().map_or(1, usize::from);
-        for together in flights.chunks(FLIGHTS_TOGETHER * threads.min(THREADS_MAX)) {
-            self.cancel.check()?;
-            for (flight, compared) in self.together(&terms, together)? {
-                loaded.take(flight, compared, output)?;
-            }
-        }
-        Ok(())
-    }
-
-    /// Merges `flights` in parallel and returns the results in the same order.
-    fn together(
-        &self,
-        terms: &MergeOptions,
-        flights: &[(FlightId, &[SsimRecord])],
-    ) -> Result<Vec<(FlightId, MergedFlight)>> {
-        let some =
-            |flights: &[(FlightId, &[SsimRecord])]| -> Result<Vec<(FlightId, MergedFlight)>> {
-                let of_flight = |(flight, records): &(FlightId, &[SsimRecord])| {
-                    Ok((*flight, self.flight(terms, *flight, records)?))
-                };
-                flights.iter().map(of_flight).collect()
-            };
-        let mut pieces = flights.chunks(FLIGHTS_TOGETHER);
-        let Some(first) = pieces.next() else { return Ok(Vec::new()) };
-        std::thread::scope(|scope| {
-            let others: Vec<_> = pieces.map(|piece| scope.spawn(|| some(piece))).collect();
-            let mut compared = some(first)?;
-            for other in others {
-                let other = other.join();
-                let ended = |_| SqlError::internal("a COPY worker thread exited unexpectedly");
-                compared.append(&mut other.map_err(ended)??);
-            }
-            Ok(compared)
-        })
-    }
-
-    /// Merges a flight's records with its last filing and its stored legs.
-    fn flight(
-        &self,
-        terms: &MergeOptions,
-        flight: FlightId,
-        records: &[SsimRecord],
-    ) -> Result<MergedFlight> {
-        if self.is_empty {
-            let compared = compare(terms, legs_of(records), &[], &[], &[]);
-            let filing = Some(filing::of(&compared.filed));
-            return Ok(MergedFlight { compared, before: Filing::default(), filing });
-        }
-        let before = self.snapshot.filing(flight)?;
-        let mut filed = filing::dated(&before)?;
-        if terms.in_full {
-            // The carrier has no stored leg in the period, so its schedule was wiped. Drop the filed legs of that
-            // period instead of treating each as cancelled by a planner.
-            let is_covered = |leg: &FileLeg| {
-                terms.period.is_none_or(|period| period.covers(leg.day(), &leg.leg))
-            };
-            filed.retain(|leg| !is_covered(leg));
-        }
-        let file = legs_of(records);
-        let (ad_hoc, file) = AdHocDays::set_apart(terms, &mut filed, file);
-        // First compare only the stored legs in the flight's id range, which came from files. If designators change,
-        // compare again with all legs of the flight, because legs outside the range may have the same designators.
-        let (first, last) = leg_id_bounds(&flight);
-        let mut stored = self.snapshot.legs_between(first, last)?;
-        let renumbered = stored.extract_if(.., |row| row.leg.designator.flight != flight);
-        let mut taken: Vec<LegId> = renumbered.map(|row| row.leg.id).collect();
-        ad_hoc.reserve_ids(&mut taken);
-        ad_hoc.exclude(&mut stored);
-        let mut compared = compare(terms, file.clone(), &filed, &stored, &taken);
-        let is_elsewhere = |filed: &FileLeg| !(first..=last).contains(&filed.leg.id);
-        if self.may_be_named || compared.changes_designators() || filed.iter().any(is_elsewhere) {
-            let mut stored = self.snapshot.legs_of_flight(flight)?;
-            ad_hoc.exclude(&mut stored);
-            compared = compare(terms, file, &filed, &stored, &taken);
-        }
-        let has_ad_hoc_days = ad_hoc.restore(&mut compared);
-        let same = |(one, other): (&FileLeg, &FileLeg)| {
-            one.leg == other.leg && one.attributes == other.attributes
-        };
-        let is_same = filed.len() == compared.filed.len()
-            && compared.filed.iter().zip(&filed).all(same)
-            && !terms.in_full
-            && !has_ad_hoc_days;
-        let filing = (!is_same).then(|| filing::of(&compared.filed));
-        Ok(MergedFlight { compared, filing: filing.filter(|it| *it != before), before })
-    }
-
+impl ImportState {
     /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
     /// flights.
-    fn rotations(&self, loaded: &mut ImportState, output: &mut CommandSink) -> Result<()> {
-        let mut violations = ViolationCounter::new(self.snapshot);
-        for (rotation, changes) in std::mem::take(&mut loaded.in_rotations) {
-            self.cancel.check()?;
-            let legs = self.snapshot.legs_of_rotation(rotation)?;
+    fn rotations(
+        &mut self,
+        snapshot: &Snapshot,
+        cancel: &Cancel,
+        output: &mut CommandSink,
+    ) -> Result<()> {
+        let mut violations = ViolationCounter::new(snapshot);
+        for (rotation, changes) in std::mem::take(&mut self.in_rotations) {
+            cancel.check()?;
+            let legs = snapshot.legs_of_rotation(rotation)?;
             let legs: Vec<Leg> = legs.iter().map(|row| row.leg).collect();
             let replanned = replan(rotation, &legs, changes);
-            violations.replanned(rotation, [&legs, &replanned.legs], &mut loaded.tally)?;
+            violations.replanned(rotation, [&legs, &replanned.legs], &mut self.tally)?;
             for (record, request) in replanned.requests {
                 output.send(record, [request])?;
             }
             if let Some(trace) = &mut output.trace {
                 trace.displaced.extend(replanned.released.iter().map(|leg| (leg.id, rotation)));
             }
-            replanned.released.into_iter().for_each(|leg| loaded.tally.released(leg));
+            replanned.released.into_iter().for_each(|leg| self.tally.released(leg));
         }
-        violations.finish(&mut loaded.tally)
+        violations.finish(&mut self.tally)
     }
-}
 
-impl ImportState {
     /// Sends the commands for a flight's open legs and its filing, and defers the changes to legs in rotations.
     fn take(&mut self, flight: FlightId, of: MergedFlight, output: &mut CommandSink) -> Result<()> {
         let MergedFlight { compared, before, filing } = of;

@@ -1,10 +1,15 @@
 use proptest::prelude::*;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{AggregateState, Schedule};
+use rotabase_engine::schedule::{AggregateState, LegId, Schedule};
 use rotabase_model::plain_leg;
 use rotabase_queries::projection::{LegOwner, LegRow};
 
+use super::coverage::{Coverage, Period};
+use super::filing::FileLeg;
+use super::flight::{FlightMerge, compare};
+use super::known::StoredFlight;
+use super::options::MergeOptions;
 use super::*;
 use crate::state::session::outcome::{LegCounts, Outcome};
 
@@ -42,10 +47,14 @@ fn next_file(
     now: &[Leg],
     file: &[Leg],
 ) -> (FlightMerge, Vec<Leg>) {
-    let filed: Vec<FileLeg> = last.iter().copied().map(of_file).collect();
-    let stored: Vec<LegRow> = now.iter().copied().map(open).collect();
-    let compared =
-        compare(terms, file.iter().copied().map(of_file).collect(), &filed, &stored, &[]);
+    let is_legacy = |leg: &&Leg| last.is_empty() && rotabase_ssim::has_id_of_its_day(leg);
+    let stored = StoredFlight {
+        filed: last.iter().copied().map(of_file).collect(),
+        legs: now.iter().copied().map(open).collect(),
+        legacy: now.iter().filter(is_legacy).map(|leg| leg.id).collect(),
+        ..StoredFlight::default()
+    };
+    let compared = compare(terms, &file.iter().copied().map(of_file).collect::<Vec<_>>(), &stored);
     let mut legs: BTreeMap<LegId, Leg> = now.iter().map(|leg| (leg.id, *leg)).collect();
     for (_, change) in &compared.changes {
         match change {
@@ -142,8 +151,9 @@ fn missing_legs_are_cancelled_only_with_replace() {
     let mut now = last.clone();
     let by_hand = Leg { id: LegId(uuid::Uuid::from_u128(5)), ..leg(1, "FRA-HAM", 20, 1, 1) };
     now.push(by_hand);
-    let period = Some(Period { from: 0, to: 2, utc: false });
-    let terms = MergeOptions { period, ..MergeOptions::default() };
+    let periods = vec![Period { from: 0, to: 2, utc: false, complete_days: Some((0, 2)) }];
+    let coverage = Coverage { periods, ..Coverage::default() };
+    let terms = MergeOptions { coverage, ..MergeOptions::default() };
     let (compared, legs) = next_file(&terms, &last, &now, &last[..1]);
     assert_eq!(compared.tally.counts.absent, 2);
     assert_eq!(legs.len(), 5);

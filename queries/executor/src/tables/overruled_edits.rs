@@ -5,7 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{FiledLegs, FlightId, Leg, LegId, RotationId, leg_of_event};
+use rotabase_engine::schedule::{
+    FiledLegs, FlightDesignator, FlightId, Leg, LegId, RotationId, leg_of_event,
+};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
 use rotabase_projection::history::state::{HistoricalState, newest};
@@ -43,6 +45,17 @@ const FIELDS: [(&str, SameField); 7] = [
     ("operating_carrier", |a, b| a.operating_carrier == b.operating_carrier),
 ];
 
+/// The fields that usually change along with those in [`FIELDS`]. They are listed only if none of those is.
+const DEPENDENT_FIELDS: [(&str, SameField); 5] = [
+    ("day_of_origin", |a, b| a.designator.day_of_origin == b.designator.day_of_origin),
+    ("departure_utc_offset", |a, b| {
+        a.departure_utc_offset_minutes == b.departure_utc_offset_minutes
+    }),
+    ("arrival_utc_offset", |a, b| a.arrival_utc_offset_minutes == b.arrival_utc_offset_minutes),
+    ("leg_sequence", |a, b| a.leg_sequence == b.leg_sequence),
+    ("itinerary_variation", |a, b| a.itinerary_variation == b.itinerary_variation),
+];
+
 /// Returns the fields in which a planner's leg `before` differs from the `filed` one, and that an import has changed
 /// again. `after` is `None` if the import has cancelled the leg.
 pub fn overruled_fields(
@@ -52,7 +65,41 @@ pub fn overruled_fields(
 ) -> impl Iterator<Item = &'static str> {
     let is_overruled =
         move |same: SameField| !same(filed, before) && after.is_none_or(|it| !same(before, it));
-    FIELDS.into_iter().filter(move |(_, same)| is_overruled(*same)).map(|(name, _)| name)
+    let has_main_field = FIELDS.iter().any(|(_, same)| is_overruled(*same));
+    let fields: &[_] = if has_main_field { &FIELDS } else { &DEPENDENT_FIELDS };
+    fields.iter().filter(move |(_, same)| is_overruled(*same)).map(|(name, _)| *name)
+}
+
+/// Returns the fields that an import has changed in a leg without filed values, all of which are a planner's.
+pub fn overwritten_fields(before: &Leg, after: &Leg) -> impl Iterator<Item = &'static str> {
+    FIELDS.into_iter().filter(|(_, same)| !same(before, after)).map(|(name, _)| name)
+}
+
+/// Filed legs by their flight and id.
+type FiledById = BTreeMap<(FlightId, LegId), Leg>;
+
+fn filed_key(leg: &Leg) -> (FlightId, LegId) {
+    (leg.designator.flight, leg.id)
+}
+
+fn row(
+    id: LegId,
+    fields: &[&str],
+    filed: Option<&Leg>,
+    before: Option<&PlacedLeg>,
+    after: Option<&PlacedLeg>,
+) -> Result<Vec<Datum>> {
+    let placed = |leg: Option<&PlacedLeg>| {
+        leg.map_or(Ok(Datum::Null), |(rotation, leg)| leg_jsonb(*rotation, leg))
+    };
+    let filed = filed.map_or(Ok(Datum::Null), |leg| leg_jsonb(None, leg))?;
+    Ok(vec![
+        Datum::Uuid(id.0),
+        Datum::text(fields.join(", ")),
+        filed,
+        placed(before)?,
+        placed(after)?,
+    ])
 }
 
 /// A leg with its rotation, if any.
@@ -101,34 +148,70 @@ impl OverruledScan {
         let (before, after) = (self.legs_at(&ids, earlier)?, self.legs_at(&ids, self.timestamp)?);
         let flights =
             before.values().chain(after.values()).map(|(_, leg)| leg.designator.flight).collect();
-        let filed_before = self.filed_at(&flights, &ids, earlier)?;
-        let filed_after = self.filed_at(&flights, &ids, self.timestamp)?;
-        let mut rows = Vec::new();
-        for (id, (rotation, edited)) in &before {
-            let Some(filed) = filed_before.get(&(edited.designator.flight, *id)) else { continue };
-            let result = after.get(id);
-            let leg = result.map(|(_, leg)| leg);
-            let now_filed = filed_after.get(&(leg.unwrap_or(edited).designator.flight, *id));
-            // A further edit by a planner differs from the filing, and a planner's cancellation leaves the filing intact.
-            let is_as_filed = |name: &&str| match (leg, now_filed) {
-                (Some(leg), Some(filed)) => {
-                    FIELDS.iter().any(|(field, same)| field == name && same(leg, filed))
-                }
-                (leg, filed) => leg.is_none() && filed.is_none(),
+        let added: Vec<&PlacedLeg> =
+            after.values().filter(|(_, leg)| !before.contains_key(&leg.id)).collect();
+        let designators: BTreeSet<FlightDesignator> =
+            added.iter().map(|(_, leg)| leg.designator).collect();
+        let is_needed =
+            |leg: &Leg| ids.binary_search(&leg.id).is_ok() || designators.contains(&leg.designator);
+        let filed_before = self.filed_at(&flights, &is_needed, earlier)?;
+        let filed_after = self.filed_at(&flights, &is_needed, self.timestamp)?;
+
+        let mut rows = self.restored(&added, &filed_before, &filed_after, earlier)?;
+        for (id, placed @ (_, edited)) in &before {
+            let filed = filed_before.get(&filed_key(edited));
+            let leg = after.get(id).map(|(_, leg)| leg);
+            let mut fields: Vec<&str> = match (filed, leg) {
+                (Some(filed), _) => overruled_fields(filed, edited, leg).collect(),
+                (None, Some(leg)) => overwritten_fields(edited, leg).collect(),
+                (None, None) => continue,
             };
-            let fields: Vec<&str> =
-                overruled_fields(filed, edited, leg).filter(is_as_filed).collect();
+
+            // A further edit by a planner differs from the filing, and a planner's cancellation leaves the filing intact.
+            let now_filed = filed_after.get(&filed_key(leg.unwrap_or(edited)));
+            fields.retain(|name| match (leg, now_filed) {
+                (Some(leg), Some(filed)) => FIELDS
+                    .iter()
+                    .chain(&DEPENDENT_FIELDS)
+                    .any(|(field, same)| field == name && same(leg, filed)),
+                (leg, filed) => leg.is_none() && filed.is_none(),
+            });
             if !fields.is_empty() {
-                rows.push(vec![
-                    Datum::Uuid(id.0),
-                    Datum::text(fields.join(", ")),
-                    leg_jsonb(None, filed)?,
-                    leg_jsonb(*rotation, edited)?,
-                    result.map_or(Ok(Datum::Null), |(rotation, leg)| leg_jsonb(*rotation, leg))?,
-                ]);
+                rows.push(row(*id, &fields, filed, Some(placed), after.get(id))?);
             }
         }
         Ok(Some(rows))
+    }
+
+    /// Returns the rows for the `added` legs that replace a filed leg which was deleted at the time `earlier`.
+    fn restored(
+        &self,
+        added: &[&PlacedLeg],
+        filed_before: &FiledById,
+        filed_after: &FiledById,
+        earlier: Timestamp,
+    ) -> Result<Vec<Vec<Datum>>> {
+        // A leg can return under another id.
+        let dropped =
+            filed_before.values().filter(|leg| !filed_after.contains_key(&filed_key(leg)));
+        let dropped: Vec<&Leg> = dropped.collect();
+        let existing =
+            self.legs_at(&dropped.iter().map(|leg| leg.id).collect::<Vec<_>>(), earlier)?;
+        let deleted = dropped.into_iter().filter(|leg| !existing.contains_key(&leg.id));
+        let deleted: BTreeMap<FlightDesignator, &Leg> =
+            deleted.map(|leg| (leg.designator, leg)).collect();
+
+        let mut rows = Vec::new();
+        for placed @ (_, leg) in added.iter().copied() {
+            let filed =
+                filed_before.get(&filed_key(leg)).or_else(|| deleted.get(&leg.designator).copied());
+            let is_as_filed =
+                filed_after.get(&filed_key(leg)).is_some_and(|it| it.eq_ignoring_revision(leg));
+            if filed.is_some() && is_as_filed {
+                rows.push(row(leg.id, &FIELDS.map(|(name, _)| name), filed, None, Some(placed))?);
+            }
+        }
+        Ok(rows)
     }
 
     fn states_at(
@@ -154,23 +237,20 @@ impl OverruledScan {
         Ok(states.into_values().filter_map(placed).collect())
     }
 
-    /// Returns the filed values of the legs `ids`, which are sorted.
+    /// Returns the filed values of the needed legs of `flights`.
     fn filed_at(
         &self,
         flights: &BTreeSet<FlightId>,
-        ids: &[LegId],
+        is_needed: &dyn Fn(&Leg) -> bool,
         at: Timestamp,
-    ) -> Result<BTreeMap<(FlightId, LegId), Leg>> {
+    ) -> Result<FiledById> {
         let mut filed = BTreeMap::new();
         for state in self.states_at(flights.iter().copied().map(Subject::Filing), at)?.into_values()
         {
             let HistoricalState::Filing(filing) = state else { continue };
             let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
-            let legs = runs
-                .iter()
-                .flat_map(FiledLegs::dated)
-                .filter(|leg| ids.binary_search(&leg.id).is_ok());
-            filed.extend(legs.map(|leg| ((leg.designator.flight, leg.id), leg)));
+            let legs = runs.iter().flat_map(FiledLegs::dated).filter(is_needed);
+            filed.extend(legs.map(|leg| (filed_key(&leg), leg)));
         }
         Ok(filed)
     }

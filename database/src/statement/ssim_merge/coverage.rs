@@ -1,0 +1,185 @@
+//! The dates of flights, and the dates that a file covers.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{Carrier, DAY_MINUTES, Leg, UtcTime};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_ssim::{CarrierBlock, ExportScope, SsimExportError};
+
+use super::filing::FileLeg;
+
+/// The number of duplicates among which a leg's predecessor is searched.
+const PREDECESSORS_MAX: usize = 8;
+
+/// The date of a flight in both time modes. All its legs share it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FlightDate {
+    /// The day of origin.
+    pub(super) day: i32,
+    /// The UTC date of the first departure.
+    pub(super) utc: i32,
+}
+
+/// Returns the date of each of the legs of one flight number.
+///
+/// A day of origin can have several flights, as when clocks change. A leg continues a leg of its itinerary variation that
+/// arrives at its airport: the one of the same rank if all flights continue, and otherwise the latest one.
+pub(super) fn flight_dates<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<FlightDate> {
+    let legs: Vec<&Leg> = legs.collect();
+    let own_date = |leg: &&Leg| FlightDate {
+        day: leg.designator.day_of_origin.0,
+        utc: date(leg.block.departure(), 0),
+    };
+    let mut dates: Vec<FlightDate> = legs.iter().map(own_date).collect();
+    if legs.iter().all(|leg| leg.leg_sequence == 1) {
+        return dates;
+    }
+
+    let itinerary =
+        |index: &usize| (legs[*index].designator.day_of_origin, legs[*index].itinerary_variation);
+    let departure = |index: &usize| legs[*index].block.departure();
+    let mut order: Vec<usize> = (0..legs.len()).collect();
+    order.sort_shared_by_key(|index| {
+        (itinerary(index), legs[*index].leg_sequence, departure(index))
+    });
+
+    for flights in order.chunk_by(|one, next| itinerary(one) == itinerary(next)) {
+        let mut previous: &[usize] = &[];
+        for same in
+            flights.chunk_by(|one, next| legs[*one].leg_sequence == legs[*next].leg_sequence)
+        {
+            for (rank, index) in same.iter().enumerate() {
+                let leg = legs[*index];
+                let connects = |it: &&usize| {
+                    legs[**it].arrival_airport == leg.designator.departure_airport
+                        && legs[**it].block.arrival() <= leg.block.departure()
+                };
+                let earlier = previous.partition_point(|it| departure(it) <= departure(index));
+                let ranked = (previous.len() == same.len()).then(|| &previous[rank]);
+                let latest = previous[..earlier].iter().rev().take(PREDECESSORS_MAX);
+
+                let connecting = ranked.into_iter().chain(latest).find(connects);
+                if let Some(predecessor) = connecting.or(previous.get(earlier.saturating_sub(1))) {
+                    dates[*index] = dates[*predecessor];
+                }
+            }
+            previous = same;
+        }
+    }
+    dates
+}
+
+/// Like [`flight_dates`], for the legs of a file or a filing.
+pub(super) fn dates_of(legs: &[FileLeg]) -> Vec<FlightDate> {
+    flight_dates(legs.iter().map(|it| &it.leg))
+}
+
+/// Returns the date of `time` at a UTC offset of `offset_minutes`.
+pub(super) fn date(time: UtcTime, offset_minutes: i32) -> i32 {
+    const MINUTE: i64 = 60_000_000;
+    let minutes = time.0.div_euclid(MINUTE) + i64::from(offset_minutes);
+    i32::try_from(minutes.div_euclid(DAY_MINUTES)).unwrap_or(i32::MAX)
+}
+
+/// An inclusive range of flight dates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Period {
+    pub(super) from: i32,
+    pub(super) to: i32,
+    /// Whether the dates are in UTC rather than local time.
+    pub(super) utc: bool,
+    /// The first and the last day of origin for which the file is the complete schedule, if any.
+    pub(super) complete_days: Option<(i32, i32)>,
+}
+
+impl Period {
+    pub(super) fn includes(self, date: FlightDate) -> bool {
+        (self.from..=self.to).contains(&if self.utc { date.utc } else { date.day })
+    }
+
+    fn is_complete_on(self, date: FlightDate) -> bool {
+        self.includes(date)
+            && self.complete_days.is_some_and(|(first, last)| (first..=last).contains(&date.day))
+    }
+}
+
+/// The claims of a file's carrier records about one carrier.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Coverage {
+    pub(super) periods: Vec<Period>,
+    /// Whether the file has flights of the carrier in UTC.
+    pub(super) utc: bool,
+    /// Whether Rotabase has written the file.
+    pub(super) is_export: bool,
+    /// Whether the file lacks the legs that SSIM cannot represent.
+    pub(super) omits_unwritable: bool,
+}
+
+impl Coverage {
+    /// Returns the coverage of each carrier that has a block.
+    pub(super) fn by_carrier(blocks: &[CarrierBlock]) -> BTreeMap<Carrier, Self> {
+        let mut carriers: BTreeMap<_, Self> = BTreeMap::new();
+        for CarrierBlock { record, export, .. } in blocks {
+            let coverage = carriers.entry(record.carrier).or_default();
+            coverage.utc |= record.utc;
+            coverage.is_export |= export.is_some();
+            coverage.omits_unwritable |= export.is_some_and(|it| it.omits_unwritable);
+            if let Some((from, to)) = record.period {
+                let complete_days = export.map_or(ExportScope::ALL_DAYS, |it| it.complete_days);
+                coverage.periods.push(Period {
+                    from: from.0,
+                    to: to.0,
+                    utc: record.utc,
+                    complete_days,
+                });
+            }
+        }
+        carriers
+    }
+
+    /// Returns whether a period includes the date.
+    pub(super) fn includes(&self, date: FlightDate) -> bool {
+        self.periods.iter().any(|period| period.includes(date))
+    }
+
+    /// Returns whether the file has all flights of the date.
+    pub(super) fn is_complete_on(&self, date: FlightDate) -> bool {
+        self.periods.iter().any(|period| period.is_complete_on(date))
+    }
+
+    /// Returns whether the file is an export that may have only some legs of a flight on the date.
+    pub(super) fn is_partial_on(&self, date: FlightDate) -> bool {
+        self.includes(date) && !self.is_complete_on(date)
+    }
+
+    /// Returns whether the file is an export that had to omit a leg with these values.
+    pub(super) fn omits(&self, leg: &Leg) -> bool {
+        self.omits_unwritable
+            && (SsimExportError::reason_for(leg).is_some()
+                || (self.utc && SsimExportError::utc_reason_for(leg).is_some()))
+    }
+
+    /// Returns the dates on which the file can change a flight that it has on `dates`.
+    pub(super) fn scope(&self, dates: &[FlightDate]) -> Scope<'_> {
+        let outside = dates.iter().filter(|date| !self.includes(**date));
+        let outside = outside.map(|date| if self.utc { date.utc } else { date.day });
+        let span = outside.clone().min().zip(outside.max());
+        let undeclared =
+            span.map(|(from, to)| Period { from, to, utc: self.utc, complete_days: None });
+        Scope { coverage: self, undeclared }
+    }
+}
+
+/// The dates on which a file can change one flight.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Scope<'a> {
+    coverage: &'a Coverage,
+    /// The span of the dates on which the file has the flight although no period includes them.
+    undeclared: Option<Period>,
+}
+
+impl Scope<'_> {
+    pub(super) fn includes(self, date: FlightDate) -> bool {
+        self.coverage.includes(date) || self.undeclared.is_some_and(|it| it.includes(date))
+    }
+}

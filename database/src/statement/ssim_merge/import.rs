@@ -1,0 +1,371 @@
+//! Reads the stored state of each flight of a file's carriers, and merges the file's records into it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rotabase_engine::schedule::{Carrier, Filing, FlightId, Leg, LegId};
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::planning::filing_history::never_filed;
+use rotabase_queries::projection::{Count, Snapshot};
+use rotabase_ssim::{
+    CarrierBlock, SsimRecord, flight_of_leg_id, has_id_of_its_day, leg_id, leg_id_bounds,
+};
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::ad_hoc::AdHocDays;
+use super::coverage::{Coverage, Period, dates_of, flight_dates};
+use super::filing::{self, FileLeg, on_day};
+use super::flight::{FlightMerge, compare, free_id};
+use super::known::{StoredFlight, movement};
+use super::options::MergeOptions;
+use super::{FiledAttributes, LoadOptions};
+
+/// The inputs of one import.
+pub(super) struct Import<'a> {
+    snapshot: &'a Snapshot,
+    cancel: &'a Cancel,
+    carriers: BTreeMap<Carrier, MergeOptions>,
+    records: BTreeMap<FlightId, &'a [SsimRecord]>,
+    /// Whether the database has no legs and no filings, so that all lookups can be skipped.
+    is_empty: bool,
+    /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
+    may_be_named: bool,
+    /// Finds the filed values of moved legs.
+    origins: Mutex<FiledAttributes>,
+}
+
+/// The result of merging one flight, with its old and new filing.
+pub(super) struct MergedFlight {
+    pub(super) compared: FlightMerge,
+    pub(super) before: Filing,
+    /// The new filing, if it differs from `before`.
+    pub(super) filing: Option<Filing>,
+}
+
+/// The inputs of the merge of one flight.
+struct FlightInputs<'a> {
+    options: &'a MergeOptions,
+    file: Vec<FileLeg>,
+    stored: StoredFlight,
+    ad_hoc: AdHocDays,
+}
+
+impl FlightInputs<'_> {
+    fn merge(&self) -> FlightMerge {
+        let mut merge = compare(self.options, &self.file, &self.stored);
+        self.ad_hoc.restore(&mut merge);
+        merge
+    }
+}
+
+impl<'a> Import<'a> {
+    /// Prepares the import of `records`, which are sorted by flight.
+    pub(super) fn new(
+        snapshot: &'a Snapshot,
+        cancel: &'a Cancel,
+        options: &LoadOptions,
+        blocks: &[CarrierBlock],
+        records: &'a [SsimRecord],
+    ) -> Result<Self> {
+        let flight = |record: &SsimRecord| record.template().designator.flight;
+        let records = records.chunk_by(|one, next| flight(one) == flight(next));
+        let records: BTreeMap<_, _> = records.map(|it| (flight(&it[0]), it)).collect();
+
+        let mut coverages = Coverage::by_carrier(blocks);
+        let utc = blocks.iter().any(|block| block.record.utc);
+        for flight in records.keys() {
+            coverages
+                .entry(flight.carrier)
+                .or_insert_with(|| Coverage { utc, ..Coverage::default() });
+        }
+
+        let LoadOptions { overwrite, replace, .. } = *options;
+        let mut carriers = BTreeMap::new();
+        for (carrier, coverage) in coverages {
+            let is_wiped = !has_legs(snapshot, cancel, carrier, &coverage)?;
+            carriers.insert(carrier, MergeOptions { overwrite, replace, is_wiped, coverage });
+        }
+
+        Ok(Self {
+            snapshot,
+            cancel,
+            carriers,
+            records,
+            is_empty: snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?,
+            may_be_named: snapshot.count(Count::NamedLegs)? > 0,
+            origins: Mutex::new(FiledAttributes::new(snapshot)),
+        })
+    }
+
+    /// Returns the flights of the file and the stored flights of its carriers, in ascending order.
+    pub(super) fn flights(&self) -> Result<Vec<FlightId>> {
+        let mut flights: BTreeSet<FlightId> = self.records.keys().copied().collect();
+        for carrier in self.carriers.keys() {
+            flights.extend(self.snapshot.flights_of_carrier(*carrier)?);
+        }
+        Ok(flights.into_iter().collect())
+    }
+
+    /// Merges a flight's records with its last filing and its stored legs.
+    pub(super) fn flight(&self, flight: FlightId) -> Result<MergedFlight> {
+        let options = &self.carriers[&flight.carrier];
+        if self.is_empty {
+            let compared = compare(options, &self.file_legs(flight), &StoredFlight::default());
+            let filing = Some(filing::of(&compared.filed));
+            return Ok(MergedFlight { compared, before: Filing::default(), filing });
+        }
+
+        let before = self.snapshot.filing(flight)?;
+        let filed = filing::dated(&before)?;
+        let mut inputs = self.inputs(options, flight, &filed)?;
+        let agreed = self.agreed_moves(&inputs)?;
+        inputs.stored.released.extend(agreed.keys().filter(|id| agreed[*id] == FormerPlace::Free));
+
+        let mut compared = inputs.merge();
+        // A moved leg outlasts the cancellation of the flight that it has left.
+        for id in inputs.stored.moved.keys().filter(|id| !agreed.contains_key(id)) {
+            compared.tally.counts.absent +=
+                u64::from(compared.filed.iter().all(|it| it.leg.id != *id));
+        }
+        separate_ids(&inputs.stored, &mut compared.filed);
+
+        let filing =
+            (!filing::is_same(&filed, &compared.filed)).then(|| filing::of(&compared.filed));
+        Ok(MergedFlight { compared, before, filing })
+    }
+
+    /// Expands a flight's records into dated legs, ordered by day.
+    fn file_legs(&self, flight: FlightId) -> Vec<FileLeg> {
+        let mut legs = Vec::new();
+        for record in self.records.get(&flight).copied().unwrap_or_default() {
+            let attributes: Arc<[u8]> = record.attributes.stored().into();
+            legs.extend(record.legs().map(|leg| FileLeg {
+                leg,
+                attributes: Arc::clone(&attributes),
+                record: record.number,
+            }));
+        }
+        // The sort is stable, so the legs of one day keep their record order.
+        legs.sort_by_key(FileLeg::day);
+        legs
+    }
+
+    fn inputs<'o>(
+        &self,
+        options: &'o MergeOptions,
+        flight: FlightId,
+        filed: &[FileLeg],
+    ) -> Result<FlightInputs<'o>> {
+        let mut file = self.file_legs(flight);
+        let mut stored = self.stored(options, flight, filed, &file)?;
+        let ad_hoc = AdHocDays::set_apart(options, &mut stored, &mut file);
+
+        if options.is_wiped {
+            let coverage = &options.coverage;
+            for (FileLeg { leg, .. }, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
+                let is_covered = coverage.periods.is_empty() || coverage.is_complete_on(date);
+                if is_covered
+                    && stored.moved.get(&leg.id).is_none_or(|it| it.carrier() != flight.carrier)
+                {
+                    stored.released.insert(leg.id);
+                }
+            }
+        }
+        Ok(FlightInputs { options, file, stored, ad_hoc })
+    }
+
+    fn stored(
+        &self,
+        options: &MergeOptions,
+        flight: FlightId,
+        filed: &[FileLeg],
+        file: &[FileLeg],
+    ) -> Result<StoredFlight> {
+        let (first, last) = leg_id_bounds(&flight);
+        let mut legs = self.snapshot.legs_between(first, last)?;
+        let taken = legs.iter().map(|row| row.leg.id).collect();
+        legs.retain(|row| row.leg.designator.flight == flight);
+
+        // The scan of the id range is much cheaper than the index. It suffices if no other leg can match.
+        let effective = || filed.iter().filter(|it| it.layer().is_effective()).map(|it| &it.leg);
+        let in_range: FxHashMap<LegId, &Leg> =
+            legs.iter().map(|row| (row.leg.id, &row.leg)).collect();
+        let is_in_place =
+            |leg: &Leg| in_range.get(&leg.id).is_some_and(|it| it.has_flight_and_day_of(leg));
+        if self.may_be_named
+            || options.coverage.is_export
+            || !effective().all(is_in_place)
+            || !repeats_movements(&options.coverage, file, filed)
+        {
+            legs = self.snapshot.legs_of_flight(flight)?;
+        }
+
+        let mut stored = StoredFlight { filed: filed.to_vec(), taken, ..StoredFlight::default() };
+        let mut unfiled: FxHashMap<LegId, &Leg> =
+            legs.iter().map(|row| (row.leg.id, &row.leg)).collect();
+        let mut missing = Vec::new();
+        for filed in effective() {
+            match unfiled.remove(&filed.id) {
+                Some(now) if now.has_flight_and_day_of(filed) => {}
+                Some(now) => {
+                    stored.moved.insert(filed.id, *now);
+                    stored.origins.insert(filed.id, *filed);
+                }
+                None => missing.push(filed.id),
+            }
+        }
+        let renumbered = self.snapshot.legs(&missing)?.into_iter().flatten();
+        stored.moved.extend(renumbered.map(|row| (row.leg.id, row.leg)));
+
+        // Only the legs near the file's dates are worth a search of the log or of other filings.
+        let is_near = |leg: &&Leg| {
+            let day = leg.designator.day_of_origin.0;
+            let days = file.first().zip(file.last()).map(|(first, last)| (first.day(), last.day()));
+            let mut spans = options.coverage.periods.iter().map(|it| (it.from, it.to)).chain(days);
+            spans.any(|(from, to)| (from - 1..=to + 1).contains(&day))
+        };
+        let mut derived = BTreeSet::new();
+        for leg in unfiled.into_values().filter(is_near) {
+            if has_id_of_its_day(leg) {
+                derived.insert(leg.id);
+            } else if let Some(origin) = self.origins.lock().filed_leg(leg)? {
+                stored.origins.insert(leg.id, origin);
+            }
+        }
+        let legacy = never_filed(self.snapshot, self.cancel, flight, derived)?;
+        Ok(StoredFlight { legs, legacy, ..stored })
+    }
+
+    /// Returns the moved legs of a flight that this file or an earlier one files where they are now.
+    fn agreed_moves(&self, inputs: &FlightInputs<'_>) -> Result<BTreeMap<LegId, FormerPlace>> {
+        let FlightInputs { options, file, stored, .. } = inputs;
+        if stored.moved.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+        let arrived = |filed: &[FileLeg]| -> Vec<LegId> {
+            let is_there = |it: &&FileLeg| {
+                it.layer().is_effective()
+                    && stored
+                        .moved
+                        .get(&it.leg.id)
+                        .is_some_and(|now| now.has_flight_and_day_of(&it.leg))
+            };
+            filed.iter().filter(is_there).map(|it| it.leg.id).collect()
+        };
+
+        let mut filed_before = BTreeSet::new();
+        let mut filed_after = BTreeSet::new();
+        for flight in
+            stored.moved.values().map(|leg| leg.designator.flight).collect::<BTreeSet<_>>()
+        {
+            self.cancel.check()?;
+            let filed = filing::dated(&self.snapshot.filing(flight)?)?;
+            filed_before.extend(arrived(&filed));
+            if let Some(options) = self.carriers.get(&flight.carrier) {
+                filed_after.extend(arrived(&self.inputs(options, flight, &filed)?.merge().filed));
+            }
+        }
+
+        let scope = options.coverage.scope(&dates_of(file));
+        let mut agreed = BTreeMap::new();
+        for (FileLeg { leg, .. }, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
+            let was_filed = filed_before.contains(&leg.id);
+            if !was_filed && !filed_after.contains(&leg.id) {
+                continue;
+            }
+
+            let now = stored.moved[&leg.id].designator;
+            let stated = on_day(file, date.day);
+            let is_free = if was_filed && flight_of_leg_id(leg.id) == Some(now.flight) {
+                // The leg was deleted, and a new leg of its original flight has its id.
+                false
+            } else if stated.is_empty() && options.coverage.is_complete_on(date) {
+                true
+            } else {
+                // A series that has moved by a day matches an unchanged file too, so only a new number proves agreement.
+                let is_reused = scope.includes(date)
+                    && !stated.is_empty()
+                    && stated.iter().all(|it| movement(&it.leg) != movement(leg));
+                now.day_of_origin.0 == date.day && (!was_filed || is_reused)
+            };
+            agreed.insert(leg.id, if is_free { FormerPlace::Free } else { FormerPlace::Deleted });
+        }
+        Ok(agreed)
+    }
+}
+
+/// The state of the flight and day that a leg has left.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FormerPlace {
+    /// A leg that a file has there is a new one.
+    Free,
+    /// The leg still counts as deleted there.
+    Deleted,
+}
+
+/// Returns whether a file has the filed movements, in the same order, on all dates that it can change.
+fn repeats_movements(coverage: &Coverage, file: &[FileLeg], filed: &[FileLeg]) -> bool {
+    let dated = |it: &FileLeg| (it.day(), movement(&it.leg));
+    let scope = coverage.scope(&dates_of(file));
+    let filed = filed.iter().zip(dates_of(filed));
+    filed
+        .filter(|(_, date)| scope.includes(*date))
+        .map(|(it, _)| dated(it))
+        .eq(file.iter().map(dated))
+}
+
+/// Gives the former day of a moved leg another id once the leg is filed on its new day. A filing names an id only once.
+fn separate_ids(stored: &StoredFlight, filed: &mut [FileLeg]) {
+    if stored.moved.is_empty() {
+        return;
+    }
+    let mut ids = FxHashSet::default();
+    let effective = filed.iter().filter(|it| it.layer().is_effective()).map(|it| it.leg.id);
+    let repeated: BTreeSet<LegId> = effective.filter(|id| !ids.insert(*id)).collect();
+    ids.extend(&stored.taken);
+
+    for FileLeg { leg, .. } in filed.iter_mut().filter(|it| repeated.contains(&it.leg.id)) {
+        if stored.origins.get(&leg.id).is_some_and(|it| it.has_flight_and_day_of(leg)) {
+            leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
+            leg.id = free_id(leg, &mut ids);
+        }
+    }
+}
+
+/// Returns whether a carrier has a stored leg in the periods of a file, or any leg if the file has no period.
+fn has_legs(
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+    carrier: Carrier,
+    coverage: &Coverage,
+) -> Result<bool> {
+    if coverage.periods.is_empty() {
+        return Ok(snapshot.has_legs_between(carrier, i32::MIN, i32::MAX)?);
+    }
+
+    // A UTC date can differ from the day of origin by one, so only the legs show the dates at the ends of a period.
+    let mut has_legs_at_ends = false;
+    for &Period { from, to, utc, .. } in &coverage.periods {
+        cancel.check()?;
+        let margin = i32::from(utc);
+        if snapshot.has_legs_between(carrier, from + margin, to - margin)? {
+            return Ok(true);
+        }
+        has_legs_at_ends |= utc && snapshot.has_legs_between(carrier, from - 1, to + 1)?;
+    }
+    if !has_legs_at_ends {
+        return Ok(false);
+    }
+
+    for flight in snapshot.flights_of_carrier(carrier)? {
+        cancel.check()?;
+        let legs = snapshot.legs_of_flight(flight)?;
+        if flight_dates(legs.iter().map(|row| &row.leg)).into_iter().any(|it| coverage.includes(it))
+        {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

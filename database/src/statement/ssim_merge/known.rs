@@ -1,0 +1,234 @@
+//! Pairs a flight's filed and stored legs, and assigns each pair to the day on which a file can match it.
+//!
+//! A leg that a planner has moved to another flight or day counts as deleted where it was filed, and as entered by hand
+//! where it is now. Each day of a flight can therefore be merged without regard to the others.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AirportCode, Leg, LegId, UtcTime};
+use rotabase_queries::projection::LegRow;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::coverage::{FlightDate, Scope, date, dates_of, flight_dates};
+use super::filing::{FileLeg, on_day};
+use super::options::MergeOptions;
+
+/// The state of one flight before an import.
+#[derive(Debug, Default)]
+pub(super) struct StoredFlight {
+    /// The legs of the filing, ordered by day.
+    pub(super) filed: Vec<FileLeg>,
+    /// The legs that have the flight's number.
+    pub(super) legs: Vec<LegRow>,
+    /// The current values of the filed legs that have another flight or day.
+    pub(super) moved: BTreeMap<LegId, Leg>,
+    /// The filed values of the `legs` that come from another flight or day.
+    pub(super) origins: BTreeMap<LegId, Leg>,
+    /// The ids that new legs must avoid, in addition to those of `filed` and `legs`.
+    pub(super) taken: BTreeSet<LegId>,
+    /// The imported legs that never had a filing, because they come from a dump or from a release without filings.
+    pub(super) legacy: BTreeSet<LegId>,
+    /// The filed legs that have left the flight and no longer keep a file's leg from loading.
+    pub(super) released: BTreeSet<LegId>,
+}
+
+/// A filed or stored leg that a leg of the file can be matched with.
+pub(super) struct KnownLeg<'a> {
+    /// The date of the filed flight, or else of the stored one.
+    pub(super) date: FlightDate,
+    pub(super) filed: Option<&'a FileLeg>,
+    /// The stored leg, unless a planner has deleted or moved it.
+    pub(super) now: Option<&'a LegRow>,
+    /// Whether a file has put the leg on this day, so that a file can cancel it.
+    pub(super) is_imported: bool,
+    pub(super) reach: Reach,
+    pub(super) is_matched: bool,
+}
+
+/// The relation of a known leg's flight to the dates of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Reach {
+    Outside,
+    /// Only a planner's edit can have brought the flight into these dates. It matches if the file agrees with a leg.
+    IfAgreed,
+    Inside,
+}
+
+impl KnownLeg<'_> {
+    /// Returns the filed leg, or the stored one if it is not filed.
+    pub(super) fn leg(&self) -> &Leg {
+        let now = self.now.map(|row| &row.leg);
+        self.filed.map(|filed| &filed.leg).or(now).expect("a known leg is filed, stored or both")
+    }
+}
+
+/// The airports and times of a leg. A file *agrees* with a leg if it has the same movement.
+pub(super) type Movement = ([AirportCode; 2], [UtcTime; 2]);
+
+pub(super) fn movement(leg: &Leg) -> Movement {
+    (
+        [leg.designator.departure_airport, leg.arrival_airport],
+        [leg.block.departure(), leg.block.arrival()],
+    )
+}
+
+/// Returns the known legs of a flight, ordered by day. On each day, stored and imported legs come first.
+pub(super) fn known_legs<'a>(
+    options: &MergeOptions,
+    scope: Scope<'_>,
+    file: &[FileLeg],
+    stored: &'a StoredFlight,
+) -> Vec<KnownLeg<'a>> {
+    let stored_dates = flight_dates(stored.legs.iter().map(|row| &row.leg));
+    let mut unpaired: FxHashMap<LegId, usize> =
+        stored.legs.iter().map(|row| row.leg.id).zip(0..).collect();
+    let reach = |date, current: Option<FlightDate>| {
+        if scope.includes(date) {
+            Reach::Inside
+        } else if options.coverage.is_export || current.is_some_and(|it| scope.includes(it)) {
+            // An export can write a later leg as a flight of its own, with its own date.
+            Reach::IfAgreed
+        } else {
+            Reach::Outside
+        }
+    };
+
+    let mut known = Vec::with_capacity(stored.filed.len().max(stored.legs.len()));
+    for (filed, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
+        // OVERWRITE discards a move between two of the file's dates.
+        let returns_from = |current| {
+            options.overwrite
+                && scope.includes(date)
+                && scope.includes(current)
+                && !options.coverage.is_partial_on(current)
+                && (options.replace || !on_day(file, date.day).is_empty())
+        };
+        let index = unpaired.get(&filed.leg.id).copied();
+        let index =
+            index.filter(|it| stored_dates[*it].day == date.day || returns_from(stored_dates[*it]));
+        if index.is_some() {
+            unpaired.remove(&filed.leg.id);
+        } else if stored.released.contains(&filed.leg.id) {
+            continue;
+        }
+
+        let now = index.map(|it| &stored.legs[it]);
+        let reach = reach(date, index.map(|it| stored_dates[it]));
+        known.push(KnownLeg {
+            date,
+            filed: Some(filed),
+            now,
+            is_imported: true,
+            reach,
+            is_matched: false,
+        });
+    }
+
+    let local_days = local_days(stored);
+    for (now, mut date) in stored.legs.iter().zip(stored_dates) {
+        if !unpaired.contains_key(&now.leg.id) {
+            continue;
+        }
+        let is_imported = stored.legacy.contains(&now.leg.id);
+        // An export has the stored day of origin.
+        if is_imported
+            && !options.coverage.is_export
+            && let Some(day) = local_days.get(&(date.day, now.leg.itinerary_variation))
+        {
+            date.day = *day;
+        }
+        let reach = reach(date, None);
+        known.push(KnownLeg {
+            date,
+            filed: None,
+            now: Some(now),
+            is_imported,
+            reach,
+            is_matched: false,
+        });
+    }
+
+    follow_redated(options, file, &stored.filed, &mut known);
+    known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
+    known
+}
+
+/// Maps the day of origin and itinerary variation of legacy flights to their local date. Earlier releases imported UTC
+/// files with the UTC date of the first departure as the day of origin.
+fn local_days(stored: &StoredFlight) -> FxHashMap<(i32, i32), i32> {
+    let mut days = FxHashMap::default();
+    for LegRow { leg, .. } in stored.legs.iter().filter(|row| stored.legacy.contains(&row.leg.id)) {
+        let day = leg.designator.day_of_origin.0;
+        let local = date(leg.block.departure(), leg.departure_utc_offset_minutes);
+        if leg.leg_sequence == 1 && date(leg.block.departure(), 0) == day && local != day {
+            days.insert((day, leg.itinerary_variation), local);
+        }
+    }
+    days
+}
+
+/// Gives a stored leg the day of origin under which the file has its movement, as after a delay past midnight.
+fn follow_redated(
+    options: &MergeOptions,
+    file: &[FileLeg],
+    filed: &[FileLeg],
+    known: &mut [KnownLeg<'_>],
+) {
+    if known.is_empty() {
+        return;
+    }
+    let dated = |it: &FileLeg| (it.day(), movement(&it.leg));
+    let current = |it: &KnownLeg<'_>| it.now.map(|row| (it.date.day, movement(&row.leg)));
+    let stored: FxHashSet<_> = known.iter().filter_map(current).collect();
+    let mut unmatched: FxHashSet<_> =
+        file.iter().map(dated).filter(|it| !stored.contains(it)).collect();
+    if unmatched.is_empty() {
+        return;
+    }
+
+    let [stated, repeated] =
+        [file, filed].map(|legs| legs.iter().map(dated).collect::<FxHashSet<_>>());
+    let is_dropped = |it: &KnownLeg<'_>| {
+        it.reach == Reach::Inside && it.filed.is_some_and(|filed| !stated.contains(&dated(filed)))
+    };
+    let changes_flight =
+        !stated.is_subset(&repeated) || (options.replace && known.iter().any(is_dropped));
+    if !changes_flight {
+        return;
+    }
+
+    let mut days: FxHashMap<Movement, i32> =
+        unmatched.iter().map(|(day, it)| (*it, *day)).collect();
+    let mut moves = BTreeMap::new();
+    for (index, leg) in known.iter().enumerate() {
+        let Some((_, now)) = current(leg).filter(|it| !stated.contains(it)) else { continue };
+        let Some(&day) = days.get(&now) else { continue };
+        let is_new = !repeated.contains(&(day, now));
+        let follows = match leg.filed {
+            Some(filed) => leg.reach != Reach::Outside || (is_new && movement(&filed.leg) != now),
+            // A planner has chosen this leg's day, so it does not return to its filed one.
+            None => is_new && on_day(filed, day).iter().all(|it| it.leg.id != leg.leg().id),
+        };
+        if follows {
+            days.remove(&now);
+            unmatched.remove(&(day, now));
+            moves.insert(((leg.date.day, movement(leg.leg())), index), (day, now));
+        }
+    }
+
+    // A leg stays if the file repeats its filed values and no other leg arrives for them. In a daily series that a planner
+    // has delayed by 24 hours, that holds back one leg after the other.
+    let mut waiting: Vec<_> = unmatched.into_iter().collect();
+    while let Some(needed) = waiting.pop() {
+        waiting.extend(
+            moves
+                .extract_if((needed, 0)..=(needed, usize::MAX), |_, _| true)
+                .map(|(_, target)| target),
+        );
+    }
+
+    for ((_, index), (day, _)) in moves {
+        known[index].date.day = day;
+        known[index].reach = Reach::Inside;
+    }
+}
