@@ -21,11 +21,12 @@ use rotabase_values::error::Result;
 
 use super::Edits;
 use super::rows::filing_of;
+use super::shared_imports::SharedImports;
 use crate::undo::filing::{added_legs, is_equivalent, renumbered, with_ids};
 use crate::undo::state::State;
 use crate::undo::{Limits, cancelled};
 
-/// The entries of a scenario with the adopted ids.
+/// The entries of a scenario with the adopted ids, and with the base of [shared imports](super::shared_imports).
 pub(super) struct Adoption {
     /// The entries, sorted by key.
     pub(super) entries: Vec<ScenarioEntry>,
@@ -48,6 +49,25 @@ pub(super) fn entries(
 pub(super) fn adopt(
     plan: &Snapshot,
     scenario: &ScenarioRow,
+    entries: Vec<ScenarioEntry>,
+    limits: &Limits,
+) -> Result<Adoption> {
+    let Adoption { mut entries, mut edits, ids } = adopt_ids(plan, scenario, entries, limits)?;
+    let mut imports = SharedImports { plan, scenario, edits: &mut edits, limits };
+    for entry in &entries {
+        limits.check()?;
+        imports.rebase(entry)?;
+    }
+
+    entries.retain(|entry| !edits.contains_key(&entry.key));
+    entries.extend(edits.values().flatten().cloned());
+    entries.sort_shared_by_key(|entry| entry.key);
+    Ok(Adoption { entries, edits, ids })
+}
+
+fn adopt_ids(
+    plan: &Snapshot,
+    scenario: &ScenarioRow,
     mut entries: Vec<ScenarioEntry>,
     limits: &Limits,
 ) -> Result<Adoption> {
@@ -57,16 +77,18 @@ pub(super) fn adopt(
     if ids.is_empty() {
         return Ok(Adoption { entries, edits, ids });
     }
+    let mut replaced = ids.clone();
+    replaced.retain(|id, planned| *id != planned.id);
     for entry in &mut entries {
         limits.check()?;
         match &mut entry.after {
             Some(RowState::Leg(_, leg)) => {
-                let Some(planned) = ids.get(&leg.id) else { continue };
+                let Some(planned) = replaced.get(&leg.id) else { continue };
                 edits.insert(entry.key, None);
                 (entry.key, **leg) = (RowKey::Leg(planned.id), renumbered(leg, planned));
             }
             Some(RowState::Filing(filing)) => {
-                let Some(renamed) = with_ids(filing, &ids) else { continue };
+                let Some(renamed) = with_ids(filing, &replaced) else { continue };
                 *filing = renamed;
             }
             _ => continue,
@@ -77,10 +99,8 @@ pub(super) fn adopt(
         let Some(planned) = ids.get(&leg.id) else { continue };
         let before = Some(RowState::Leg(None, Box::new(renumbered(&leg, planned))));
         let entry = ScenarioEntry { key: RowKey::Leg(planned.id), before, after: None };
-        edits.insert(entry.key, Some(entry.clone()));
-        entries.push(entry);
+        edits.insert(entry.key, Some(entry));
     }
-    entries.sort_shared_by_key(|entry| entry.key);
     Ok(Adoption { entries, edits, ids })
 }
 

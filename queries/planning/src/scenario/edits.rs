@@ -6,12 +6,15 @@ use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{
     AggregateId, ChildRow, Event, Leg, LegId, RowKey, RowState, ScenarioEntry,
 };
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, error};
 
+use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row};
-use super::{ENTRIES_MAX, adoption, compare, merge_filing, target};
+use super::{AppliedScenario, ENTRIES_MAX, adoption, compare, merge_filing, target};
 use crate::undo::fields::{Tolerance, without_shared};
+use crate::undo::filing::Days;
 use crate::undo::state::State;
 use crate::undo::{Limits, filing};
 
@@ -164,7 +167,7 @@ fn too_large(scenario: &ScenarioRow, rows: &str, idle_deletions: usize) -> SqlEr
 }
 
 /// Returns the events that drop an entry, or `None` if there is no such entry. Of a filing that is in conflict, only the
-/// days in conflict are dropped.
+/// days in conflict are dropped, together with the import's changes to their legs.
 pub fn drop_entry(
     plan: &Snapshot,
     scenario: &ScenarioRow,
@@ -185,11 +188,16 @@ pub fn drop_entry(
     let is_named = |it: RowKey| it.table() == relation && it.to_string() == key;
     let is_meant =
         |it: &ScenarioEntry| parsed.map_or_else(|| is_named(it.key), |key| key == it.key);
-    let Some(entry) = entries.into_iter().find(is_meant) else { return Ok(None) };
+    let Some(entry) = entries.iter().find(|it| is_meant(it)).cloned() else { return Ok(None) };
     let (key, mut rest) = (entry.key, None);
     if let RowKey::Filing(flight) = key {
         let now = plan.filing(flight)?;
         let (_, days) = merge_filing(&entry, filing_row(now.clone()).as_ref());
+        edits.extend(
+            imported_rows(plan, &entries, &entry, &days, limits)?
+                .into_iter()
+                .map(|key| (key, None)),
+        );
         let [before, after] = [entry.before, entry.after]
             .map(|row| filing_row(filing::with_days(&filing_of(row.as_ref()), &now, &days)));
         rest = Some(ScenarioEntry { key, before, after })
@@ -197,4 +205,30 @@ pub fn drop_entry(
     }
     edits.insert(key, rest);
     Ok(Some(edits.into_iter().map(event).collect()))
+}
+
+/// Returns the keys of the `entries` that only apply the change of the entry `filing` on `days`. An entry in conflict is
+/// left to the planner.
+fn imported_rows(
+    plan: &Snapshot,
+    entries: &[ScenarioEntry],
+    filing: &ScenarioEntry,
+    days: &Days,
+    limits: &Limits,
+) -> Result<Vec<RowKey>> {
+    let [before, after] = [&filing.before, &filing.after].map(|row| filing_of(row.as_ref()));
+    let mut imported = Vec::new();
+    for change in FiledChange::between(&before, &after, days) {
+        let Ok(index) = entries.binary_search_by_key(&change.key(), |it| it.key) else { continue };
+        let entry = &entries[index];
+        let own_edit =
+            ScenarioEntry { before: change.applied_to(entry.before.as_ref()), ..entry.clone() };
+        if !own_edit.is_change() {
+            imported.push(entry.clone());
+        }
+    }
+
+    imported.sort_shared_by_key(|entry| entry.key);
+    let applied = AppliedScenario::new(plan, imported, Tolerance::Merge, limits)?;
+    Ok(applied.entries.iter().filter(|it| it.conflict.is_none()).map(|it| it.entry.key).collect())
 }

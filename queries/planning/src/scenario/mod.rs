@@ -15,8 +15,10 @@ mod deleted_imports;
 mod dependencies;
 mod edits;
 mod exports;
+mod filed_change;
 pub mod replay;
 mod rows;
+mod shared_imports;
 mod view;
 #[cfg(test)]
 mod view_tests;

@@ -8,8 +8,9 @@ use rotabase_projection::{ScenarioRow, Snapshot};
 use rotabase_values::error::{Result, SqlError, SqlState};
 
 use super::constraints::references;
-use super::rows::{states, subject_of};
-use super::{AppliedScenario, adoption};
+use super::filed_change::FiledChange;
+use super::rows::{filing_of, filing_row, states, subject_of};
+use super::{AppliedScenario, adoption, merge_filing};
 use crate::undo::Limits;
 use crate::undo::fields::Tolerance;
 
@@ -44,8 +45,10 @@ impl Replay {
             }
             Self::Prevail(keys) => {
                 let mut entries = adoption::entries(view.plan(), scenario, limits)?.entries;
+                let edited: BTreeSet<RowKey> = entries.iter().map(|it| it.key).collect();
                 entries
                     .retain(|it| keys.contains(&(it.key.table().to_owned(), it.key.to_string())));
+                entries.extend(reverted_imports(view, &entries, &edited)?);
                 (
                     with_consequences(view, entries, limits)?,
                     Tolerance::Any,
@@ -66,6 +69,38 @@ impl Replay {
         }
         applied.commands(view, limits)
     }
+}
+
+/// Returns the entries that revert the plan's import on the days on which a `chosen` filing prevails, so that no flight
+/// mixes two files. The `edited` rows have entries of their own.
+fn reverted_imports(
+    view: &Snapshot,
+    chosen: &[ScenarioEntry],
+    edited: &BTreeSet<RowKey>,
+) -> Result<Vec<ScenarioEntry>> {
+    let mut entries = Vec::new();
+    for entry in chosen {
+        let RowKey::Filing(flight) = entry.key else { continue };
+        let planned = view.plan().filing(flight)?;
+        let (_, days) = merge_filing(entry, filing_row(planned.clone()).as_ref());
+        let [base, own] = [&entry.before, &entry.after].map(|row| filing_of(row.as_ref()));
+        let imported: BTreeSet<RowKey> =
+            FiledChange::between(&base, &own, &days).iter().map(FiledChange::key).collect();
+
+        for change in FiledChange::between(&planned, &own, &days) {
+            let key = change.key();
+            if !edited.contains(&key) && !imported.contains(&key) {
+                let before = states(view, [key].into_iter())?[&subject_of(key)].row(key);
+                entries.push(ScenarioEntry {
+                    key,
+                    after: change.applied_to(before.as_ref()),
+                    before,
+                });
+            }
+        }
+    }
+    entries.retain(ScenarioEntry::is_change);
+    Ok(entries)
 }
 
 /// Adds the entries that let `entries` apply: legs in the way become open, a deleted row takes its assignments and child

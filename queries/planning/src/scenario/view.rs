@@ -139,8 +139,8 @@ impl ScenarioView {
         Some(keys)
     }
 
-    /// Applies the entries that are in conflict or depend on the `changed` rows. Returns `None` if a leg may adopt an id,
-    /// because its entry is then stored under another key.
+    /// Applies the entries that are in conflict or depend on the `changed` rows. Returns `None` if they differ from the
+    /// stored entries, as when a leg adopts an id.
     fn reapplied(
         &self,
         plan: &Snapshot,
@@ -155,7 +155,7 @@ impl ScenarioView {
         let entries = dependent_entries([plan, &self.snapshot], scenario.id(), &keys, limits)?;
         let adoption = adoption::adopt(plan, scenario, entries, limits)?;
         let apply = || AppliedScenario::new(plan, adoption.entries, Tolerance::Merge, limits);
-        adoption.ids.is_empty().then(apply).transpose()
+        adoption.edits.is_empty().then(apply).transpose()
     }
 }
 

@@ -65,6 +65,8 @@ pub(crate) fn revert_days(filings: [&Filing; 3], tolerance: Tolerance) -> (Filin
     let (mut back, mut changed, mut conflicts) = (now.clone(), Days::new(), Days::new());
     if tolerance.merges() {
         conflicts = merge_variations(&mut found, &left, &mut back);
+        let changed_twice = &differing_days(&left, &found) & &differing_days(&left, &now);
+        conflicts.extend(changed_twice.intersection(&differing_days(&found, &now)));
     }
     // Two imports can give a new leg different ids.
     let added = now.iter().filter(|(key, _)| !left.contains_key(key) && !found.contains_key(key));
@@ -133,6 +135,43 @@ fn merge_variations(own: &mut FiledLegs, base: &FiledLegs, planned: &mut FiledLe
     conflicts
 }
 
+/// Returns the days on which two filings differ in more than ids and itinerary variations.
+fn differing_days(one: &FiledLegs, other: &FiledLegs) -> Days {
+    let mut unpaired: BTreeMap<DayOfOrigin, Vec<&FiledLeg>> = BTreeMap::new();
+    for filed in one.values() {
+        unpaired.entry(day(filed)).or_default().push(filed);
+    }
+
+    let mut days = Days::new();
+    for filed in other.values() {
+        let legs = unpaired.entry(day(filed)).or_default();
+        if let Some(twin) =
+            legs.iter().position(|it| it.1 == filed.1 && is_equivalent(&it.0, &filed.0))
+        {
+            legs.swap_remove(twin);
+        } else {
+            days.insert(day(filed));
+        }
+    }
+    days.extend(unpaired.into_values().flatten().map(day));
+    days
+}
+
+/// Returns the days on which both `own` and `planned` have made the same change to `base`.
+pub(crate) fn shared_days(base: &Filing, own: &Filing, planned: &Filing) -> Days {
+    let [base, own, planned] = [base, own, planned].map(by_leg);
+    &(&changed_days(&base, &own) & &changed_days(&base, &planned)) - &differing_days(&own, &planned)
+}
+
+/// Returns the days on which two filings differ at all.
+fn changed_days(one: &FiledLegs, other: &FiledLegs) -> Days {
+    changed_keys(one, other)
+        .flat_map(|key| [one.get(key), other.get(key)])
+        .flatten()
+        .map(day)
+        .collect()
+}
+
 fn changed_keys<'f>(
     one: &'f FiledLegs,
     other: &'f FiledLegs,
@@ -155,12 +194,15 @@ pub(crate) fn with_days(filing: &Filing, source: &Filing, days: &Days) -> Filing
     filing_of(legs)
 }
 
+/// Returns the legs of a filing that are in effect.
+pub(crate) fn effective_legs(filing: &Filing) -> BTreeMap<LegId, Leg> {
+    let legs = by_leg(filing).into_iter().filter(|((_, layer), _)| layer.is_effective());
+    legs.map(|((id, _), (leg, _))| (id, leg)).collect()
+}
+
 /// Returns the legs that are in effect in `after`, but not in `before`.
 pub(crate) fn added_legs(before: &Filing, after: &Filing) -> Vec<Leg> {
-    let [before, after] = [before, after].map(|filing| -> BTreeMap<LegId, Leg> {
-        let legs = by_leg(filing).into_iter().filter(|((_, layer), _)| layer.is_effective());
-        legs.map(|((id, _), (leg, _))| (id, leg)).collect()
-    });
+    let [before, after] = [before, after].map(effective_legs);
     after.into_values().filter(|leg| !before.contains_key(&leg.id)).collect()
 }
 
@@ -177,10 +219,7 @@ pub(crate) fn with_ids(filing: &Filing, ids: &BTreeMap<LegId, Leg>) -> Option<Fi
 /// Like [`super::fields::without_shared`], for the days of a filing.
 pub(crate) fn without_shared(filings: [&Filing; 4]) -> Filing {
     let [before, after, plan, edited] = filings.map(by_leg);
-    let [own, in_plan, later] = [&before, &plan, &edited].map(|other| -> Days {
-        let legs = changed_keys(&after, other).flat_map(|key| [after.get(key), other.get(key)]);
-        legs.flatten().map(day).collect()
-    });
+    let [own, in_plan, later] = [&before, &plan, &edited].map(|other| changed_days(&after, other));
     let shared = &(&own - &in_plan) - &later;
     if shared.is_empty() { filings[2].clone() } else { with_days(filings[2], filings[0], &shared) }
 }

@@ -270,3 +270,21 @@ fn each_role_sees_only_its_commands() {
         assert_eq!(shown, expected, "{command} on {path}");
     }
 }
+
+#[test]
+fn keeping_a_cancellation_also_cancels_the_leg_that_the_plan_has_added() {
+    let (server, client) = with_import();
+    let load = |records: &[Record<'_>]| {
+        let file = ssim::file("XY", "09NOV26", "09NOV26", records);
+        format!("COPY ssim FROM STDIN (REPLACE);\n{file}\\.\n")
+    };
+    let first = Record::daily(1, ("09NOV26", "09NOV26"), (480, 540));
+    let second = Record { sequence: 2, airports: ("MUC", "VIE"), minutes: (600, 660), ..first };
+    asked_in(&server, "s", &load(&[]));
+    asked(&server, &load(&[first, second]));
+
+    decide(&client, "keep").shows(&["Saved in the scenario"]);
+    asked(&server, "CALL merge_scenario('s')");
+    let days = "SELECT day_of_origin FROM legs WHERE carrier = 'XY' ORDER BY 1";
+    assert_eq!(asked(&server, days), "2026-11-02\n2026-11-16");
+}

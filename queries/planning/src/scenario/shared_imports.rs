@@ -1,0 +1,165 @@
+//! Makes an import that both a scenario and the plan have loaded the base of their merge.
+//!
+//! Compared with the row from before the import, an edit that reverts the import looks like no change, and would lose to
+//! the other side's import. Once either side deviates from the import on a day of a flight, the entries of that day
+//! therefore start from the imported rows, and the filing's entry drops the day. The next write stores these entries.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{Filing, Leg, RowKey, RowState, ScenarioEntry};
+use rotabase_projection::history::read::states;
+use rotabase_projection::{ScenarioRow, Snapshot};
+use rotabase_values::error::Result;
+
+use super::Edits;
+use super::filed_change::FiledChange;
+use super::rows::{filing_of, filing_row, subject_of};
+use crate::undo::filing::{
+    Days, added_legs, effective_legs, is_equivalent, renumbered, shared_days, with_days,
+};
+use crate::undo::state::State;
+use crate::undo::{Limits, cancelled};
+
+/// The stored entries of a scenario, with the edits that are not stored yet.
+pub(super) struct SharedImports<'a> {
+    pub(super) plan: &'a Snapshot,
+    pub(super) scenario: &'a ScenarioRow,
+    pub(super) edits: &'a mut Edits,
+    pub(super) limits: &'a Limits,
+}
+
+/// A leg that both sides have imported.
+struct SharedLeg {
+    change: FiledChange,
+    /// The plan's filed leg, if its import has added the leg under another id.
+    twin: Option<Leg>,
+    /// Whether both filings also have the same id and itinerary variation.
+    is_identical: bool,
+    /// The scenario's entry. Its rows are equal if the scenario has none.
+    entry: ScenarioEntry,
+    planned: Option<RowState>,
+}
+
+impl SharedImports<'_> {
+    /// Adds the edits for one entry, if it is that of a filing.
+    pub(super) fn rebase(&mut self, entry: &ScenarioEntry) -> Result<()> {
+        let RowKey::Filing(flight) = entry.key else { return Ok(()) };
+        let base = filing_of(entry.before.as_ref());
+        let own = filing_of(entry.after.as_ref());
+        let planned = self.plan.filing(flight)?;
+        if base == planned {
+            return Ok(());
+        }
+
+        let legs = self.shared_legs(&base, &own, &planned)?;
+        let days: Days = legs.iter().filter(|it| it.deviates()).map(|it| it.change.day()).collect();
+        if days.is_empty() {
+            return Ok(());
+        }
+
+        for leg in legs.into_iter().filter(|it| days.contains(&it.change.day())) {
+            self.rebase_leg(leg)?;
+        }
+        let [before, after] = [base, own].map(|it| filing_row(with_days(&it, &planned, &days)));
+        self.set(entry.key, Some(ScenarioEntry { key: entry.key, before, after }))
+    }
+
+    fn shared_legs(&self, base: &Filing, own: &Filing, planned: &Filing) -> Result<Vec<SharedLeg>> {
+        let changes = FiledChange::between(base, own, &shared_days(base, own, planned));
+        let twins: BTreeMap<_, _> = added_legs(own, planned)
+            .into_iter()
+            .map(|leg| ((leg.designator, leg.block.departure()), leg))
+            .collect();
+
+        let filed = effective_legs(planned);
+        let mut legs = Vec::new();
+        for change in changes {
+            self.limits.check()?;
+            let twin = match &change {
+                FiledChange::Added(leg) => twins
+                    .get(&(leg.designator, leg.block.departure()))
+                    .copied()
+                    .filter(|it| is_equivalent(it, leg)),
+                _ => None,
+            };
+            let planned = self.plan.leg(twin.as_ref().unwrap_or(change.leg()).id)?;
+            let planned = planned.map(|row| RowState::Leg(row.owner.rotation(), Box::new(row.leg)));
+
+            let key = change.key();
+            let entry =
+                self.entry(key)?.unwrap_or(ScenarioEntry { key, before: None, after: None });
+            let is_identical = filed.get(&change.leg().id) == Some(change.leg());
+            legs.push(SharedLeg { change, twin, is_identical, entry, planned });
+        }
+
+        self.fill_missing_entries(&mut legs)?;
+        Ok(legs)
+    }
+
+    /// Gives each leg without an entry the row that the scenario showed at its latest write, which was the plan's.
+    fn fill_missing_entries(&self, legs: &mut [SharedLeg]) -> Result<()> {
+        let Some(feed) = self.plan.feed() else { return Ok(()) };
+        let missing: Vec<_> =
+            legs.iter_mut().map(|it| &mut it.entry).filter(|it| !it.is_change()).collect();
+
+        let subjects = missing.iter().map(|entry| subject_of(entry.key));
+        let stopped = || self.limits.check().is_err();
+        let then = states(self.plan, &**feed, subjects, self.scenario.changed_at, &stopped)?;
+        let mut then = then.ok_or_else(cancelled)?;
+
+        for entry in missing {
+            let state = then.remove(&subject_of(entry.key)).map(State::of);
+            entry.before = state.and_then(|it| it.row(entry.key));
+            entry.after.clone_from(&entry.before);
+        }
+        Ok(())
+    }
+
+    fn rebase_leg(&mut self, leg: SharedLeg) -> Result<()> {
+        let SharedLeg { mut change, twin, mut entry, planned, .. } = leg;
+        if let Some(twin) = twin {
+            // One of the two has its own past, so they are different rows.
+            if entry.before.is_some() || self.entry(RowKey::Leg(twin.id))?.is_some() {
+                return Ok(());
+            }
+
+            self.set(entry.key, None)?;
+            change = FiledChange::Added(twin);
+            entry.key = change.key();
+            if let Some(RowState::Leg(_, leg)) = &mut entry.after {
+                **leg = renumbered(leg, &twin);
+            }
+        }
+
+        if entry.after.is_none() && planned.is_none() {
+            return self.set(entry.key, None);
+        }
+        entry.before = change.applied_to(entry.before.as_ref());
+        self.set(entry.key, Some(entry))
+    }
+
+    fn entry(&self, key: RowKey) -> Result<Option<ScenarioEntry>> {
+        match self.edits.get(&key) {
+            Some(entry) => Ok(entry.clone()),
+            None => Ok(self.plan.scenario_entry(self.scenario.id(), key)?),
+        }
+    }
+
+    fn set(&mut self, key: RowKey, entry: Option<ScenarioEntry>) -> Result<()> {
+        let entry = entry.filter(ScenarioEntry::is_change);
+        if entry != self.entry(key)? {
+            self.edits.insert(key, entry);
+        }
+        Ok(())
+    }
+}
+
+impl SharedLeg {
+    /// Returns whether the plan has edited an imported value, or the scenario has before the plan's import.
+    fn deviates(&self) -> bool {
+        let is_same = if self.is_identical { Leg::eq_ignoring_revision } else { is_equivalent };
+        let [before, after, planned] = [&self.entry.before, &self.entry.after, &self.planned]
+            .map(|row| self.change.shows_in(row.as_ref(), is_same));
+        !(planned && (before || after))
+    }
+}
