@@ -91,6 +91,7 @@ mod recurring_statements;
 mod redaction;
 mod references;
 mod released;
+mod reloads;
 mod repairs;
 mod repeated_versions;
 mod replica;

@@ -1,0 +1,277 @@
+//! One example for each rule of a reload, with its exact result.
+
+use rotabase_tests::server::Server;
+
+use super::database::{Database, insert};
+use super::edit::{Action, Edit};
+use super::scenarios::{IN_PLAN, IN_SCENARIO};
+use super::timetable::{CLOCK_CHANGE, DAY, Dates, Mode, Timetable, flight};
+
+/// 1 November 2026.
+const FIRST: i64 = CLOCK_CHANGE + 7;
+const FIVE_DAYS: Dates = (FIRST, FIRST + 4);
+const MERGE: &str = "CALL merge_scenario('review')";
+
+/// A database with a timetable and the scenario `review`.
+struct Fixture {
+    database: Database,
+    timetable: Timetable,
+    _server: Server,
+}
+
+impl Fixture {
+    /// Loads flights 1, 2 and so on for five days. Each has a route and a UTC time of day.
+    async fn new(series: &[(&str, i64)]) -> Self {
+        let server = Server::start();
+        let database = Database::new(&server, "RB").await;
+        let flights = series.iter().zip(1..).flat_map(|((route, time), number)| {
+            Timetable::daily(number, route, *time, FIVE_DAYS).0
+        });
+        let fixture = Self { database, timetable: Timetable(flights.collect()), _server: server };
+
+        fixture.load("").await;
+        fixture.database.run("CALL create_scenario('review')").await;
+        fixture
+    }
+
+    async fn load(&self, options: &str) -> usize {
+        self.load_periods(&[(FIRST - 2, FIRST + 9)], options).await
+    }
+
+    async fn load_periods(&self, periods: &[Dates], options: &str) -> usize {
+        self.database.load(&self.timetable.file("RB", Mode::Utc, periods), options).await
+    }
+
+    /// Edits flight 1 in the database.
+    async fn planner(&self, days: Dates, action: Action) {
+        self.database.run(&Edit { number: 1, days, action }.sql("RB")).await;
+    }
+
+    /// Changes flight 1 in the timetable.
+    fn carrier(&mut self, days: Dates, action: Action) {
+        assert!(Edit { number: 1, days, action }.apply(&mut self.timetable));
+    }
+
+    /// Drops the scenario's entries that satisfy a condition, and returns their number.
+    async fn drop_entries(&self, condition: &str) -> usize {
+        self.database.run(IN_PLAN).await;
+        let calls = format!(
+            "SELECT format('CALL drop_scenario_change(%L, %L, %L)', 'review', relation, key)
+            FROM scenario_changes('review') WHERE {condition}"
+        );
+        let calls = self.database.client.rows(&calls).await;
+        for call in &calls {
+            self.database.run(call).await;
+        }
+        calls.len()
+    }
+
+    async fn assert_as_timetable(&self) {
+        assert_eq!(self.database.values().await, self.timetable.legs());
+    }
+}
+
+#[tokio::test]
+async fn an_export_of_some_days_cancels_only_their_flights_at_a_partner() {
+    let series = [("FRA-MUC", 1410), ("FRA-LHR", 720), ("JFK-ORD", 120)];
+    for mode in ["local", "utc"] {
+        let sender = Fixture::new(&series).await;
+        let mut partner = Fixture::new(&series).await;
+        sender.planner(FIVE_DAYS, Action::Cancel).await;
+
+        let clauses =
+            format!("(TIME_MODE {mode}) WHERE day_of_origin IN ('2026-11-02', '2026-11-04')");
+        let file = sender.database.export(&clauses).await;
+        let notices = sender.database.client.notices();
+        assert_eq!(
+            notices.iter().any(|it| it.message().contains("condition omits")),
+            mode == "utc"
+        );
+        partner.database.load(&file, "(REPLACE, STRICT)").await;
+
+        for day in [FIRST + 1, FIRST + 3] {
+            partner.carrier((day, day), Action::Cancel);
+        }
+        partner.assert_as_timetable().await;
+    }
+}
+
+#[tokio::test]
+async fn a_delay_past_midnight_does_not_extend_an_exports_period() {
+    let it = Fixture::new(&[("FRA-MUC", 1350)]).await;
+    it.planner(FIVE_DAYS, Action::Delay(60)).await;
+
+    let file = it.database.export("WHERE day_of_origin = '2026-11-02'").await;
+    assert!(file.contains("2LRB          02NOV2602NOV26"), "{file}");
+}
+
+#[tokio::test]
+async fn a_later_leg_has_the_date_of_its_first_leg() {
+    let it = Fixture::new(&[("JFK-ORD-FRA", 1290)]).await;
+    it.load_periods(&[(FIRST + 1, FIRST + 2)], "(REPLACE)").await;
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn the_days_between_two_sections_and_other_carriers_stay() {
+    let it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.load_periods(&[(FIRST, FIRST), (FIRST + 4, FIRST + 4)], "(REPLACE)").await;
+    it.database.load(&Timetable::default().file("XY", Mode::Utc, &[FIVE_DAYS]), "(REPLACE)").await;
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn winter_keeps_the_last_flight_of_summer() {
+    let mut it = Fixture::new(&[]).await;
+    it.timetable = Timetable::daily(1, "FRA-MUC-LHR", 1350, (CLOCK_CHANGE - 2, CLOCK_CHANGE + 1));
+    let summer = (CLOCK_CHANGE - 2, CLOCK_CHANGE - 1);
+    it.load_periods(&[summer], "").await;
+
+    for season in [(CLOCK_CHANGE, CLOCK_CHANGE + 1), summer] {
+        it.load_periods(&[season], "(REPLACE)").await;
+        it.assert_as_timetable().await;
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_agrees_keeps_ids_and_other_edits() {
+    for action in [
+        Action::Move(1),
+        Action::Delay(DAY),
+        Action::Renumber(3),
+        Action::Swap(2),
+        Action::DropStops,
+    ] {
+        for options in ["", "(REPLACE)"] {
+            let mut it = Fixture::new(&[("FRA-MUC-LHR", 720), ("FRA-LHR", 600)]).await;
+            it.planner(FIVE_DAYS, Action::ChangeType("319")).await;
+            it.planner(FIVE_DAYS, action.clone()).await;
+            let edited = it.database.legs().await;
+
+            it.carrier(FIVE_DAYS, action.clone());
+            assert_eq!(it.load(options).await, 0, "{action:?}");
+            for leg in it.timetable.0.iter_mut().flatten() {
+                leg.times[1] += 5;
+            }
+            assert_eq!(it.load(options).await, 0, "{action:?}");
+
+            let mut expected = edited;
+            for leg in expected.values_mut() {
+                leg.times[1] += 5;
+                leg.day = leg.local_date();
+            }
+            assert_eq!(it.database.legs().await, expected, "{action:?} {options}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_number_can_be_reused_in_the_file_that_agrees_with_a_renumbering() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.planner(FIVE_DAYS, Action::Renumber(2)).await;
+    it.carrier(FIVE_DAYS, Action::Renumber(2));
+    it.carrier(FIVE_DAYS, Action::Add(flight(1, "FRA-LHR", FIRST * DAY + 600)));
+
+    it.load("").await;
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn overwrite_reverts_a_move_and_lists_a_restored_leg() {
+    let it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    let filed = it.database.legs().await;
+    it.planner((FIRST, FIRST), Action::Cancel).await;
+    it.planner(FIVE_DAYS, Action::Move(1)).await;
+
+    assert_eq!(it.load("(OVERWRITE)").await, 5);
+    assert_eq!(it.database.legs().await, filed);
+    assert_eq!(it.database.overruled().await.len(), 5);
+}
+
+#[tokio::test]
+async fn legs_that_return_to_an_empty_period_are_listed() {
+    let it = Fixture::new(&[("FRA-MUC", 1410)]).await;
+    it.planner((FIRST + 2, FIRST + 2), Action::Cancel).await;
+
+    assert_eq!(it.load_periods(&[(FIRST + 1, FIRST + 1)], "").await, 1);
+    assert_eq!(it.database.overruled().await.len(), 1);
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn an_overwritten_leg_of_a_planner_is_listed() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.planner(FIVE_DAYS, Action::Add(flight(2, "FRA-LHR", FIRST * DAY + 600))).await;
+    it.carrier(FIVE_DAYS, Action::Add(flight(2, "FRA-MUC", FIRST * DAY + 900)));
+
+    assert_eq!(it.load("").await, 1);
+    assert_eq!(it.database.overruled().await.len(), 1);
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn replace_cancels_imported_legs_that_never_had_a_filing() {
+    let mut it = Fixture::new(&[]).await;
+    let source = Fixture::new(&[("FRA-MUC", 720)]).await;
+    for (id, leg) in source.database.legs().await {
+        it.database.run(&insert("RB", &format!("'{id}'"), &leg)).await;
+    }
+
+    it.timetable = source.timetable.clone();
+    it.load_periods(&[(FIRST, FIRST)], "(REPLACE)").await;
+    it.carrier((FIRST + 2, FIRST + 2), Action::Cancel);
+    it.load("(REPLACE)").await;
+    it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn a_leg_that_a_review_keeps_outlasts_the_same_file() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    let kept = it.database.legs().await;
+    it.carrier((FIRST, FIRST), Action::Cancel);
+    it.database.run(IN_SCENARIO).await;
+    it.load("(REPLACE)").await;
+    assert_eq!(it.drop_entries("relation = 'legs'").await, 1);
+
+    it.database.run(MERGE).await;
+    it.load("(REPLACE)").await;
+    assert_eq!(it.database.legs().await, kept);
+}
+
+#[tokio::test]
+async fn edits_that_revert_a_shared_import_survive_the_merge() {
+    for editor in [IN_SCENARIO, IN_PLAN] {
+        let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+        let original = it.database.legs().await;
+        it.carrier(FIVE_DAYS, Action::Delay(10));
+        it.carrier(FIVE_DAYS, Action::Add(flight(1, "FRA-MUC", (FIRST + 5) * DAY)));
+
+        for side in [IN_SCENARIO, IN_PLAN] {
+            it.database.run(side).await;
+            it.load("").await;
+            if side == editor {
+                it.planner(FIVE_DAYS, Action::Delay(-10)).await;
+                it.planner((FIRST + 5, FIRST + 5), Action::Cancel).await;
+            }
+        }
+        it.database.run(MERGE).await;
+        assert_eq!(it.database.legs().await, original, "{editor}");
+    }
+}
+
+#[tokio::test]
+async fn a_cancelled_flight_conflicts_with_a_further_leg() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.carrier((FIRST, FIRST), Action::Cancel);
+    it.database.run(IN_SCENARIO).await;
+    it.load("(REPLACE)").await;
+
+    it.carrier(FIVE_DAYS, Action::Add(flight(1, "FRA-MUC-LHR", FIRST * DAY + 720)));
+    it.database.run(IN_PLAN).await;
+    it.load("(REPLACE)").await;
+    it.database.client.refused(MERGE, "55000").await;
+
+    assert_eq!(it.drop_entries("conflict IS NOT NULL").await, 1);
+    it.database.run(MERGE).await;
+    it.assert_as_timetable().await;
+}

@@ -1,0 +1,136 @@
+//! A connection that loads, exports and reads the legs of one carrier.
+
+use std::collections::BTreeMap;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use futures::TryStreamExt as _;
+use rotabase_tests::client::{LAST_CHANGE, TestClient};
+use rotabase_tests::server::Server;
+use tokio_postgres::{Row, Statement};
+
+use super::timetable::{DAY, Leg};
+
+/// 2000-01-01, in days since 1970.
+const EPOCH: i64 = 10_957;
+
+const COLUMNS: &str = "flight_number + 10000 * ascii(suffix),
+    day_of_origin - date '2000-01-01', itinerary_variation, departure_time, arrival_time,
+    leg_sequence, departure_airport, arrival_airport, departure_utc_offset, arrival_utc_offset, aircraft_type";
+
+/// Legs by id.
+pub(super) type Legs = BTreeMap<String, Leg>;
+
+pub(super) struct Database {
+    pub(super) client: TestClient,
+    pub(super) carrier: String,
+    legs: Statement,
+    filed: Statement,
+}
+
+impl Database {
+    pub(super) async fn new(server: &Server, carrier: &str) -> Self {
+        let client = TestClient::to(server).await;
+        let legs =
+            client.0.prepare(&format!("SELECT id::text, {COLUMNS} FROM legs")).await.unwrap();
+        let filed = client
+            .0
+            .prepare(&format!("SELECT leg_id::text, {COLUMNS} FROM filed_legs"))
+            .await
+            .unwrap();
+        Self { client, carrier: carrier.to_owned(), legs, filed }
+    }
+
+    pub(super) async fn run(&self, sql: &str) {
+        self.client.run(sql).await;
+    }
+
+    /// Imports a file, and returns the number of overruled edits in its notice.
+    pub(super) async fn load(&self, file: &str, options: &str) -> usize {
+        let loaded = self.client.copy(&format!("COPY ssim FROM STDIN {options}"), file).await;
+        loaded.unwrap_or_else(|error| panic!("{error:?}\n{file}"));
+
+        let notices = self.client.notices();
+        let mut clauses = notices.iter().flat_map(|it| it.message().split("; "));
+        let count = clauses.find_map(|it| it.strip_suffix(" with planners' edits overruled"));
+        count.map_or(0, |it| it.parse().unwrap())
+    }
+
+    pub(super) async fn export(&self, clauses: &str) -> String {
+        let pieces =
+            self.client.0.copy_out(&format!("COPY ssim TO STDOUT {clauses}")).await.unwrap();
+        String::from_utf8(pieces.try_collect::<Vec<_>>().await.unwrap().concat()).unwrap()
+    }
+
+    pub(super) async fn legs(&self) -> Legs {
+        self.client.0.query(&self.legs, &[]).await.unwrap().iter().map(leg_of).collect()
+    }
+
+    /// Returns the legs without their ids, sorted.
+    pub(super) async fn values(&self) -> Vec<Leg> {
+        values(&self.legs().await)
+    }
+
+    /// Returns the filed legs. Two flights can file the same id.
+    pub(super) async fn filed(&self) -> Vec<(String, Leg)> {
+        self.client.0.query(&self.filed, &[]).await.unwrap().iter().map(leg_of).collect()
+    }
+
+    /// Returns the ids of the legs whose edits the latest change has overruled.
+    pub(super) async fn overruled(&self) -> Vec<String> {
+        self.client.rows(&format!("SELECT leg_id FROM overruled_edits(({LAST_CHANGE}))")).await
+    }
+}
+
+pub(super) fn values(legs: &Legs) -> Vec<Leg> {
+    let mut legs: Vec<Leg> = legs.values().cloned().collect();
+    legs.sort();
+    legs
+}
+
+fn leg_of(row: &Row) -> (String, Leg) {
+    let number = |column: usize| i64::from(row.get::<_, i32>(column));
+    let minutes = |column: usize| {
+        let time = row.get::<_, SystemTime>(column).duration_since(UNIX_EPOCH).unwrap();
+        time.as_secs().cast_signed() / 60 - EPOCH * DAY
+    };
+    let leg = Leg {
+        number: number(1),
+        day: number(2),
+        variation: number(3),
+        times: [4, 5].map(minutes),
+        sequence: number(6),
+        airports: [row.get(7), row.get(8)],
+        offsets: [9, 10].map(number),
+        aircraft_type: row.get(11),
+    };
+    (row.get(0), leg)
+}
+
+pub(super) fn sql_date(day: i64) -> String {
+    format!("date '2000-01-01' + {day}")
+}
+
+pub(super) fn sql_time(minutes: i64) -> String {
+    format!("to_timestamp({})", (minutes + EPOCH * DAY) * 60)
+}
+
+/// Returns the statement that adds a leg. `id` is an expression.
+pub(super) fn insert(carrier: &str, id: &str, leg: &Leg) -> String {
+    let Leg {
+        number,
+        variation,
+        sequence,
+        airports: [from, to],
+        offsets: [from_offset, to_offset],
+        aircraft_type,
+        ..
+    } = leg;
+    let day = sql_date(leg.day);
+    let [departure, arrival] = leg.times.map(sql_time);
+    format!(
+        "INSERT INTO legs (id, carrier, flight_number, day_of_origin, itinerary_variation, leg_sequence, departure_airport,
+            arrival_airport, departure_time, arrival_time, departure_utc_offset, arrival_utc_offset, aircraft_type)
+        VALUES ({id}, '{carrier}', {number}, {day}, {variation}, {sequence}, '{from}', '{to}', {departure}, {arrival},
+            {from_offset}, {to_offset}, '{aircraft_type}');"
+    )
+}

@@ -1,0 +1,325 @@
+//! Mixes imports with planners' edits, and checks each law on the legs before and after an import.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Debug;
+
+use rotabase_tests::random::SplitMix;
+
+use super::database::{Database, Legs, sql_date, sql_time, values};
+use super::edit::{Action, Edit};
+use super::timetable::{DAY, Dates, Leg, Mode, SEASON, Timetable, between, date};
+
+/// A carrier's timetable, and the database of its planners.
+pub(super) struct Airline {
+    pub(super) database: Database,
+    pub(super) random: SplitMix,
+    pub(super) timetable: Timetable,
+    /// The maximum number of edits between two files.
+    pub(super) edits_max: i64,
+    pub(super) violations: Vec<String>,
+    /// The steps so far, for the report of a violation.
+    pub(super) steps: Vec<String>,
+    /// The previous week's file and its options.
+    last_file: Option<(String, &'static str)>,
+}
+
+/// The legs before an import, with the dates of their flights in the file's time mode.
+struct Before {
+    legs: Legs,
+    filed: Vec<(String, Leg)>,
+    /// The current and the filed values of each leg, each with its date.
+    dated: BTreeMap<String, Vec<(Leg, i64)>>,
+}
+
+impl Airline {
+    pub(super) fn new(database: Database, random: SplitMix, timetable: Timetable) -> Self {
+        Self {
+            database,
+            random,
+            timetable,
+            edits_max: 3,
+            violations: Vec::new(),
+            steps: Vec::new(),
+            last_file: None,
+        }
+    }
+
+    pub(super) async fn start_afresh(&mut self) {
+        self.database.run("TRUNCATE legs").await;
+        let file = self.file_around(SEASON);
+        self.database.load(&file, "").await;
+
+        // With one rotation per leg, no edit can cause an overlap.
+        let assign = "INSERT INTO rotations (id) SELECT id FROM legs WHERE flight_number = 1;
+            UPDATE legs SET rotation_id = id WHERE flight_number = 1";
+        self.database.run(assign).await;
+    }
+
+    /// Law 5. The database must have the timetable's legs, and has them again afterwards.
+    pub(super) async fn check_agreement(&mut self, days: Dates) {
+        let edit = Edit::random(&self.random, &self.timetable, days);
+        if edit.apply(&mut self.timetable) {
+            self.edit(&edit).await;
+        }
+        let edited = self.database.legs().await;
+        let file = self.file_around(days);
+        self.database.load(&file, "(REPLACE)").await;
+
+        let agreed = self.database.legs().await;
+        let [was, is] = [&edited, &agreed].map(|legs| {
+            legs.iter().map(|(id, leg)| (id.clone(), leg.number, leg.times)).collect::<Vec<_>>()
+        });
+        self.require_same("law 5: a file that agrees keeps the legs", &was, &is);
+
+        self.change_timetable(days);
+        let file = self.file_around(days);
+        self.database.load(&file, "(REPLACE)").await;
+        let found = self.database.values().await;
+        self.require_same("law 5: later files apply", &self.timetable.legs(), &found);
+    }
+
+    /// Laws 1 to 4, for some edits and the next file.
+    pub(super) async fn check_week(&mut self, days: Dates) {
+        for _ in 0..between(&self.random, (1, self.edits_max)) {
+            let mut edit = Edit::random(&self.random, &self.timetable, days);
+            if self.random.chance(50) {
+                // SSIM cannot represent this type.
+                edit.action = Action::ChangeType("A20N");
+            } else if self.random.chance(400) && edit.apply(&mut self.timetable) {
+                self.steps.push("the carrier agrees with the next edit".to_owned());
+            }
+            self.edit(&edit).await;
+        }
+        if let Some((file, options)) = self.last_file.take()
+            && self.random.chance(500)
+        {
+            self.steps.push("the same file again".to_owned());
+            let edited = self.database.legs().await;
+            self.database.load(&file, options).await;
+            self.require_unchanged("law 4: edits survive the same file", &edited).await;
+        }
+        if self.random.chance(200) {
+            self.send_message(days).await;
+        }
+        self.change_timetable(days);
+
+        let mode = self.mode();
+        let before = Before::read(&self.database, mode).await;
+        self.check_export(&before.legs, days).await;
+
+        let options = *self.random.pick(&["", "(REPLACE)"]);
+        let split = between(&self.random, (days.0, days.1 - 1));
+        let gap = i64::from(self.random.chance(200));
+        let first = (between(&self.random, (days.0 - 1, split)), split);
+        let second = (split + 1 + gap, between(&self.random, (split + 1 + gap, days.1 + 1)));
+        let parts = *self.random.pick(&[[first, second], [second, first]]);
+        self.steps.push(format!("load {mode:?} {parts:?} {options}"));
+
+        self.database.run("BEGIN").await;
+        for part in parts {
+            self.database.load(&self.file(mode, &[part]), options).await;
+        }
+        let mut separately = self.database.values().await;
+        self.database.run("ROLLBACK").await;
+
+        let periods = if gap == 0 { vec![(first.0, second.1)] } else { parts.to_vec() };
+        let file = self.file(mode, &periods);
+        let counted = self.database.load(&file, options).await;
+        let after = self.database.legs().await;
+        self.check_outside(&before, &after, &periods);
+        self.check_edits(&before, &after, counted).await;
+
+        let crossing = before.crossing_flights(&self.timetable, mode, split);
+        let mut together = values(&after);
+        for legs in [&mut separately, &mut together] {
+            legs.retain(|leg| !crossing.contains(&leg.number));
+        }
+        self.require_same("law 3: two periods equal one", &together, &separately);
+
+        self.database.load(&file, options).await;
+        self.require_unchanged("law 3: twice equals once", &after).await;
+        self.last_file = Some((file, options));
+    }
+
+    /// Law 1.
+    async fn check_export(&mut self, legs: &Legs, days: Dates) {
+        let from = between(&self.random, days);
+        let to = between(&self.random, (from, days.1));
+        let [start, end] = [from * DAY, (to + 1) * DAY].map(sql_time);
+        let condition = match self.random.below(6) {
+            0 => String::new(),
+            1 => format!("WHERE departure_time >= {start} AND departure_time < {end}"),
+            2 => format!("WHERE day_of_origin IN ({}, {})", sql_date(from), sql_date(to)),
+            _ => format!("WHERE day_of_origin BETWEEN {} AND {}", sql_date(from), sql_date(to)),
+        };
+        let clauses = format!("(TIME_MODE {:?}) {condition}", self.mode());
+        let options = *self.random.pick(&["", "(REPLACE)", "(REPLACE)"]);
+        self.steps.push(format!("reload {clauses} {options}"));
+
+        let file = self.database.export(&clauses).await;
+        self.database.run("BEGIN").await;
+        self.database.load(&file, options).await;
+        self.require_unchanged("law 1: an export changes no leg", legs).await;
+        self.database.run("ROLLBACK").await;
+    }
+
+    /// Law 2.
+    fn check_outside(&mut self, before: &Before, after: &Legs, periods: &[Dates]) {
+        let is_inside = |date: i64| periods.iter().any(|(from, to)| (*from..=*to).contains(&date));
+        for (id, leg) in before.legs.iter().filter(|(id, leg)| after.get(*id) != Some(leg)) {
+            let mut dates = before.dated[id].iter().filter(|(it, _)| it.has_day_of(leg));
+            let is_retimed =
+                before.filed(id, leg).is_none_or(|it| !it.moves_like(leg) || it.day != leg.day);
+            let is_agreed = is_retimed && after.get(id).is_some_and(|it| it.moves_like(leg));
+            if !dates.any(|(_, date)| is_inside(*date)) && !is_agreed {
+                self.violate("law 2: other dates stay", &(leg, after.get(id)));
+            }
+        }
+    }
+
+    /// Law 4.
+    async fn check_edits(&mut self, before: &Before, after: &Legs, counted: usize) {
+        let listed =
+            if before.legs == *after { Vec::new() } else { self.database.overruled().await };
+        if listed.len() != counted {
+            self.violate("law 4: the notice counts the listed legs", &(counted, &listed));
+        }
+
+        let fields: [fn(&Leg, &Leg) -> bool; 4] = [
+            |a, b| a.number == b.number,
+            |a, b| a.times == b.times,
+            |a, b| a.airports[1] == b.airports[1],
+            |a, b| a.aircraft_type == b.aircraft_type,
+        ];
+        for (id, leg) in before.legs.iter().filter(|(id, leg)| after.get(*id) != Some(leg)) {
+            let keeps = |same: &fn(&Leg, &Leg) -> bool| {
+                [before.filed(id, leg), after.get(id)].into_iter().flatten().any(|it| same(it, leg))
+            };
+            if !fields.iter().all(keeps) && !listed.contains(id) {
+                self.violate("law 4: an edit survives or is listed", &(leg, after.get(id)));
+            }
+        }
+
+        for (_, deleted) in before.filed.iter().filter(|(id, _)| !before.legs.contains_key(id)) {
+            let mut added = after.iter().filter(|(id, _)| !before.legs.contains_key(*id));
+            if added.any(|(id, leg)| leg == deleted && !listed.contains(id)) {
+                self.violate("law 4: a deletion survives or is listed", deleted);
+            }
+        }
+    }
+
+    /// Sends an ASM, which is skipped if its flight does not operate.
+    async fn send_message(&mut self, days: Dates) {
+        let Edit { number, days: (day, _), .. } = Edit::random(&self.random, &self.timetable, days);
+        let flight = format!("{}{number:03}/{}", self.database.carrier, date(day));
+        let action = if self.random.chance(500) {
+            format!("CNL\n{flight}")
+        } else {
+            format!("EQT\n{flight}\nJ 333 Y")
+        };
+        self.steps.push(format!("ASM {action:?}"));
+
+        let copy = "COPY schedule_messages FROM STDIN (ON_ERROR ignore)";
+        self.database.client.copy(copy, &format!("ASM\nLT\n{action}\n")).await.unwrap();
+        self.database.client.notices();
+    }
+
+    pub(super) async fn edit(&mut self, edit: &Edit) {
+        self.steps.push(format!("planner: {edit:?}"));
+        self.database.run(&edit.sql(&self.database.carrier)).await;
+    }
+
+    pub(super) fn change_timetable(&mut self, days: Dates) {
+        for _ in 0..between(&self.random, (1, self.edits_max)) {
+            let edit = Edit::random(&self.random, &self.timetable, days);
+            if edit.apply(&mut self.timetable) {
+                self.steps.push(format!("carrier: {edit:?}"));
+            }
+        }
+    }
+
+    fn mode(&self) -> Mode {
+        *self.random.pick(&[Mode::Local, Mode::Utc])
+    }
+
+    fn file(&self, mode: Mode, periods: &[Dates]) -> String {
+        self.timetable.file(&self.database.carrier, mode, periods)
+    }
+
+    /// Returns a file with all dates that edits of `days` can reach.
+    pub(super) fn file_around(&mut self, (from, to): Dates) -> String {
+        let mode = self.mode();
+        self.steps.push(format!("whole file {mode:?}"));
+        self.file(mode, &[(from - 4, to + 4)])
+    }
+
+    async fn require_unchanged(&mut self, law: &str, legs: &Legs) {
+        let found = self.database.legs().await;
+        self.require_same(law, &Vec::from_iter(legs), &Vec::from_iter(&found));
+    }
+
+    /// Compares two sorted lists.
+    pub(super) fn require_same<T: Ord + Debug>(&mut self, law: &str, expected: &[T], found: &[T]) {
+        if expected != found {
+            let missing: Vec<_> =
+                expected.iter().filter(|it| found.binary_search(it).is_err()).collect();
+            let extra: Vec<_> =
+                found.iter().filter(|it| expected.binary_search(it).is_err()).collect();
+            self.violate(law, &format_args!("missing {missing:?}\n  extra {extra:?}"));
+        }
+    }
+
+    pub(super) fn violate(&mut self, law: &str, evidence: &dyn Debug) {
+        self.violations.push(format!("{law}\n  {evidence:?}\n    {}", self.steps.join("\n    ")));
+    }
+}
+
+impl Before {
+    async fn read(database: &Database, mode: Mode) -> Self {
+        let legs = database.legs().await;
+        let filed = database.filed().await;
+
+        let mut dated: BTreeMap<String, Vec<(Leg, i64)>> = BTreeMap::new();
+        for legs in [&Vec::from_iter(legs.clone()), &filed] {
+            let flights = Timetable::of(legs.iter().map(|(_, leg)| leg.clone())).0;
+            let dates: BTreeMap<&Leg, i64> = flights
+                .iter()
+                .flat_map(|it| it.iter().map(|leg| (leg, mode.date(&it[0]))))
+                .collect();
+            for (id, leg) in legs {
+                dated.entry(id.clone()).or_default().push((leg.clone(), dates[leg]));
+            }
+        }
+        Self { legs, filed, dated }
+    }
+
+    fn filed(&self, id: &str, leg: &Leg) -> Option<&Leg> {
+        self.filed.iter().find(|it| it.0 == id && it.1.number == leg.number).map(|it| &it.1)
+    }
+
+    /// Returns the numbers of the flights that `timetable` has on the other side of the date `split` than the database.
+    /// Two files show such a move as a cancellation and a new flight.
+    fn crossing_flights(&self, timetable: &Timetable, mode: Mode, split: i64) -> BTreeSet<i64> {
+        let mut numbers = BTreeSet::new();
+        for flight in timetable.0.iter().filter(|it| (it[0].day - split).abs() < 7) {
+            let is_later = mode.date(&flight[0]) > split;
+            for versions in self.dated.values() {
+                let is_stated = |(leg, _): &(Leg, i64)| {
+                    flight.iter().any(|it| it.has_day_of(leg) || it.moves_like(leg))
+                };
+                let is_across = |(_, date): &(Leg, i64)| (*date > split) != is_later;
+                // The first version is the current one, unless the leg is deleted.
+                if versions
+                    .iter()
+                    .any(|it| is_across(it) && (is_stated(it) || is_stated(&versions[0])))
+                {
+                    numbers.extend(versions.iter().map(|(leg, _)| leg.number));
+                }
+            }
+        }
+
+        // Such a flight can take over a leg that a planner has given its number, which frees the leg's former number.
+        let joined = self.dated.values().filter(|versions| numbers.contains(&versions[0].0.number));
+        joined.flatten().map(|(leg, _)| leg.number).chain(numbers.iter().copied()).collect()
+    }
+}

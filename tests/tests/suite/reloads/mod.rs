@@ -1,0 +1,88 @@
+//! The laws of SSIM reloads in `docs/guide/import-export.md`, on generated schedules and on real seasons.
+
+mod cases;
+mod database;
+mod edit;
+mod laws;
+mod scenarios;
+mod timetable;
+
+use std::ops::Range;
+
+use database::Database;
+use laws::Airline;
+use rotabase_tests::files::{in_repository, read};
+use rotabase_tests::random::SplitMix;
+use rotabase_tests::server::Server;
+use timetable::{SEASON, Timetable};
+
+/// An export reads the history of all legs, so a server slows down with each seed.
+const SEEDS_PER_SERVER: usize = 10;
+
+/// Checks all laws for each seed, and fails with every violation.
+async fn check_seeds(seeds: Range<u64>) {
+    let mut violations = Vec::new();
+    for seeds in seeds.collect::<Vec<_>>().chunks(SEEDS_PER_SERVER) {
+        let server = Server::start();
+        for seed in seeds {
+            let found = check_seed(&server, *seed).await;
+            violations.extend(found.iter().map(|it| format!("seed {seed}: {it}")));
+        }
+    }
+    assert!(violations.is_empty(), "{}", violations.join("\n"));
+}
+
+async fn check_seed(server: &Server, seed: u64) -> Vec<String> {
+    let random = SplitMix::new(seed);
+    let database = Database::new(server, &format!("R{}", seed % 10)).await;
+    let timetable = Timetable::generate(&random);
+    let mut airline = Airline::new(database, random, timetable);
+
+    airline.start_afresh().await;
+    airline.check_agreement(SEASON).await;
+    airline.check_scenario().await;
+    for _ in 0..2 {
+        airline.check_week(SEASON).await;
+    }
+    airline.violations
+}
+
+#[tokio::test]
+async fn the_laws_hold_for_a_few_seeds() {
+    check_seeds(0..5).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn the_laws_hold_for_many_seeds() {
+    let seeds = std::env::var("RELOAD_SEEDS").unwrap_or_else(|_| "0..2000".to_owned());
+    let (from, to) = seeds.split_once("..").expect("RELOAD_SEEDS is a range such as 0..100");
+    check_seeds(from.parse().unwrap()..to.parse().unwrap()).await;
+}
+
+#[tokio::test]
+#[ignore = "needs $SAMPLE_FILES/data/seasons"]
+async fn the_laws_hold_for_ten_weeks_of_real_seasons() {
+    let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
+    // The first weeks include the clock change of March 2026, and the start of summer 2005.
+    for (name, carrier, start) in
+        [("bq_2026_regional.ssim", "BQ", 9555), ("gna_2005_season_utc.ssim", "XX", 1912)]
+    {
+        let server = Server::start();
+        let database = Database::new(&server, carrier).await;
+        let season = read(&in_repository(&samples).join("data/seasons").join(name));
+        database.load(&season, "(STRICT)").await;
+
+        let timetable = Timetable::of(database.legs().await.into_values());
+        let mut airline = Airline::new(database, SplitMix::new(1), timetable);
+        airline.edits_max = 12;
+        let weeks = (0..10).map(|week| (start + 7 * week, start + 7 * week + 27));
+        for days in weeks.clone() {
+            airline.check_agreement(days).await;
+        }
+        for days in weeks {
+            airline.check_week(days).await;
+        }
+        assert!(airline.violations.is_empty(), "{name}: {}", airline.violations.join("\n"));
+    }
+}
