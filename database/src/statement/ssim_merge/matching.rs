@@ -109,10 +109,15 @@ impl DayMatching<'_, '_> {
         let reachable = |it: &KnownLeg<'_>| it.reach != Reach::Outside;
         let imported = |it: &KnownLeg<'_>| reachable(it) && it.is_imported && it.now.is_some();
 
+        // A leg that has followed the file from another day must match by its current values.
+        let has_redated =
+            self.known.iter().any(|it| it.filed.is_some_and(|filed| filed.day() != it.date.day));
+
         // If the file only repeats filed legs, its agreement with the edit of another one is a coincidence.
         let filed = self.known.iter().filter(|it| imported(it)).filter_map(|it| it.filed);
         let filed: BTreeSet<Key> = filed.map(|it| Likeness::AllValues.key(&it.leg)).collect();
-        if self.file.len() <= filed.len()
+        if !has_redated
+            && self.file.len() <= filed.len()
             && self.file.iter().all(|it| filed.contains(&Likeness::AllValues.key(&it.leg)))
             && itinerary == Itinerary::Complete
         {
