@@ -48,7 +48,8 @@ pub(super) fn checked_key(shard: ShardId) -> Vec<u8> {
     [shard.0.to_be_bytes().as_slice(), &[CHECKED]].concat()
 }
 
-/// Returns the index of the last entry whose versions have been checked.
+/// Returns the index of the last entry whose versions have been checked. A corrupt row counts as missing, so that the
+/// check is repeated.
 pub(super) fn read_checked(
     db: &Db,
     families: Families,
@@ -58,7 +59,7 @@ pub(super) fn read_checked(
 
     let key = checked_key(shard);
     let Some(value) = db.get(families.index, &key)? else { return Ok(None) };
-    let content = record::unseal_or_corrupted(WHAT, &key, &value)?;
+    let Some(content) = record::unseal(&key, &value) else { return Ok(None) };
     Ok(Some(LogIndex(u64::from_be_bytes(Reader::new(WHAT, content).array()?))))
 }
 

@@ -108,7 +108,9 @@ fn verification_detects_modified_and_missing_derived_rows() {
         let directory = tempfile::tempdir().unwrap();
         let many: Vec<(u8, i64)> = (0..300).map(|number| (1, number)).collect();
         fill(directory.path(), &[many, vec![(1, 1), (2, 2)], vec![(2, 3)]], 1);
-        let (key, mut value) = dump(directory.path(), family).into_iter().next_back().unwrap();
+        // A key of only a shard and a tag records progress. The longer keys hold the derived rows.
+        let mut rows = dump(directory.path(), family).into_iter();
+        let (key, mut value) = rows.rfind(|(key, _)| family != "index" || key.len() > 3).unwrap();
         let raw = open_raw(directory.path());
         let mut batch = raw.batch();
         change(&mut value);
