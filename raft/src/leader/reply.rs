@@ -126,6 +126,8 @@ impl<D: Domain> Job<D> {
 pub(crate) struct JobQueue<D: Domain> {
     jobs: mpsc::Sender<Job<D>>,
     commands: AtomicUsize,
+    /// The number of commands in the last job that found the queue empty.
+    first_job_commands: AtomicUsize,
 }
 
 /// Why a job was not queued.
@@ -140,7 +142,8 @@ impl<D: Domain> JobQueue<D> {
     /// Creates a queue and the receiver for the leader task.
     pub(crate) fn new() -> (Self, mpsc::Receiver<Job<D>>) {
         let (jobs, receiver) = mpsc::channel(QUEUE_JOBS_MAX.get());
-        (Self { jobs, commands: AtomicUsize::new(0) }, receiver)
+        let (commands, first_job_commands) = (AtomicUsize::new(0), AtomicUsize::new(0));
+        (Self { jobs, commands, first_job_commands }, receiver)
     }
 
     /// Queues a job. On failure, returns the job and the reason.
@@ -148,6 +151,9 @@ impl<D: Domain> JobQueue<D> {
         let commands = job.commands();
         let before = self.commands.fetch_add(commands, Ordering::AcqRel);
         // An empty queue accepts a job of any size.
+        if before == 0 {
+            self.first_job_commands.store(commands, Ordering::Release);
+        }
         let full = before > 0 && before + commands > QUEUE_COMMANDS_MAX.get();
         let refused = if full { Some((job, NotQueued::Full)) } else { self.send(job) };
         if refused.is_some() {
@@ -173,6 +179,11 @@ impl<D: Domain> JobQueue<D> {
     /// Returns the number of commands waiting to be decided.
     pub(crate) fn commands(&self) -> usize {
         self.commands.load(Ordering::Acquire)
+    }
+
+    /// Returns the limit of [`Self::commands`]: [`QUEUE_COMMANDS_MAX`], or the size of a single larger job.
+    pub(crate) fn commands_limit(&self) -> usize {
+        QUEUE_COMMANDS_MAX.get().max(self.first_job_commands.load(Ordering::Acquire))
     }
 
     /// Returns the number of jobs that the leader task has not yet received.

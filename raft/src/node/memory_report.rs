@@ -10,7 +10,7 @@ use rotabase_engine::index::Prepared;
 use rotabase_engine::log::RowKind;
 use rotabase_engine::position::LogIndex;
 
-use crate::leader::reply::{QUEUE_COMMANDS_MAX, QUEUE_JOBS_MAX};
+use crate::leader::reply::QUEUE_JOBS_MAX;
 use crate::node::Node;
 use crate::shard::Shard;
 use crate::transactions::reservation::WAITERS_MAX;
@@ -57,7 +57,7 @@ impl<D: Domain> Node<D> {
                 MemoryUse {
                     what: "queued commands per shard",
                     held: commands,
-                    limit: QUEUE_COMMANDS_MAX.get(),
+                    limit: shard.queue.commands_limit(),
                 },
                 MemoryUse {
                     what: "waiters for aggregates",
