@@ -110,6 +110,7 @@ impl<D: Domain> Reservations<D> {
     /// would deadlock or the queue is full. Aggregates that `write` already holds do not block it.
     pub(crate) fn reserve(&self, write: WriteId, mut ids: Vec<D::Id>, may_wait: bool) -> Reserved {
         if planted::has(Bug::ReservationsIgnored) {
+            self.table.lock().by_holder.entry(write).or_default();
             return Reserved::Granted;
         }
         ids.sort_unstable();
@@ -163,7 +164,7 @@ impl<D: Domain> Reservations<D> {
     ) -> bool {
         let table = self.table.lock();
         ids.all(|id| table.holders.get(id) == Some(&write.holder()))
-            || planted::has(Bug::ReservationsIgnored)
+            || (planted::has(Bug::ReservationsIgnored) && table.by_holder.contains_key(&write))
     }
 
     /// Releases the reservations and queued requests of `write`, and grants the requests that this unblocks.

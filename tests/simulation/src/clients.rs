@@ -189,10 +189,18 @@ impl World {
         let asked: Vec<(Uuid, Vec<u8>)> =
             series.iter().map(|(transaction, it)| (*transaction, encoded(&it[0].0))).collect();
         let began = self.tasks.elapsed();
+        let overloads = || process.node.metrics().overloads.load(Ordering::Relaxed);
+        let overloads_before = overloads();
         let answers = self.ask(process, in_series(process.clone(), series)).await;
+
+        // The successors of a statement that a full queue rejects still run. Once a crash has taken the responses, the
+        // client cannot distinguish such a statement from a lost one.
+        if answers.is_some() || overloads() == overloads_before {
+            self.history.record_series(asked.iter().map(|(id, _)| *id).collect());
+        }
+
         let mut answers = answers.unwrap_or_default().into_iter();
         let mut written = Positions::default();
-        self.history.record_series(asked.iter().map(|(transaction, _)| *transaction).collect());
         for (transaction, aggregate) in asked {
             let asked = (transaction, vec![aggregate], Some(1));
             if let Answer::Stored { positions, .. } = self.heard(asked, began, answers.next()) {

@@ -104,7 +104,7 @@ fn nodes_converge_without_data_loss_under_all_faults() {
         assert!(seeds >= 20, "only {seeds} seeds had {name}");
     }
     let recoveries = reports.iter().filter(|(_, report)| report.dropped > 0).count();
-    assert!(recoveries >= 20, "only {recoveries} recoveries dropped a transaction");
+    assert!(recoveries >= 15, "only {recoveries} recoveries dropped a transaction");
     let lone =
         (0..SEEDS).filter(|seed| Options { seed: *seed, ..Options::default() }.is_single_node());
     assert!(lone.count() >= 48, "one seed in four simulates a single node");
