@@ -61,7 +61,13 @@ impl AdHocDays {
 
         let days: BTreeSet<i32> = held.iter().map(FileLeg::day).collect();
         stored.taken.extend(held.iter().filter(|it| it.layer().is_effective()).map(|it| it.leg.id));
-        stored.legs.retain(|row| !days.contains(&row.leg.designator.day_of_origin.0));
+
+        let filed = held.iter().chain(&stored.filed).filter(|it| it.layer().is_effective());
+        let filed_days: BTreeMap<_, _> = filed.map(|it| (it.leg.id, it.day())).collect();
+        stored.legs.retain(|row| {
+            let filed_day = filed_days.get(&row.leg.id).filter(|_| !stored.is_mirrored);
+            !days.contains(filed_day.unwrap_or(&row.leg.designator.day_of_origin.0))
+        });
 
         let replaced: BTreeSet<i32> =
             days.iter().copied().filter(|day| is_specified(*day)).collect();

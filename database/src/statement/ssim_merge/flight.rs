@@ -150,7 +150,9 @@ impl Merger<'_> {
                 Some(base) => now.leg.with_filed_change(&base, &file.leg),
                 None => Leg { revision: now.leg.revision, ..file.leg },
             };
-            leg.designator.day_of_origin = file.leg.designator.day_of_origin;
+            if known.filed.is_none() {
+                leg.designator.day_of_origin = file.leg.designator.day_of_origin;
+            }
 
             let was_filed = known.filed.is_some() || self.stored.origins.contains_key(&id);
             self.result.tally.merge_matched(&now.leg, &leg, &file.leg, was_filed);

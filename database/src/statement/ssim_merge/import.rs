@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{Carrier, Filing, FlightId, Leg, LegId};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::filing_history::never_filed;
-use rotabase_queries::projection::{Count, Snapshot};
+use rotabase_queries::projection::{Count, LegRow, Snapshot};
 use rotabase_ssim::{
     CarrierBlock, SsimRecord, flight_of_leg_id, has_id_of_its_day, leg_id, leg_id_bounds,
 };
@@ -202,13 +202,15 @@ impl<'a> Import<'a> {
             legs = self.snapshot.legs_of_flight(flight)?;
         }
 
-        let mut stored = StoredFlight { filed: filed.to_vec(), taken, ..StoredFlight::default() };
+        let is_mirrored = mirrors(&options.coverage, file, &legs);
+        let mut stored =
+            StoredFlight { filed: filed.to_vec(), is_mirrored, taken, ..StoredFlight::default() };
         let mut unfiled: FxHashMap<LegId, &Leg> =
             legs.iter().map(|row| (row.leg.id, &row.leg)).collect();
         let mut missing = Vec::new();
         for filed in effective() {
             match unfiled.remove(&filed.id) {
-                Some(now) if now.has_flight_and_day_of(filed) => {}
+                Some(now) if !is_mirrored || now.has_flight_and_day_of(filed) => {}
                 Some(now) => {
                     stored.moved.insert(filed.id, *now);
                     stored.origins.insert(filed.id, *filed);
@@ -303,6 +305,20 @@ enum FormerPlace {
     Free,
     /// The leg still counts as deleted there.
     Deleted,
+}
+
+/// Returns whether a file is an export that has the movements of a flight's stored `legs` on its dates, and no others.
+fn mirrors(coverage: &Coverage, file: &[FileLeg], legs: &[LegRow]) -> bool {
+    if !coverage.is_export {
+        return false;
+    }
+    let legs = || legs.iter().map(|row| &row.leg);
+    let stated: FxHashSet<_> = file.iter().map(|it| movement(&it.leg)).collect();
+    let is_lacking = |(leg, date): (&Leg, _)| {
+        coverage.is_complete_on(date) && !coverage.omits(leg) && !stated.contains(&movement(leg))
+    };
+    stated.is_subset(&legs().map(movement).collect())
+        && !legs().zip(flight_dates(legs())).any(is_lacking)
 }
 
 /// Returns whether a file has the filed movements, in the same order, on all dates that it can change.

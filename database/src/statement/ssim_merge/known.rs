@@ -1,7 +1,7 @@
 //! Pairs a flight's filed and stored legs, and assigns each pair to the day on which a file can match it.
 //!
-//! A leg that a planner has moved to another flight or day counts as deleted where it was filed, and as entered by hand
-//! where it is now. Each day of a flight can therefore be merged without regard to the others.
+//! A leg belongs to its filed day until a file agrees with another one. A renumbered leg counts as deleted where it was
+//! filed, and as entered by hand where it is now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,7 +20,9 @@ pub(super) struct StoredFlight {
     pub(super) filed: Vec<FileLeg>,
     /// The legs that have the flight's number.
     pub(super) legs: Vec<LegRow>,
-    /// The current values of the filed legs that have another flight or day.
+    /// Whether the file is an export of the flight's current legs. It then agrees with all moves, even out of its periods.
+    pub(super) is_mirrored: bool,
+    /// The current values of the filed legs that have another flight or, if `is_mirrored`, another day.
     pub(super) moved: BTreeMap<LegId, Leg>,
     /// The filed values of the `legs` that come from another flight or day.
     pub(super) origins: BTreeMap<LegId, Leg>,
@@ -95,17 +97,8 @@ pub(super) fn known_legs<'a>(
 
     let mut known = Vec::with_capacity(stored.filed.len().max(stored.legs.len()));
     for (filed, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
-        // OVERWRITE discards a move between two of the file's dates.
-        let returns_from = |current| {
-            options.overwrite
-                && scope.includes(date)
-                && scope.includes(current)
-                && !options.coverage.is_partial_on(current)
-                && (options.replace || !on_day(file, date.day).is_empty())
-        };
         let index = unpaired.get(&filed.leg.id).copied();
-        let index =
-            index.filter(|it| stored_dates[*it].day == date.day || returns_from(stored_dates[*it]));
+        let index = index.filter(|_| !stored.moved.contains_key(&filed.leg.id));
         if index.is_some() {
             unpaired.remove(&filed.leg.id);
         } else if stored.released.contains(&filed.leg.id) {
@@ -148,7 +141,7 @@ pub(super) fn known_legs<'a>(
         });
     }
 
-    follow_redated(options, file, &stored.filed, &mut known);
+    follow_redated(options, file, stored, &mut known);
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
 }
@@ -171,7 +164,7 @@ fn local_days(stored: &StoredFlight) -> FxHashMap<(i32, i32), i32> {
 fn follow_redated(
     options: &MergeOptions,
     file: &[FileLeg],
-    filed: &[FileLeg],
+    flight: &StoredFlight,
     known: &mut [KnownLeg<'_>],
 ) {
     if known.is_empty() {
@@ -186,6 +179,7 @@ fn follow_redated(
         return;
     }
 
+    let filed = flight.filed.as_slice();
     let [stated, repeated] =
         [file, filed].map(|legs| legs.iter().map(dated).collect::<FxHashSet<_>>());
     let is_dropped = |it: &KnownLeg<'_>| {
@@ -216,8 +210,12 @@ fn follow_redated(
         }
     }
 
+    if !flight.is_mirrored {
+        unmatched.extend(drop_displacing_moves(known, &mut moves));
+    }
+
     // A leg stays if the file repeats its filed values and no other leg arrives for them. In a daily series that a planner
-    // has delayed by 24 hours, that holds back one leg after the other.
+    // has moved by a day, that holds back one leg after the other.
     let mut waiting: Vec<_> = unmatched.into_iter().collect();
     while let Some(needed) = waiting.pop() {
         waiting.extend(
@@ -231,4 +229,27 @@ fn follow_redated(
         known[index].date.day = day;
         known[index].reach = Reach::Inside;
     }
+}
+
+/// A day of origin and a movement.
+type DatedMovement = (i32, Movement);
+
+/// Drops the moves into the file's dates that would displace a filed leg at the end of their series, and returns their
+/// targets. A file that starts within a moved series repeats most of its legs without agreeing.
+fn drop_displacing_moves(
+    known: &[KnownLeg<'_>],
+    moves: &mut BTreeMap<(DatedMovement, usize), DatedMovement>,
+) -> Vec<DatedMovement> {
+    let targets: FxHashMap<_, _> = moves.iter().map(|((from, _), to)| (*from, *to)).collect();
+    let filed = known.iter().filter(|it| it.now.is_some()).filter_map(|it| it.filed);
+    let occupied: FxHashSet<_> = filed.map(|it| (it.day(), movement(&it.leg))).collect();
+    let displaces = |target: DatedMovement| {
+        let series = std::iter::successors(Some(target), |it| targets.get(it).copied());
+        series.take(targets.len()).last().is_some_and(|end| occupied.contains(&end))
+    };
+
+    moves
+        .extract_if(.., |(_, index), to| known[*index].reach != Reach::Inside && displaces(*to))
+        .map(|(_, target)| target)
+        .collect()
 }

@@ -275,3 +275,32 @@ async fn a_cancelled_flight_conflicts_with_a_further_leg() {
     it.database.run(MERGE).await;
     it.assert_as_timetable().await;
 }
+
+#[tokio::test]
+async fn a_moved_series_belongs_to_its_filed_days() {
+    for (change, options) in
+        [(Action::Delay(30), ""), (Action::Cancel, "(REPLACE)"), (Action::Delay(0), "(OVERWRITE)")]
+    {
+        let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+        it.planner(FIVE_DAYS, Action::Move(1)).await;
+        let moved = it.database.legs().await;
+        assert_eq!(it.load("(REPLACE)").await, 0);
+        assert_eq!(it.database.legs().await, moved);
+
+        it.carrier(FIVE_DAYS, change);
+        assert_eq!(it.load(options).await, 5, "{options}");
+        assert_eq!(it.database.overruled().await.len(), 5);
+        it.assert_as_timetable().await;
+    }
+}
+
+#[tokio::test]
+async fn a_file_that_starts_within_a_moved_series_keeps_it() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.planner(FIVE_DAYS, Action::Move(1)).await;
+    it.carrier(FIVE_DAYS, Action::Add(flight(1, "FRA-MUC", (FIRST + 8) * DAY + 720)));
+    assert_eq!(it.load_periods(&[(FIRST + 1, FIRST + 8)], "(REPLACE)").await, 0);
+
+    it.carrier(FIVE_DAYS, Action::Move(1));
+    it.assert_as_timetable().await;
+}

@@ -167,7 +167,9 @@ impl Airline {
     fn check_outside(&mut self, before: &Before, after: &Legs, periods: &[Dates]) {
         let is_inside = |date: i64| periods.iter().any(|(from, to)| (*from..=*to).contains(&date));
         for (id, leg) in before.legs.iter().filter(|(id, leg)| after.get(*id) != Some(leg)) {
-            let mut dates = before.dated[id].iter().filter(|(it, _)| it.has_day_of(leg));
+            // A moved leg belongs to its filed day instead of its current one.
+            let filed = before.filed(id, leg).unwrap_or(leg);
+            let mut dates = before.dated[id].iter().filter(|(it, _)| it.has_day_of(filed));
             let is_retimed =
                 before.filed(id, leg).is_none_or(|it| !it.moves_like(leg) || it.day != leg.day);
             let is_agreed = is_retimed && after.get(id).is_some_and(|it| it.moves_like(leg));
