@@ -67,6 +67,8 @@ pub(super) fn compare(
     }
 
     let mut result = merger.result;
+    // A leg that has followed its flight to another day keeps its filed day unless it matches.
+    result.filed.sort_by_key(FileLeg::day);
     result.tally.count_designators(&stored.legs, &result.changes);
     result.count_overruled(stored);
     result

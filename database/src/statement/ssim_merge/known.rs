@@ -13,6 +13,9 @@ use super::coverage::{FlightDate, Scope, date, dates_of, flight_dates};
 use super::filing::{FileLeg, on_day};
 use super::options::MergeOptions;
 
+/// Half a day. After a smaller retiming, a daily flight is still closest to its own filed departure.
+const RETIMING_MICROSECONDS_MAX: u64 = 12 * 3_600_000_000;
+
 /// The state of one flight before an import.
 #[derive(Debug, Default)]
 pub(super) struct StoredFlight {
@@ -142,6 +145,9 @@ pub(super) fn known_legs<'a>(
     }
 
     follow_redated(options, file, stored, &mut known);
+    if options.coverage.utc && !stored.is_mirrored {
+        follow_retimed(file, &stored.filed, &mut known);
+    }
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
 }
@@ -252,4 +258,37 @@ fn drop_displacing_moves(
         .extract_if(.., |(_, index), to| known[*index].reach != Reach::Inside && displaces(*to))
         .map(|(_, target)| target)
         .collect()
+}
+
+/// Gives a filed flight its new day of origin if a file retimes it across local midnight, within its UTC date.
+fn follow_retimed(file: &[FileLeg], filed: &[FileLeg], known: &mut [KnownLeg<'_>]) {
+    if filed.is_empty() {
+        return;
+    }
+    let [stated, earlier] = [file, filed].map(first_departures);
+    let retimed = |date: FlightDate| {
+        let departure = earlier.get(&date).filter(|_| !stated.contains_key(&date))?;
+        let is_close = |it: &UtcTime| it.0.abs_diff(departure.0) < RETIMING_MICROSECONDS_MAX;
+        let neighbours = [date.day - 1, date.day + 1].map(|day| FlightDate { day, ..date });
+        neighbours
+            .into_iter()
+            .find(|it| !earlier.contains_key(it) && stated.get(it).is_some_and(is_close))
+    };
+
+    for leg in known.iter_mut().filter(|it| it.filed.is_some() && it.reach == Reach::Inside) {
+        let Some(date) = retimed(leg.date) else { continue };
+        let current = leg.now.map(|row| movement(&row.leg));
+        if on_day(file, leg.date.day).iter().all(|it| Some(movement(&it.leg)) != current) {
+            leg.date = date;
+        }
+    }
+}
+
+fn first_departures(legs: &[FileLeg]) -> BTreeMap<FlightDate, UtcTime> {
+    let mut departures = BTreeMap::new();
+    for (FileLeg { leg, .. }, date) in legs.iter().zip(dates_of(legs)) {
+        let first = departures.entry(date).or_insert(leg.block.departure());
+        *first = leg.block.departure().min(*first);
+    }
+    departures
 }

@@ -304,3 +304,20 @@ async fn a_file_that_starts_within_a_moved_series_keeps_it() {
     it.carrier(FIVE_DAYS, Action::Move(1));
     it.assert_as_timetable().await;
 }
+
+#[tokio::test]
+async fn a_retiming_across_local_midnight_keeps_each_leg() {
+    for periods in [&[FIVE_DAYS][..], &[(FIRST, FIRST + 1), (FIRST + 2, FIRST + 4)]] {
+        let mut it = Fixture::new(&[("FRA-MUC", 1370)]).await;
+        let before = it.database.legs().await;
+        it.carrier(FIVE_DAYS, Action::Delay(20));
+        for period in periods {
+            it.load_periods(&[*period], "").await;
+        }
+
+        it.assert_as_timetable().await;
+        for (id, leg) in it.database.legs().await {
+            assert_eq!(leg.times[0], before[&id].times[0] + 20);
+        }
+    }
+}
