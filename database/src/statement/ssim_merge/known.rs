@@ -109,7 +109,11 @@ pub(super) fn known_legs<'a>(
         }
 
         let now = index.map(|it| &stored.legs[it]);
-        let reach = reach(date, index.map(|it| stored_dates[it]));
+        let reach = if regains_first_leg(filed, &stored.filed, file) {
+            Reach::Inside
+        } else {
+            reach(date, index.map(|it| stored_dates[it]))
+        };
         known.push(KnownLeg {
             date,
             filed: Some(filed),
@@ -150,6 +154,16 @@ pub(super) fn known_legs<'a>(
     }
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
+}
+
+/// Returns whether a file continues a flight with a `leg` that is filed without its first leg, and so without a UTC date.
+fn regains_first_leg(leg: &FileLeg, filed: &[FileLeg], file: &[FileLeg]) -> bool {
+    let is_later = |it: &FileLeg| it.leg.leg_sequence > 1;
+    is_later(leg)
+        && on_day(filed, leg.day()).iter().all(is_later)
+        && on_day(file, leg.day())
+            .iter()
+            .any(|it| is_later(it) && it.leg.designator == leg.leg.designator)
 }
 
 /// Maps the day of origin and itinerary variation of legacy flights to their local date. Earlier releases imported UTC

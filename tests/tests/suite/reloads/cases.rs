@@ -321,3 +321,13 @@ async fn a_retiming_across_local_midnight_keeps_each_leg() {
         }
     }
 }
+
+#[tokio::test]
+async fn a_flight_that_regains_its_first_leg_keeps_the_second() {
+    let it = Fixture::new(&[("JFK-ORD-FRA", 1380)]).await;
+    it.planner((FIRST, FIRST), Action::DropFirstLeg).await;
+    it.database.load(&it.database.export("(TIME_MODE utc)").await, "(REPLACE)").await;
+
+    it.load_periods(&[(FIRST, FIRST)], "(REPLACE)").await;
+    it.assert_as_timetable().await;
+}
