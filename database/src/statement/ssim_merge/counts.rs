@@ -40,9 +40,14 @@ impl ImportCounts {
 
     /// Counts a leg of the file that a planner has cancelled and that stays cancelled.
     pub(super) fn kept_cancelled(&mut self) {
+        self.kept_edit();
+        self.deleted += 1;
+    }
+
+    /// Counts a leg of the file that has no effect because of a planner's edit.
+    pub(super) fn kept_edit(&mut self) {
         self.counts.same += 1;
         self.counts.kept += 1;
-        self.deleted += 1;
     }
 
     /// Returns a warning if most of a file's `legs` stay deleted, which suggests an attempt to start afresh.

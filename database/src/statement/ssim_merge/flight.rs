@@ -161,6 +161,8 @@ impl Merger<'_> {
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
             }
+        } else if self.stored.moved.contains_key(&id) {
+            self.result.tally.kept_edit();
         } else {
             self.result.tally.kept_cancelled();
         }

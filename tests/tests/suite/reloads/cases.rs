@@ -42,6 +42,14 @@ impl Fixture {
         self.database.load(&self.timetable.file("RB", Mode::Utc, periods), options).await
     }
 
+    /// Imports a file with REPLACE, and returns the messages of its warnings.
+    async fn warnings(&self, file: &str) -> Vec<String> {
+        self.database.client.copy("COPY ssim FROM STDIN (REPLACE)", file).await.unwrap();
+        let notices = self.database.client.notices();
+        let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
+        warnings.map(|it| it.message().to_owned()).collect()
+    }
+
     /// Edits flight 1 in the database.
     async fn planner(&self, days: Dates, action: Action) {
         self.database.run(&Edit { number: 1, days, action }.sql("RB")).await;
@@ -330,4 +338,13 @@ async fn a_flight_that_regains_its_first_leg_keeps_the_second() {
 
     it.load_periods(&[(FIRST, FIRST)], "(REPLACE)").await;
     it.assert_as_timetable().await;
+}
+
+#[tokio::test]
+async fn swapped_numbers_cause_no_warning_about_deleted_legs() {
+    let it = Fixture::new(&[("FRA-MUC", 720), ("FRA-LHR", 600)]).await;
+    it.planner(FIVE_DAYS, Action::Swap(2)).await;
+
+    let warnings = it.warnings(&it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS])).await;
+    assert!(warnings.iter().all(|it| !it.contains("did not restore")), "{warnings:?}");
 }
