@@ -28,6 +28,8 @@ pub(super) struct ImportCounts {
     pub(super) released_count: u64,
     /// The number of legs in the file that stay deleted.
     pub(super) deleted: u64,
+    /// Whether an export has turned a planner's edit into filed values.
+    pub(super) files_edits: bool,
 }
 
 impl ImportCounts {
@@ -60,6 +62,18 @@ impl ImportCounts {
                     "Import the file with OVERWRITE to restore its legs. \
                      To start afresh, use TRUNCATE legs instead of DELETE.",
                 )
+        })
+    }
+
+    /// Returns a warning if an export has ended the protection of planners' edits.
+    pub(super) fn filed_edits_warning(&self) -> Option<SqlError> {
+        self.files_edits.then(|| {
+            error!(WARNING, "the planners' edits in this export now count as filed values")
+                .with_detail(
+                    "The next file that lacks these edits reverts them, \
+                     and overruled_edits() will not list them.",
+                )
+                .with_hint("To keep them as edits, roll back or undo this import.")
         })
     }
 
@@ -134,6 +148,7 @@ impl ImportCounts {
     pub(super) fn add(&mut self, other: Self) {
         self.counts.add(other.counts);
         self.deleted += other.deleted;
+        self.files_edits |= other.files_edits;
         self.released_count += other.released_count;
         let room = NAMED_MAX - self.released.len();
         self.released.extend(other.released.into_iter().take(room));
@@ -172,6 +187,11 @@ fn difference(one: &Leg, other: &Leg) -> Difference {
     } else {
         Difference::None
     }
+}
+
+/// Returns whether a planner has changed a `filed` leg to `now`, and the `file` has the result.
+pub(super) fn agrees_with_edit(filed: &Leg, now: &Leg, file: &Leg) -> bool {
+    difference(filed, now) != Difference::None && difference(now, file) == Difference::None
 }
 
 /// Returns the legs that share their designator with another leg.

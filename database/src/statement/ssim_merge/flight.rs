@@ -10,7 +10,7 @@ use rotabase_queries::projection::LegRow;
 use rotabase_ssim as ssim;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::counts::ImportCounts;
+use super::counts::{ImportCounts, agrees_with_edit};
 use super::coverage::{FlightDate, dates_of};
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
@@ -158,6 +158,10 @@ impl Merger<'_> {
 
             let was_filed = known.filed.is_some() || self.stored.origins.contains_key(&id);
             self.result.tally.merge_matched(&now.leg, &leg, &file.leg, was_filed);
+            self.result.tally.files_edits |= self.options.coverage.is_export
+                && known.filed.map_or(!known.is_imported && leg == now.leg, |filed| {
+                    agrees_with_edit(&filed.leg, &now.leg, &file.leg)
+                });
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
             }
@@ -203,6 +207,8 @@ impl Merger<'_> {
         if let Some(now) = known.now {
             self.result.tally.counts.cancelled += 1;
             self.result.changes.push((0, LegChange::Cancelled(*now)));
+        } else {
+            self.result.tally.files_edits |= self.options.coverage.is_export;
         }
     }
 }

@@ -129,10 +129,12 @@ pub(crate) fn load(
 
     loaded.tally.note_effects(&mut output.effects);
     output.outcome(Outcome::Import(loaded.tally.outcome(summary.legs)));
-    if let Some(warning) = loaded.tally.deleted_warning(summary.legs)
-        && output.effects.may_read(Target::Legs)
-    {
-        output.notice(Severity::Warning, warning);
+    if output.effects.may_read(Target::Legs) {
+        let warnings =
+            [loaded.tally.deleted_warning(summary.legs), loaded.tally.filed_edits_warning()];
+        for warning in warnings.into_iter().flatten() {
+            output.notice(Severity::Warning, warning);
+        }
     }
     Ok(summary.legs)
 }

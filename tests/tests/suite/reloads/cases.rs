@@ -1,5 +1,6 @@
 //! One example for each rule of a reload, with its exact result.
 
+use rotabase_tests::client::LAST_CHANGE;
 use rotabase_tests::server::Server;
 
 use super::database::{Database, insert};
@@ -347,4 +348,22 @@ async fn swapped_numbers_cause_no_warning_about_deleted_legs() {
 
     let warnings = it.warnings(&it.timetable.file("RB", Mode::Utc, &[FIVE_DAYS])).await;
     assert!(warnings.iter().all(|it| !it.contains("did not restore")), "{warnings:?}");
+}
+
+#[tokio::test]
+async fn an_export_that_files_edits_warns_and_can_be_undone() {
+    for action in [Action::Delay(20), Action::Renumber(3), Action::Cancel] {
+        let it = Fixture::new(&[("FRA-MUC", 720), ("FRA-LHR", 600)]).await;
+        it.planner(FIVE_DAYS, action).await;
+        let edited = it.database.legs().await;
+
+        let file = it.database.export("").await;
+        let warnings = it.warnings(&file).await;
+        assert!(warnings.iter().any(|it| it.contains("count as filed")), "{warnings:?}");
+
+        let import = it.database.client.rows(LAST_CHANGE).await;
+        it.database.run(&format!("CALL undo('{}')", import[0])).await;
+        it.load("(REPLACE)").await;
+        assert_eq!(it.database.legs().await, edited);
+    }
 }
