@@ -14,6 +14,7 @@ use rotabase_values::error::Result;
 use super::Edits;
 use super::filed_change::FiledChange;
 use super::rows::{filing_of, filing_row, subject_of};
+use crate::filing_history::visit_imports;
 use crate::undo::filing::{
     Days, added_legs, effective_legs, is_equivalent, renumbered, shared_days, with_days,
 };
@@ -44,9 +45,30 @@ impl SharedImports<'_> {
     /// Adds the edits for one entry, if it is that of a filing.
     pub(super) fn rebase(&mut self, entry: &ScenarioEntry) -> Result<()> {
         let RowKey::Filing(flight) = entry.key else { return Ok(()) };
-        let base = filing_of(entry.before.as_ref());
-        let own = filing_of(entry.after.as_ref());
+        let mut base = filing_of(entry.before.as_ref());
+        let mut own = filing_of(entry.after.as_ref());
         let planned = self.plan.filing(flight)?;
+
+        // A later file in the plan can have withdrawn the shared import, which only the history shows.
+        visit_imports(
+            self.plan,
+            self.limits,
+            flight,
+            self.scenario.changed_at,
+            &mut |old, new| {
+                if *old == base {
+                    return Ok(());
+                }
+                let reverted = &shared_days(&own, &base, new) & &shared_days(&own, &base, &planned);
+                let days = &reverted & &shared_days(&base, &own, old);
+                if days.is_empty() {
+                    return Ok(());
+                }
+
+                let legs = self.shared_legs(&base, &own, old)?;
+                self.rebase_days(entry.key, [&mut base, &mut own], &planned, legs, &days)
+            },
+        )?;
         if base == planned {
             return Ok(());
         }
@@ -56,12 +78,27 @@ impl SharedImports<'_> {
         if days.is_empty() {
             return Ok(());
         }
+        self.rebase_days(entry.key, [&mut base, &mut own], &planned, legs, &days)
+    }
 
+    /// Rebases the `legs` of some days, and drops these days from the two `filings` of the entry `key`.
+    fn rebase_days(
+        &mut self,
+        key: RowKey,
+        filings: [&mut Filing; 2],
+        planned: &Filing,
+        legs: Vec<SharedLeg>,
+        days: &Days,
+    ) -> Result<()> {
         for leg in legs.into_iter().filter(|it| days.contains(&it.change.day())) {
             self.rebase_leg(leg)?;
         }
-        let [before, after] = [base, own].map(|it| filing_row(with_days(&it, &planned, &days)));
-        self.set(entry.key, Some(ScenarioEntry { key: entry.key, before, after }))
+
+        let [before, after] = filings.map(|filing| {
+            *filing = with_days(filing, planned, days);
+            filing_row(filing.clone())
+        });
+        self.set(key, Some(ScenarioEntry { key, before, after }))
     }
 
     fn shared_legs(&self, base: &Filing, own: &Filing, planned: &Filing) -> Result<Vec<SharedLeg>> {

@@ -367,3 +367,23 @@ async fn an_export_that_files_edits_warns_and_can_be_undone() {
         assert_eq!(it.database.legs().await, edited);
     }
 }
+
+#[tokio::test]
+async fn a_file_that_withdraws_a_shared_import_survives_the_merge() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    let original = it.timetable.clone();
+    it.carrier(FIVE_DAYS, Action::Delay(30));
+    it.carrier((FIRST, FIRST), Action::Cancel);
+    it.carrier(FIVE_DAYS, Action::Add(flight(2, "FRA-LHR", FIRST * DAY + 600)));
+    for side in [IN_SCENARIO, IN_PLAN] {
+        it.database.run(side).await;
+        it.load("(REPLACE)").await;
+    }
+
+    it.timetable = original;
+    it.load("(REPLACE)").await;
+    for sql in [IN_SCENARIO, IN_PLAN, MERGE] {
+        it.database.run(sql).await;
+        it.assert_as_timetable().await;
+    }
+}
