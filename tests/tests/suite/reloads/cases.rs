@@ -387,3 +387,15 @@ async fn a_file_that_withdraws_a_shared_import_survives_the_merge() {
         it.assert_as_timetable().await;
     }
 }
+
+#[tokio::test]
+async fn an_export_by_airport_keeps_the_other_legs() {
+    let it = Fixture::new(&[("FRA-MUC-LHR", 720), ("FRA-LHR", 600)]).await;
+    let file = it.database.export("WHERE departure_airport = 'MUC'").await;
+    assert!(file.contains("INCOMPLETE"), "{file}");
+
+    for options in ["", "(REPLACE)"] {
+        it.database.load(&file, options).await;
+        it.assert_as_timetable().await;
+    }
+}

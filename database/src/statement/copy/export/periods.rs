@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::{Carrier, DayOfOrigin};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Evaluator, ExecContext};
-use rotabase_queries::plan::Expr;
+use rotabase_queries::plan::{Expr, references};
 use rotabase_queries::relation::{AccessPath, Relation};
 use rotabase_queries::sql::selects_schedule;
 use rotabase_queries::tables::{Target, legs};
@@ -20,8 +20,11 @@ const SCAN_ROWS: usize = 4096;
 
 const DAY_MICROSECONDS: i64 = 86_400_000_000;
 
-/// The columns that [`selects_schedule`] allows in a condition.
-const COLUMNS: [&str; 4] = ["carrier", "day_of_origin", "departure_time", "arrival_time"];
+/// The columns that date a leg.
+const COLUMNS: [&str; 3] = ["carrier", "day_of_origin", "departure_time"];
+
+/// The columns that all legs of a flight share.
+const FLIGHT_COLUMNS: [&str; 4] = ["carrier", "flight_number", "suffix", "day_of_origin"];
 
 /// The dates of some legs, by carrier.
 #[derive(Default)]
@@ -49,30 +52,35 @@ impl SelectedDates {
     }
 }
 
-/// Passes the dates of former and omitted legs to `writer`, if `condition` refers only to carriers and times.
+/// Passes the dates of omitted legs to `writer`, unless `condition` selects whole flights by number. If it refers only to
+/// carriers and times, also passes the dates of former legs.
 pub(super) fn declare_periods(
     exec: &ExecContext,
     relation: &dyn Relation,
     condition: Option<&Expr>,
     writer: &mut SsimWriter,
 ) -> Result<SelectedDates> {
-    if condition.is_some_and(|it| !selects_schedule(it)) {
+    let is_schedule = condition.is_none_or(selects_schedule);
+    let used = condition.map(references::columns).unwrap_or_default();
+    if !is_schedule && used.iter().all(|it| FLIGHT_COLUMNS.contains(&Target::Legs.columns()[*it])) {
         return Ok(SelectedDates::default());
     }
     let condition =
         condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
 
-    let stopped = || exec.eval.cancel.check().is_err();
-    exec.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
-        if condition.as_ref().map_or(Ok(true), |it| holds(it, &legs::leg_row(leg, None)))? {
-            writer.cover_cancelled(leg);
-        }
-        Ok(())
-    })?;
-    exec.eval.cancel.check()?;
+    if is_schedule {
+        let stopped = || exec.eval.cancel.check().is_err();
+        exec.snapshot.visit_former_legs::<SqlError>(&stopped, &mut |leg| {
+            if condition.as_ref().map_or(Ok(true), |it| holds(it, &legs::leg_row(leg, None)))? {
+                writer.cover_cancelled(leg);
+            }
+            Ok(())
+        })?;
+        exec.eval.cancel.check()?;
+    }
 
     let Some(condition) = condition else { return Ok(SelectedDates::default()) };
-    let dates = selected_dates(exec, relation, &condition)?;
+    let dates = selected_dates(exec, relation, &condition, used)?;
     for (carrier, day) in &dates.omitted.days {
         writer.omit(*carrier, *day);
     }
@@ -90,14 +98,18 @@ pub(super) fn incomplete_period() -> Notice {
     Notice { severity: Severity::Notice, error }
 }
 
+/// Scans all legs. `used` has the columns of `condition`.
 fn selected_dates(
     exec: &ExecContext,
     relation: &dyn Relation,
     condition: &Evaluator,
+    mut used: BTreeSet<usize>,
 ) -> Result<SelectedDates> {
     let names = Target::Legs.columns();
-    let columns =
+    let dating =
         COLUMNS.map(|name| names.iter().position(|it| *it == name).expect("a column of legs"));
+    used.extend(dating);
+    let columns = Vec::from_iter(used);
     let mut scan = relation.scan(exec, &AccessPath::Full, &columns)?;
 
     let mut dates = SelectedDates::default();
@@ -115,7 +127,7 @@ fn selected_dates(
             }
             let side =
                 if holds(condition, &row)? { &mut dates.selected } else { &mut dates.omitted };
-            side.add(values)?;
+            side.add(dating.map(|column| &row[column]))?;
         }
     }
     Ok(dates)
@@ -129,10 +141,9 @@ fn holds(condition: &Evaluator, row: &[Datum]) -> Result<bool> {
 
 impl LegDates {
     /// Adds a leg, given its [`COLUMNS`].
-    fn add(&mut self, values: &[Datum]) -> Result<()> {
+    fn add(&mut self, values: [&Datum; 3]) -> Result<()> {
         let malformed = || SqlError::internal("a leg lacks its carrier or its dates");
-        let [Datum::Text(carrier), Datum::Date(day), Datum::TimestampTz(departure), _] = values
-        else {
+        let [Datum::Text(carrier), Datum::Date(day), Datum::TimestampTz(departure)] = values else {
             return Err(malformed());
         };
         let carrier = carrier.parse().map_err(|_| malformed())?;
