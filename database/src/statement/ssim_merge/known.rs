@@ -245,9 +245,30 @@ fn follow_redated(
         );
     }
 
+    let arrivals = moves.values().copied().collect();
     for ((_, index), (day, _)) in moves {
         known[index].date.day = day;
         known[index].reach = Reach::Inside;
+    }
+    release_displaced(known, &arrivals);
+}
+
+/// Keeps the leg with which a moved series continues beyond the file's dates, if one of the `arrivals` takes its filed
+/// day. It counts as entered by hand until a file has its new day.
+fn release_displaced(known: &mut [KnownLeg<'_>], arrivals: &FxHashSet<DatedMovement>) {
+    let dated = |leg: &Leg| (leg.designator.day_of_origin.0, movement(leg));
+    let beyond = known.iter().filter(|it| it.reach != Reach::Inside && it.filed.is_some());
+    let beyond: FxHashMap<_, _> = beyond.map(|it| (dated(it.leg()), it.date)).collect();
+
+    for leg in known.iter_mut().filter(|it| it.reach == Reach::Inside) {
+        if let Some((filed, now)) = leg.filed.zip(leg.now)
+            && leg.date.day == filed.day()
+            && arrivals.contains(&dated(&filed.leg))
+            && let Some(&date) = beyond.get(&dated(&now.leg))
+        {
+            *leg =
+                KnownLeg { date, filed: None, is_imported: false, reach: Reach::Outside, ..*leg };
+        }
     }
 }
 

@@ -399,3 +399,16 @@ async fn an_export_by_airport_keeps_the_other_legs() {
         it.assert_as_timetable().await;
     }
 }
+
+#[tokio::test]
+async fn two_files_can_agree_with_one_moved_series() {
+    let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
+    it.planner(FIVE_DAYS, Action::Move(1)).await;
+    let moved = it.database.legs().await;
+
+    it.carrier(FIVE_DAYS, Action::Move(1));
+    for period in [(FIRST, FIRST + 1), (FIRST + 2, FIRST + 5)] {
+        it.load_periods(&[period], "(REPLACE)").await;
+        assert_eq!(it.database.legs().await, moved);
+    }
+}
