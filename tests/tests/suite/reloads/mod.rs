@@ -11,6 +11,7 @@ use std::ops::Range;
 
 use database::Database;
 use laws::Airline;
+use rotabase_test_size::sized;
 use rotabase_tests::files::{in_repository, read};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
@@ -62,7 +63,7 @@ async fn the_laws_hold_for_many_seeds() {
 
 #[tokio::test]
 #[ignore = "needs $SAMPLE_FILES/data/seasons"]
-async fn the_laws_hold_for_ten_weeks_of_real_seasons() {
+async fn the_laws_hold_for_weekly_reloads_of_real_seasons() {
     let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
     // The first weeks include the clock change of March 2026, and the start of summer 2005.
     for (name, carrier, start) in
@@ -76,7 +77,7 @@ async fn the_laws_hold_for_ten_weeks_of_real_seasons() {
         let timetable = Timetable::of(database.legs().await.into_values());
         let mut airline = Airline::new(database, SplitMix::new(1), timetable);
         airline.edits_max = 12;
-        let weeks = (0..10).map(|week| (start + 7 * week, start + 7 * week + 27));
+        let weeks = (0..sized(2, 10)).map(|week| (start + 7 * week, start + 7 * week + 27));
         for days in weeks.clone() {
             airline.check_agreement(days).await;
         }
