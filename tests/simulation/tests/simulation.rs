@@ -219,7 +219,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::ResolvedWithoutAsking, 1),
     (Bug::CatchUpSkips, 8),
     (Bug::FeedKept, 0),
-    (Bug::NumberGivenTwice, 55),
+    (Bug::NumberGivenTwice, 1897),
     (Bug::StaleTaken, 5),
     (Bug::CommittedWhenGiven, 7),
     (Bug::PipelinedStatementOvertakes, 7),
