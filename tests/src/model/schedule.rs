@@ -181,6 +181,12 @@ impl Draft {
         let mut both = self.schedule.clone();
         both.rows.insert((table, Vec::new()), row.clone());
         self.errors.extend(both.broken_constraints());
+
+        // The new row replaces the old one in the draft, but later rows can still conflict with the old one.
+        if let Some(old) = self.schedule.rows.get(&table.key(row)).cloned() {
+            let spare_key = vec![Value::Null; self.schedule.rows.len()];
+            self.schedule.rows.insert((table, spare_key), old);
+        }
     }
 
     fn update(&mut self, table: Table, filter: &Filter, set: &[(Column, Expression)]) -> usize {
