@@ -96,11 +96,21 @@ pub enum Bug {
     LaterVoteCounted,
     /// Every reservation is granted at once, and excludes no other write.
     ReservationsIgnored,
+    /// A leader stores a write that is bound to another leadership.
+    BindingIgnored,
+    /// The search for a write without a response skips the entries that are already applied.
+    StoredWriteOverlooked,
+    /// A leader chooses a shard's voters as if all nodes were reachable.
+    DeadVoterPreferred,
+    /// A node learns about members and their addresses only from the system shard.
+    MembersNotExchanged,
+    /// Elections have fixed timeouts, however slow the disks are.
+    ElectionsNotDelayed,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 43] = [
+    pub const ALL: [Self; 48] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -144,6 +154,11 @@ impl Bug {
         Self::MinorityConfirms,
         Self::LaterVoteCounted,
         Self::ReservationsIgnored,
+        Self::BindingIgnored,
+        Self::StoredWriteOverlooked,
+        Self::DeadVoterPreferred,
+        Self::MembersNotExchanged,
+        Self::ElectionsNotDelayed,
     ];
 }
 

@@ -141,8 +141,8 @@ pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
     let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
         "The node was started on an empty directory and without --join. Mount its disk. \
-         If the disk is lost, remove the node from the cluster, move this directory aside, \
-         and start the node with --join. It may hold writes that the cluster lacks.",
+         If the disk is lost, move this directory aside, and start the node with --join, \
+         which replaces the lost member. The directory may hold writes that the cluster lacks.",
     )
 }
 

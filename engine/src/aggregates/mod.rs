@@ -8,6 +8,7 @@
 //! accumulated since the last one, so that reloading it is cheap.
 
 mod cache;
+mod past;
 pub(crate) mod snapshot;
 
 use std::fmt::Display;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use self::cache::{Lru, SlotId};
+pub use self::past::state_before;
 use crate::db::{RowBuffer, StoreError};
 use crate::domain::Domain;
 use crate::entry::{CommittedEntry, Entry, EntryReader, ResolvedEntry, StoredEvent};

@@ -31,7 +31,7 @@ use crate::shard::{Shard, ShardStatus};
 #[derive(Debug)]
 pub(crate) struct Announcements {
     shards: Vec<RwLock<Announced>>,
-    /// Whether the cluster has write nodes. While it is unset, the request path skips all locks.
+    /// Whether the cluster has write nodes.
     is_active: AtomicBool,
     /// The other members, or none if the cluster has no write node.
     recipients: watch::Sender<Vec<NodeId>>,
@@ -92,6 +92,11 @@ impl Announcements {
     /// Returns the highest commit index that a leader has announced.
     pub(crate) fn commit(&self, shard: ShardId) -> LogIndex {
         self.shards[usize::from(shard.0)].read().commit
+    }
+
+    /// Returns the latest leadership that was announced for a shard.
+    pub(crate) fn leadership(&self, shard: ShardId) -> Option<LeaderId> {
+        self.shards[usize::from(shard.0)].read().leader_id
     }
 
     /// Records another node's announcement.

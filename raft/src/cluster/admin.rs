@@ -2,6 +2,7 @@
 
 use std::fmt::Debug;
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::Weak;
 use std::time::Duration;
 
@@ -15,7 +16,7 @@ use uuid::Uuid;
 use super::control::{Command, Member, Refusal};
 use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
-use super::{DEADLINE, Inner, LoggedRows};
+use super::{DEADLINE, Inner, KnownMembers, LoggedRows};
 use crate::net::feature::Feature;
 use crate::net::{AdminHandler, Security, ask_as_guest};
 use crate::node_type::NodeType;
@@ -87,6 +88,8 @@ pub enum AdminRequest {
     },
     /// Return the node's monitoring report. Older nodes reject this request.
     Report,
+    /// Take the sender's knowledge of the members, and return this node's. Older nodes reject this request.
+    ExchangeMembers(KnownMembers),
 }
 
 /// The response to a successful admin request.
@@ -104,6 +107,8 @@ pub enum AdminResponse {
     Rows(LoggedRows),
     /// The node's monitoring report.
     Report(String),
+    /// The node's knowledge of the members.
+    Members(KnownMembers),
 }
 
 /// The information that a new member receives on admission.
@@ -158,15 +163,47 @@ pub struct ClusterStatus {
 }
 
 impl ClusterStatus {
+    /// Iterates over the system shard and the data shards.
+    pub fn all_shards(&self) -> impl Iterator<Item = &ShardStatus> {
+        self.system.iter().chain(&self.shards)
+    }
+
+    /// Returns the lowest and the highest number of members that vote in one shard.
+    pub fn actual_voters(&self) -> RangeInclusive<usize> {
+        let count = |shard: &ShardStatus| {
+            self.members.iter().filter(|it| shard.voters.contains(&it.node_id)).count()
+        };
+        let counts = || self.all_shards().map(count);
+        counts().min().unwrap_or(0)..=counts().max().unwrap_or(0)
+    }
+
+    /// Returns whether a node is a member that the reporting node is connected to.
+    pub fn is_connected(&self, node_id: NodeId) -> bool {
+        self.members.iter().any(|member| member.node_id == node_id && member.connected)
+    }
+
+    /// Returns a shard in which a node votes, and whose other connected voters are no quorum.
+    pub fn shard_depending_on(&self, node_id: NodeId) -> Option<&ShardStatus> {
+        self.all_shards().find(|shard| {
+            let others =
+                shard.voters.iter().filter(|it| **it != node_id && self.is_connected(**it));
+            shard.voters.contains(&node_id) && others.count() * 2 <= shard.voters.len()
+        })
+    }
+
     /// Returns whether every shard has its target voters and is led by one of them.
     pub fn is_settled(&self) -> bool {
-        let settled = |(shard, voters): (&ShardStatus, &Voters)| {
-            let leads = shard.leader.as_ref().is_some_and(|leader| voters.contains(&leader.id));
-            leads && shard.voters.iter().copied().collect::<Voters>() == *voters
-        };
-        self.shards.len() == self.placement.shards.len()
-            && self.shards.iter().zip(&self.placement.shards).all(settled)
-            && self.system.iter().zip([&self.placement.system]).all(settled)
+        self.shards.len() == self.placement.shards.len() && self.pending_targets().next().is_none()
+    }
+
+    /// Iterates over the target voters of each shard that has other voters, or is led by none of them.
+    pub fn pending_targets(&self) -> impl Iterator<Item = &Voters> {
+        let targets = std::iter::once(&self.placement.system).chain(&self.placement.shards);
+        self.all_shards().zip(targets).filter_map(|(shard, target)| {
+            let leads = shard.leader.as_ref().is_some_and(|leader| target.contains(&leader.id));
+            let votes = shard.voters.iter().copied().collect::<Voters>() == *target;
+            (!leads || !votes).then_some(target)
+        })
     }
 }
 
@@ -270,9 +307,15 @@ impl Inner {
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
             AdminRequest::Report => self.report().map(AdminResponse::Report),
-            AdminRequest::Remove(node_id) => {
-                self.remove(node_id).await.map(|()| AdminResponse::Done)
+            AdminRequest::ExchangeMembers(known) => {
+                self.learn_members(known)?;
+                Ok(AdminResponse::Members(self.known_members()))
             }
+            AdminRequest::Remove(node_id) => match self.remove(node_id).await {
+                // Operators and their scripts may also remove a replaced node, which the cluster does by itself.
+                Err(reason) if !self.view.has_retired(node_id) => Err(reason),
+                _ => Ok(AdminResponse::Done),
+            },
             AdminRequest::Transfer(shard, to) => {
                 self.check_view(|| self.check_member(to)).await?;
                 let data = self.data.lock().clone();
@@ -370,7 +413,7 @@ impl Inner {
         let member = |(id, member): (&NodeId, &Member)| MemberStatus {
             node_id: *id,
             address: member.address.clone(),
-            connected: *id == self.node_address.id || self.network.reaches(*id),
+            connected: self.reaches(*id),
             draining: state.draining.contains(id),
             node_type: state.node_type(*id),
         };
@@ -429,6 +472,10 @@ impl Codec for AdminRequest {
             }
             Self::Condition => out.push(9),
             Self::Report => out.push(20),
+            Self::ExchangeMembers(known) => {
+                out.push(21);
+                known.put(out);
+            }
             Self::Rows { shard, from } => {
                 out.push(10);
                 shard.put(out);
@@ -459,6 +506,7 @@ impl Codec for AdminRequest {
                 node_type: Codec::get(from)?,
             },
             20 => Self::Report,
+            21 => Self::ExchangeMembers(Codec::get(from)?),
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
@@ -488,6 +536,10 @@ impl Codec for AdminResponse {
                 out.push(6);
                 report.put(out);
             }
+            Self::Members(known) => {
+                out.push(7);
+                known.put(out);
+            }
         }
     }
 
@@ -499,6 +551,7 @@ impl Codec for AdminResponse {
             4 => Self::Condition(Codec::get(from)?),
             5 => Self::Rows(Codec::get(from)?),
             6 => Self::Report(Codec::get(from)?),
+            7 => Self::Members(Codec::get(from)?),
             kind => return Err(from.error(format!("unknown response type {kind}"))),
         })
     }

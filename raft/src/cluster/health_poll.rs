@@ -98,7 +98,7 @@ impl Inner {
     /// is `None` if it rejects the request, as older releases do.
     async fn ask(&self, node_id: NodeId) -> Option<(NodeId, Option<(Anchor, bool)>)> {
         let before = tokio::time::Instant::now();
-        let asked = self.network.ask(node_id, pack(&AdminRequest::Condition));
+        let asked = self.network.ask(self.address_of(node_id)?, pack(&AdminRequest::Condition));
         let response = tokio::time::timeout(POLL_TIMEOUT, asked).await.ok()??;
         let here = before + before.elapsed() / 2;
         match unpack::<Result<AdminResponse, String>>(&response) {

@@ -13,6 +13,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::threshold::Threshold;
 use tokio::time::Instant;
 
+use super::transfer_backoff::TransferReason;
 use super::voter_placement::Voters;
 use crate::node::Node;
 use crate::node_type::NodeType;
@@ -172,7 +173,11 @@ pub(super) async fn attract<D: Domain>(node: &Node<D>, voters: &[Voters]) -> boo
         is_target && shard.leader_elsewhere().is_some() && !shard.yields() && !shard.log.is_full()
     };
     let wanted: Vec<_> = inner.shards.iter().filter(|it| is_wanted(it)).map(|it| it.id).collect();
-    if !wanted.is_empty() && node.catch_up_within(CATCH_UP_TIMEOUT).await.is_ok() {
+    if let Some(first) = wanted.first()
+        && inner.transfers.allows(here, TransferReason::Load)
+        && node.catch_up_within(CATCH_UP_TIMEOUT).await.is_ok()
+    {
+        inner.transfers.note_transfer(&inner.shard_status(*first), here);
         tracing::info!(shards = wanted.len(), "requesting leaderships for this node's writes");
         let requests = join_all(wanted.iter().map(|shard| node.transfer_leader(*shard, here)));
         // The next attempt repeats the requests that fail.

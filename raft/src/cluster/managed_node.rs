@@ -10,6 +10,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::position::{LogIndex, ShardId};
 
 use super::control::ClusterState;
+use super::transfer_backoff::TransferReason;
 use super::voter_placement::Voters;
 use super::{ClusterNetwork, LoggedRows, leader_affinity, log_repair, manager};
 use crate::node::Node;
@@ -89,7 +90,9 @@ impl<D: Domain> ManagedNode for Node<D> {
         network: &'a dyn ClusterNetwork,
         confirm: &'a ConfirmPlacement<'c>,
     ) -> BoxFuture<'a, bool> {
-        let reaches = |node_id| network.reaches(node_id);
+        let here = self.inner.config.node_address.id;
+        let reaches = move |node_id| node_id == here || network.reaches(node_id);
+        self.inner.transfers.observe(|shard| self.inner.shard_status(shard), reaches);
         manager::reconcile(self, state, voters, write_nodes, reaches, confirm).boxed()
     }
 
@@ -116,8 +119,12 @@ impl<D: Domain> ManagedNode for Node<D> {
             let here = self.inner.config.node_address.id;
             for status in Self::status(self) {
                 let leads = status.leader.is_some_and(|leader| leader.id == here);
-                let can_lead =
-                    |it: &NodeId| *it != here && network.reaches(*it) && !unfit.contains(it);
+                let can_lead = |it: &NodeId| {
+                    *it != here
+                        && network.reaches(*it)
+                        && !unfit.contains(it)
+                        && self.inner.transfers.allows(*it, TransferReason::Required)
+                };
                 let other = status.voters.into_iter().find(can_lead);
                 if let Some(other) = other.filter(|_| leads)
                     && let Err(error) = self.transfer_local(status.shard, other).await

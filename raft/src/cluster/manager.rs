@@ -1,42 +1,42 @@
 //! Moves each shard's Raft membership toward the placement in the cluster state.
 //!
 //! Each leader manages its own shard, one step at a time, based only on the current membership. A shard therefore has
-//! one manager, and a crash leaves no state to resume. In order of priority:
+//! one manager, and a crash leaves no state to resume. [`super::membership_step`] chooses and checks the steps.
 //!
-//! 1. Leave a joint configuration that a former leader left behind.
-//! 2. Promote target voters that have caught up. The voters that they replace stay until then, so a replacement
-//!    never lowers the number of voters.
-//! 3. If the leader is not a target voter, transfer leadership to one. The new leader then demotes the old one.
-//! 4. Remove the learners of former members, and those of write nodes that are not target voters.
-//! 5. Add a learner on each full node without a replica, and on each write node that is a target voter. A write node
-//!    that is still copying another shard is skipped, although two leaders may start at the same moment.
-//! 6. Transfer a leadership to a node that leads at least two fewer shards. While a voter is unreachable the threshold
-//!    is four, because elections have just moved leaders and each transfer briefly delays writes. A node with most of the
-//!    writes skips this step ([`super::leader_affinity`]).
+//! Once no step is due, a node transfers a leadership to a node that leads at least two fewer shards. While a voter is
+//! unreachable the threshold is four, because elections have just moved leaders and each transfer briefly delays writes.
+//! A node with most of the writes keeps its leaderships ([`super::leader_affinity`]).
 //!
 //! Moving a vote to a full node is cheap, because it already has the log as a learner. A write node first copies the
 //! whole log (`node/shard_moves.rs`).
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use futures::future::join_all;
 use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::position::LogIndex;
 use rotabase_engine::sort::SharedSort as _;
 
 use super::control::ClusterState;
 use super::managed_node::ConfirmPlacement;
+use super::membership_step::{MembershipStep, Replicas, TargetMembership};
+use super::transfer_backoff::TransferReason;
 use super::voter_placement::Voters;
 use crate::node::Node;
-use crate::placement::{first_replica_id, placed_replica_id};
+use crate::remote::codec::pack;
+use crate::remote::message::LeaderRequest;
 use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The timeout of one membership change, after which the shard is reassessed.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The time within which a node must respond before a change of voters.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The difference in the number of led shards that triggers a leadership transfer.
 const UNEVEN: usize = 2;
@@ -45,58 +45,6 @@ const UNEVEN: usize = 2;
 const UNEVEN_WHILE_LOST: usize = 4;
 
 type MembershipChange = ChangeMembers<ReplicaId, NodeAddress>;
-
-/// A shard's replicas as its leader sees them.
-#[derive(Debug)]
-struct Replicas {
-    shard: ShardId,
-    here: ReplicaId,
-    /// The log index of the membership entry.
-    index: LogIndex,
-    joint: bool,
-    voters: BTreeSet<ReplicaId>,
-    node_ids: BTreeMap<ReplicaId, NodeId>,
-    /// The replicas that have caught up, including the leader.
-    caught_up: BTreeSet<ReplicaId>,
-}
-
-/// A change to a shard's membership or leadership.
-#[derive(Debug, PartialEq, Eq)]
-enum MembershipStep {
-    Vote(BTreeSet<ReplicaId>),
-    Learn(ReplicaId, NodeAddress),
-    Drop(BTreeSet<ReplicaId>),
-    Hand(NodeId),
-}
-
-impl MembershipStep {
-    fn log(&self, shard: u16) {
-        match self {
-            Self::Vote(voters) => {
-                tracing::info!(shard, voters = voters.len(), "changing the voters");
-            }
-            Self::Learn(_, node) => {
-                tracing::info!(shard, node = node.id.0, address = node.address, "adding a learner");
-            }
-            Self::Drop(replicas) => {
-                tracing::info!(shard, replicas = replicas.len(), "removing replicas");
-            }
-            Self::Hand(node) => tracing::info!(shard, node = node.0, "transferring the leadership"),
-        }
-    }
-}
-
-/// The target membership of a shard.
-#[derive(Clone, Copy, Debug)]
-struct TargetMembership<'a> {
-    state: &'a ClusterState,
-    /// The target voters, or `None` if the shard has no placement yet.
-    voters: Option<&'a Voters>,
-    /// The nodes that store the shard only to vote in it. Empty for the system shard, which every member stores.
-    write_nodes: &'a Voters,
-    /// The nodes that are still copying some shard.
-    catching_up: &'a Voters,
-}
 
 impl Replicas {
     /// Reads a shard's membership. Returns `None` for a sole voter, which cannot have other replicas.
@@ -122,123 +70,6 @@ impl Replicas {
             caught_up: caught_up.collect(),
         })
     }
-
-    /// Returns the next step toward `wanted`. `reaches` reports whether a node is connected.
-    fn next(
-        &self,
-        wanted: TargetMembership<'_>,
-        reaches: impl Fn(NodeId) -> bool,
-    ) -> Option<MembershipStep> {
-        if self.joint {
-            return Some(MembershipStep::Vote(self.voters.clone()));
-        }
-        let target = wanted.voters.filter(|voters| !voters.is_empty());
-        let voting = target.and_then(|target| self.next_voters(wanted.state, target, &reaches));
-        if voting.is_some() {
-            return voting;
-        }
-        self.next_learners(wanted, reaches)
-    }
-
-    /// Returns the next step that removes unneeded learners or adds a missing one.
-    fn next_learners(
-        &self,
-        wanted: TargetMembership<'_>,
-        reaches: impl Fn(NodeId) -> bool,
-    ) -> Option<MembershipStep> {
-        let TargetMembership { state, voters, write_nodes, catching_up } = wanted;
-        let needs_replica = |node_id: &NodeId| {
-            !write_nodes.contains(node_id) || voters.is_some_and(|voters| voters.contains(node_id))
-        };
-        let is_kept = |replica: &ReplicaId, node_id: &NodeId| {
-            // A leader without a vote keeps its replica until it has transferred the leadership.
-            let is_needed = needs_replica(node_id) || *replica == self.here;
-            self.voters.contains(replica) || (state.members.contains_key(node_id) && is_needed)
-        };
-        let gone = self.node_ids.iter().filter(|(replica, node_id)| !is_kept(replica, node_id));
-        let gone: BTreeSet<ReplicaId> = gone.map(|(replica, _)| *replica).collect();
-        if !gone.is_empty() {
-            return Some(MembershipStep::Drop(gone));
-        }
-        let (id, member) = state.members.iter().find(|(node_id, _)| {
-            let has_replica = self.node_ids.values().any(|it| it == *node_id);
-            let is_busy = write_nodes.contains(node_id) && catching_up.contains(node_id);
-            !has_replica && needs_replica(node_id) && !is_busy && reaches(**node_id)
-        })?;
-        let replica = if write_nodes.contains(id) {
-            placed_replica_id(*id, self.index)
-        } else {
-            first_replica_id(*id, self.shard)
-        };
-        Some(MembershipStep::Learn(
-            replica,
-            NodeAddress { id: *id, address: member.address.clone() },
-        ))
-    }
-
-    /// Returns the next step toward the target voters, if one is possible now.
-    fn next_voters(
-        &self,
-        state: &ClusterState,
-        target: &Voters,
-        reaches: impl Fn(NodeId) -> bool,
-    ) -> Option<MembershipStep> {
-        let is_target =
-            |it: &ReplicaId| self.node_ids.get(it).is_some_and(|node_id| target.contains(node_id));
-        let reached = |it: &ReplicaId| self.node_ids.get(it).copied().is_some_and(&reaches);
-        let ready = |it: &ReplicaId| {
-            self.voters.contains(it) || (self.caught_up.contains(it) && reached(it))
-        };
-        let mut next: BTreeSet<ReplicaId> =
-            self.node_ids.keys().filter(|it| is_target(it) && ready(it)).copied().collect();
-        let (complete, leads_on) = (next.len() == target.len(), is_target(&self.here));
-        if complete && !leads_on {
-            let successor = next
-                .iter()
-                .find(|it| self.voters.contains(it) && self.caught_up.contains(it) && reached(it));
-            // The successor will demote this replica.
-            if let Some(node_id) = successor.and_then(|it| self.node_ids.get(it)) {
-                return Some(MembershipStep::Hand(*node_id));
-            }
-            // A leader that lost its vote by leaving a joint configuration keeps leading until a successor is ready.
-            if next.iter().any(|it| self.voters.contains(it)) {
-                return None;
-            }
-            // No target is a voter yet, so first promote them alongside the leader.
-            next.insert(self.here);
-            return Some(MembershipStep::Vote(next));
-        }
-        if !complete {
-            next.extend(self.stand_ins(state, target.len() - next.len(), is_target));
-            if next.len().is_multiple_of(2) {
-                // An even number of voters tolerates no more failures, so postpone one promotion.
-                let least = next.iter().copied().find(|it| !self.voters.contains(it));
-                next.remove(&least?);
-            }
-        }
-        (!next.is_empty() && next != self.voters).then_some(MembershipStep::Vote(next))
-    }
-
-    /// Chooses `count` current voters to stay until their replacements are ready. Prefers the leader, then members that
-    /// are not leaving.
-    fn stand_ins(
-        &self,
-        state: &ClusterState,
-        count: usize,
-        is_target: impl Fn(&ReplicaId) -> bool,
-    ) -> Vec<ReplicaId> {
-        let rank = |replica: &ReplicaId| {
-            let node_id = self.node_ids.get(replica);
-            let is_member = node_id.is_some_and(|it| state.members.contains_key(it));
-            let leaves = node_id.is_none_or(|it| state.draining.contains(it));
-            (*replica != self.here, !is_member, leaves, *replica)
-        };
-        let mut others: Vec<ReplicaId> =
-            self.voters.iter().filter(|it| !is_target(it)).copied().collect();
-        others.sort_shared_by_key(rank);
-        others.truncate(count);
-        others
-    }
 }
 
 /// Attempts one membership step in each locally led shard, toward the target voters in `voters`. Returns whether any
@@ -251,32 +82,69 @@ pub(super) async fn reconcile<D: Domain>(
     reaches: impl Fn(NodeId) -> bool + Copy,
     confirm: &ConfirmPlacement<'_>,
 ) -> bool {
-    let (mut changed, mut is_current) = (false, true);
+    let mut changed = false;
+    let mut is_current = true;
     let mut catching_up =
         if write_nodes.is_empty() { Voters::new() } else { node.inner.nodes_catching_up() };
+    let mut delayed: Voters = state.members.keys().copied().collect();
+    delayed.retain(|node_id| !node.inner.transfers.allows(*node_id, TransferReason::Required));
+
     for shard in node.inner.shards.iter().filter(|shard| shard.leads()) {
         let voters = voters.get(usize::from(shard.id.0));
-        let wanted = TargetMembership { state, voters, write_nodes, catching_up: &catching_up };
+        let wanted = TargetMembership {
+            state,
+            voters,
+            write_nodes,
+            catching_up: &catching_up,
+            delayed: &delayed,
+        };
         node.inner.pacing.set_target_voters(shard.id, wanted.voters.cloned().unwrap_or_default());
         let Some(replicas) = Replicas::of(&shard) else { continue };
-        if let Some(step) = replicas.next(wanted, reaches) {
-            changed = true;
-            // An outdated placement would undo the steps of a former leader. Leaving a joint configuration needs none.
-            if !replicas.joint {
-                is_current = is_current && confirm().await;
-                let is_unchanged =
-                    Replicas::of(&shard).is_some_and(|it| it.index == replicas.index);
-                if !is_current || !is_unchanged {
-                    continue;
-                }
+        let Some(step) = replicas.next(wanted, reaches) else { continue };
+        changed = true;
+
+        // An outdated placement would undo the steps of a former leader. Leaving a joint configuration needs none.
+        if !replicas.joint {
+            is_current = is_current && confirm().await;
+            if !is_current {
+                continue;
             }
+        }
+
+        let responsive = responsive_voters(node, &replicas, &step).await;
+        if let Err(reason) = replicas.check(&step, |node_id| responsive.contains(&node_id)) {
+            tracing::debug!(shard = shard.id.0, %reason, "postponing a change of voters");
+            continue;
+        }
+        if Replicas::of(&shard).is_some_and(|it| it.index == replicas.index) {
             take(node, &shard, step).await;
-            if !write_nodes.is_empty() {
-                catching_up = node.inner.nodes_catching_up();
-            }
+        }
+        if !write_nodes.is_empty() {
+            catching_up = node.inner.nodes_catching_up();
         }
     }
     changed
+}
+
+/// Returns the present and future voters that respond now, if the step changes the voters. An open connection is no such
+/// evidence, because it outlasts a failed host by seconds.
+async fn responsive_voters<D: Domain>(
+    node: &Node<D>,
+    replicas: &Replicas,
+    step: &MembershipStep,
+) -> Voters {
+    let MembershipStep::Vote(next) = step else { return Voters::new() };
+    let nodes: Voters = replicas.voters.union(next).map(|it| replicas.node_ids[it]).collect();
+
+    let probes = nodes.into_iter().map(|node_id| async move {
+        if node_id != node.inner.config.node_address.id {
+            // Every release responds to this request, and it changes nothing.
+            let response = node.inner.transport.call(node_id, pack(&LeaderRequest::<D>::Waits));
+            tokio::time::timeout(PROBE_TIMEOUT, response).await.ok()?.ok()?;
+        }
+        Some(node_id)
+    });
+    join_all(probes).await.into_iter().flatten().collect()
 }
 
 async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep) {
@@ -339,6 +207,7 @@ pub(super) async fn balance<D: Domain>(
             .filter(|it| **it != replicas.here && replicas.caught_up.contains(it))
             .filter_map(|it| replicas.node_ids.get(it).copied())
             .filter(|node_id| stays.is_none_or(|it| it.contains(node_id)) && reaches(*node_id))
+            .filter(|node_id| node.inner.transfers.allows(*node_id, TransferReason::Load))
             .min_by_key(|node_id| led.get(node_id).copied().unwrap_or(0));
         let Some(to) = other else { continue };
         if led.get(&to).copied().unwrap_or(0) + uneven <= own {
@@ -347,179 +216,4 @@ pub(super) async fn balance<D: Domain>(
         }
     }
     false
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cluster::control::Member;
-
-    fn replica(node_id: u32) -> ReplicaId {
-        first_replica_id(NodeId(node_id), ShardId(0))
-    }
-
-    fn ids(node_ids: &[u32]) -> BTreeSet<ReplicaId> {
-        node_ids.iter().copied().map(replica).collect()
-    }
-
-    fn replicas(voters: &[u32], learners: &[u32]) -> Replicas {
-        let node_ids = voters.iter().chain(learners).map(|it| (replica(*it), NodeId(*it)));
-        Replicas {
-            shard: ShardId(0),
-            here: replica(voters[0]),
-            index: LogIndex(9),
-            joint: false,
-            voters: ids(voters),
-            node_ids: node_ids.collect(),
-            caught_up: ids(voters),
-        }
-    }
-
-    fn state(members: &[u32]) -> ClusterState {
-        let member = |id: &u32| {
-            let member = Member { address: format!("host{id}:1"), token: u64::from(*id) };
-            (NodeId(*id), member)
-        };
-        ClusterState { members: members.iter().map(member).collect(), ..ClusterState::default() }
-    }
-
-    fn places(node_ids: &[u32]) -> Voters {
-        node_ids.iter().copied().map(NodeId).collect()
-    }
-
-    fn target_of<'a>(state: &'a ClusterState, voters: Option<&'a Voters>) -> TargetMembership<'a> {
-        static NONE: Voters = Voters::new();
-        TargetMembership { state, voters, write_nodes: &state.write_nodes, catching_up: &NONE }
-    }
-
-    /// Returns the next step, with all nodes reachable.
-    fn step(replicas: &Replicas, members: &[u32], target: &[u32]) -> Option<MembershipStep> {
-        let (state, target) = (state(members), places(target));
-        replicas.next(target_of(&state, Some(&target)), |_| true)
-    }
-
-    fn caught_up(mut replicas: Replicas, node_ids: &[u32]) -> Replicas {
-        replicas.caught_up.extend(ids(node_ids));
-        replicas
-    }
-
-    #[test]
-    fn leader_without_a_vote_transfers_leadership() {
-        let mut replicas = caught_up(replicas(&[2, 3, 4], &[1]), &[1, 2, 3, 4]);
-        replicas.here = replica(1);
-        let next = step(&replicas, &[1, 2, 3, 4], &[2, 3, 4]);
-        assert_eq!(next, Some(MembershipStep::Hand(NodeId(2))));
-    }
-
-    #[test]
-    fn new_members_become_learners_and_are_promoted_in_pairs() {
-        let (members, target) = (&[1, 2, 3][..], &[1, 2, 3][..]);
-        let first = step(&replicas(&[1], &[]), members, target);
-        assert!(
-            matches!(first, Some(MembershipStep::Learn(it, _)) if it == replica(2)),
-            "{first:?}"
-        );
-        let (cluster, voters) = (state(members), places(target));
-        let wanted = target_of(&cluster, Some(&voters));
-        let third = replicas(&[1], &[]).next(wanted, |node_id| node_id == NodeId(3));
-        assert!(
-            matches!(third, Some(MembershipStep::Learn(it, _)) if it == replica(3)),
-            "{third:?}"
-        );
-        let learning = replicas(&[1], &[2, 3]);
-        assert_eq!(step(&learning, members, target), None, "they are behind");
-        let learning = caught_up(learning, &[2]);
-        assert_eq!(step(&learning, members, target), None, "two voters are no better than one");
-        let learning = caught_up(learning, &[3]);
-        assert_eq!(step(&learning, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 3]))));
-        assert_eq!(step(&replicas(&[1, 2, 3], &[]), members, target), None);
-    }
-
-    #[test]
-    fn voter_stays_until_its_replacement_catches_up() {
-        let (members, target) = (&[1, 2, 3, 4][..], &[1, 2, 4][..]);
-        let behind = replicas(&[1, 2, 3], &[4]);
-        assert_eq!(step(&behind, members, target), None, "the fourth is behind");
-        let ready = caught_up(behind, &[4]);
-        assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
-        let (cluster, voters) = (state(members), places(target));
-        let wanted = target_of(&cluster, Some(&voters));
-        assert_eq!(ready.next(wanted, |it| it != NodeId(4)), None, "it is gone again");
-        assert_eq!(step(&replicas(&[1, 2, 4], &[3]), members, target), None, "it learns on");
-    }
-
-    #[test]
-    fn removed_member_votes_until_replaced_and_is_then_dropped() {
-        let (members, target) = (&[1, 2, 4][..], &[1, 2, 4][..]);
-        let behind = replicas(&[1, 2, 3], &[4]);
-        assert_eq!(step(&behind, members, target), None);
-        let ready = caught_up(behind, &[4]);
-        assert_eq!(step(&ready, members, target), Some(MembershipStep::Vote(ids(&[1, 2, 4]))));
-        let replaced = replicas(&[1, 2, 4], &[3]);
-        assert_eq!(step(&replaced, members, target), Some(MembershipStep::Drop(ids(&[3]))));
-    }
-
-    #[test]
-    fn outgoing_leader_transfers_to_a_remaining_voter() {
-        let moved = caught_up(replicas(&[1, 2, 3], &[4]), &[4]);
-        assert_eq!(step(&moved, &[1, 2, 3, 4], &[2, 3, 4]), Some(MembershipStep::Hand(NodeId(2))));
-        let fewer = replicas(&[1, 2, 3], &[]);
-        assert_eq!(step(&fewer, &[1, 2, 3], &[3]), Some(MembershipStep::Hand(NodeId(3))));
-        // All three voters are replaced one by one, as their replacements catch up.
-        let all = caught_up(replicas(&[1, 2, 3], &[4, 5, 6]), &[5]);
-        let members = &[1, 2, 3, 4, 5, 6];
-        assert_eq!(step(&all, members, &[4, 5, 6]), Some(MembershipStep::Vote(ids(&[1, 2, 5]))));
-    }
-
-    #[test]
-    fn single_voter_is_replaced_through_a_two_voter_configuration() {
-        let alone = replicas(&[1], &[2]);
-        assert_eq!(step(&alone, &[1, 2], &[2]), None, "the other is behind");
-        let ready = caught_up(alone, &[2]);
-        assert_eq!(step(&ready, &[1, 2], &[2]), Some(MembershipStep::Vote(ids(&[1, 2]))));
-        assert_eq!(
-            step(&replicas(&[1, 2], &[]), &[1, 2], &[2]),
-            Some(MembershipStep::Hand(NodeId(2)))
-        );
-        assert_eq!(
-            step(&replicas(&[2, 1], &[]), &[1, 2], &[2]),
-            Some(MembershipStep::Vote(ids(&[2])))
-        );
-    }
-
-    #[test]
-    fn write_node_gets_a_learner_only_where_it_is_to_vote_and_one_at_a_time() {
-        let cluster = ClusterState { write_nodes: places(&[4]), ..state(&[1, 2, 3, 4]) };
-        let next = |replicas: &Replicas, target: &[u32], catching_up: &[u32]| {
-            let (target, catching_up) = (places(target), places(catching_up));
-            let wanted = TargetMembership {
-                catching_up: &catching_up,
-                ..target_of(&cluster, Some(&target))
-            };
-            replicas.next(wanted, |_| true)
-        };
-        let without = replicas(&[1, 2, 3], &[]);
-        assert_eq!(next(&without, &[1, 2, 3], &[]), None);
-        assert_eq!(next(&without, &[1, 2, 4], &[4]), None);
-        let added = next(&without, &[1, 2, 4], &[]);
-        let id = placed_replica_id(NodeId(4), without.index);
-        assert!(matches!(added, Some(MembershipStep::Learn(it, _)) if it == id), "{added:?}");
-        let demoted = replicas(&[1, 2, 3], &[4]);
-        assert_eq!(next(&demoted, &[1, 2, 3], &[]), Some(MembershipStep::Drop(ids(&[4]))));
-    }
-
-    #[test]
-    fn leftover_joint_configuration_is_completed_first() {
-        let mut left = replicas(&[1, 2, 3], &[]);
-        left.joint = true;
-        assert_eq!(step(&left, &[1], &[1]), Some(MembershipStep::Vote(ids(&[1, 2, 3]))));
-    }
-
-    #[test]
-    fn voters_do_not_change_without_a_placement() {
-        let cluster = state(&[1, 2, 3]);
-        let wanted = target_of(&cluster, None);
-        let ready = caught_up(replicas(&[1], &[2, 3]), &[2, 3]);
-        assert_eq!(ready.next(wanted, |_| true), None);
-    }
 }

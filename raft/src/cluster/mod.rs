@@ -9,7 +9,8 @@
 //!
 //! Each member runs two [`Node`]s. The data node holds the database's shards. The control node holds one shard, the
 //! system shard, whose only aggregate is the cluster state ([`control`]). The system shard is replicated like any
-//! other. Every member applies its events ([`view`]), so it knows its peers immediately after a restart.
+//! other. Every member applies its events ([`view`]), so it knows its peers immediately after a restart. It
+//! learns of the changes that it has missed through [`discovery`].
 //!
 //! A full node stores every shard, as a voter if the placement ([`voter_placement`]) assigns it one and otherwise as a
 //! learner. Its projections therefore read only local logs. A write node stores the system shard, and only those data
@@ -17,10 +18,12 @@
 //!
 //! This module is independent of the data's domain.
 
+mod address_book;
 mod admin;
 mod catalog;
 pub mod control;
 mod current_state;
+mod discovery;
 pub(crate) mod early_election;
 pub mod fitness;
 mod foreign_claim;
@@ -29,11 +32,14 @@ pub(crate) mod leader_affinity;
 mod log_repair;
 mod managed_node;
 mod manager;
+mod membership_step;
 mod network;
 mod removal;
+mod replacement;
 mod report;
 pub(crate) mod resume_replication;
 mod transfer;
+pub(crate) mod transfer_backoff;
 mod view;
 pub mod voter_placement;
 
@@ -49,12 +55,14 @@ use rotabase_engine::feed::Feed;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
+use self::address_book::{AddressBook, MemberList};
 pub use self::admin::{
     AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
     join_as,
 };
 pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
+pub use self::discovery::KnownMembers;
 use self::fitness::LeaderFitness;
 use self::health_poll::Conditions;
 pub use self::log_repair::{LoggedRows, RepairSource, known_members};
@@ -117,6 +125,9 @@ struct Inner {
     network: Arc<dyn ClusterNetwork>,
     control: Node<Control>,
     view: Arc<View>,
+    addresses: Mutex<AddressBook>,
+    /// The address of a node that knows the members, even if all those in `addresses` have changed.
+    seed: OnceLock<String>,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
@@ -141,10 +152,10 @@ impl Cluster {
         clock: Arc<dyn Clock>,
         random: Arc<dyn Random>,
     ) -> Result<Self, NodeError> {
-        let ClusterOptions { node_address, mut members, timing, clock_offset_max } = options;
+        let ClusterOptions { node_address, members, timing, clock_offset_max } = options;
         let fitness = LeaderFitness::new(Arc::clone(&clock), clock_offset_max);
-        members.insert(node_address.id, node_address.address.clone());
-        network.set_members(members);
+        let addresses = AddressBook::new(node_address.clone(), members);
+        network.set_members(addresses.members());
         let config = NodeConfig {
             node_address: node_address.clone(),
             networked: true,
@@ -160,6 +171,8 @@ impl Cluster {
         let control = Node::open(config, Environment { store, transport, clock, random }).await?;
         let inner = Arc::new(Inner {
             view: View::open(&control).await?,
+            addresses: Mutex::new(addresses),
+            seed: OnceLock::new(),
             node_address,
             network,
             control,
@@ -181,6 +194,8 @@ impl Cluster {
         cluster.inner.tasks.lock().push(comparing);
         let following = runtime::spawn(Arc::clone(&cluster.inner).follow());
         cluster.inner.tasks.lock().push(following);
+        let discovering = runtime::spawn(Arc::clone(&cluster.inner).discover());
+        cluster.inner.tasks.lock().push(discovering);
         if cluster.inner.node_address.id == BOOTSTRAP_NODE && cluster.state().members.is_empty() {
             let address = cluster.inner.node_address.address.clone();
             let admit = Command::Admit(Member { address, token });
@@ -222,7 +237,8 @@ impl Cluster {
             self.inner.retire_data();
         }
         let tending = runtime::spawn(Arc::clone(&self.inner).reconcile());
-        self.inner.tasks.lock().push(tending);
+        let retiring = runtime::spawn(Arc::clone(&self.inner).retire_replaced());
+        self.inner.tasks.lock().extend([tending, retiring]);
     }
 
     /// Returns this node's id and address.
@@ -252,7 +268,7 @@ impl Cluster {
 
     /// Returns whether a node is currently connected. The local node always is.
     pub fn reaches(&self, node_id: NodeId) -> bool {
-        node_id == self.inner.node_address.id || self.inner.network.reaches(node_id)
+        self.inner.reaches(node_id)
     }
 
     /// Returns whether this node was removed from the cluster. A removed node rejects writes and strong reads.
@@ -313,16 +329,15 @@ impl Inner {
     fn apply_members(&self) {
         let state = self.view.state();
         self.network.raise_level(state.level);
-        if state.last < self.node_address.id {
-            // The local system shard has not yet reached this node's admission, so its member list is outdated. Keep
-            // the list received at join time.
-            return;
-        }
-        let mut members: Members =
-            state.members.iter().map(|(id, member)| (*id, member.address.clone())).collect();
-        members.insert(self.node_address.id, self.node_address.address.clone());
-        self.network.set_members(members);
-        self.network.admitted_up_to(state.last);
+        self.update_addresses(|book| book.take_local(MemberList::of(&state)));
+    }
+
+    fn reaches(&self, node_id: NodeId) -> bool {
+        node_id == self.node_address.id || self.network.reaches(node_id)
+    }
+
+    fn address_of(&self, node_id: NodeId) -> Option<String> {
+        self.addresses.lock().members().remove(&node_id)
     }
 
     /// Makes the data node announce its shards to all other members, if the cluster has write nodes.

@@ -52,8 +52,8 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns whether a node is currently connected.
     fn reaches(&self, node_id: NodeId) -> bool;
 
-    /// Sends an admin request to a member. Returns `None` if there is no response.
-    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>>;
+    /// Sends an admin request to the node at `address`. Returns `None` if there is no response.
+    fn ask(&self, address: String, request: Bytes) -> BoxFuture<'static, Option<Bytes>>;
 
     /// Returns the outgoing traffic counters.
     fn traffic(&self) -> Arc<Traffic>;
@@ -106,9 +106,9 @@ impl ClusterNetwork for Network {
         Self::reaches(self, node_id)
     }
 
-    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+    fn ask(&self, address: String, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
         let network = self.clone();
-        Box::pin(async move { Self::ask(&network, node_id, &request).await })
+        Box::pin(async move { Self::ask(&network, &address, &request).await })
     }
 
     fn traffic(&self) -> Arc<Traffic> {

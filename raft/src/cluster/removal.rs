@@ -5,6 +5,9 @@ use super::{ClusterStatus, Inner};
 use crate::node_type::NodeType;
 use crate::replica::type_config::NodeId;
 
+/// The remedy for a refused removal.
+const ADVICE: &str = "add a replacement and drain the node first";
+
 impl Inner {
     /// Removes a member. The error is the reason for a refusal.
     pub(super) async fn remove(&self, node_id: NodeId) -> Result<(), String> {
@@ -40,6 +43,7 @@ impl Inner {
                 .to_owned());
         }
         check_quorums(&status, node_id)?;
+        check_promotions(&status, node_id)?;
         let reachable = status.members.iter().filter(|it| it.connected);
         let full_nodes = reachable.filter(|it| it.node_type == NodeType::Full);
         if full_nodes.map(|member| member.node_id).eq([node_id]) {
@@ -51,19 +55,23 @@ impl Inner {
     }
 }
 
+/// Fails if a leader may be promoting `node_id` right now, in a shard that would have no quorum without it.
+fn check_promotions(status: &ClusterStatus, node_id: NodeId) -> Result<(), String> {
+    let mut targets = status.placement.shards.iter().chain([&status.placement.system]);
+    if status.is_connected(node_id) && targets.any(|it| it.len() <= 2 && it.contains(&node_id)) {
+        return Err(format!(
+            "node {node_id} is becoming a voter of a shard that would lose its quorum without it: {ADVICE}"
+        ));
+    }
+    Ok(())
+}
+
 /// Fails if a shard would lose its quorum without `node_id`.
 fn check_quorums(status: &ClusterStatus, node_id: NodeId) -> Result<(), String> {
-    let is_connected = |node: &NodeId| {
-        status.members.iter().any(|member| member.node_id == *node && member.connected)
-    };
-    let needing = status.system.iter().chain(&status.shards).find(|shard| {
-        let left = shard.voters.iter().filter(|it| **it != node_id && is_connected(it)).count();
-        shard.voters.contains(&node_id) && left * 2 <= shard.voters.len()
-    });
-    let Some(shard) = needing else { return Ok(()) };
+    let Some(shard) = status.shard_depending_on(node_id) else { return Ok(()) };
     let voters = shard.voters.len();
     let refusal = format!(
-        "a shard with {voters} voters would lose its quorum without node {node_id}: drain the node first"
+        "a shard with {voters} voters would lose its quorum without node {node_id}: {ADVICE}"
     );
     // If another voter is down, the operator probably meant that node.
     let unreachable = status.members.iter().find(|member| {

@@ -32,7 +32,8 @@ impl Cluster {
         if !self.reaches(node_id) {
             return None;
         }
-        let request = self.inner.network.ask(node_id, pack(&AdminRequest::Report));
+        let request =
+            self.inner.network.ask(self.inner.address_of(node_id)?, pack(&AdminRequest::Report));
         let response = tokio::time::timeout(REPORT_TIMEOUT, request).await.ok()??;
         match unpack::<Result<AdminResponse, String>>(&response) {
             Ok(Ok(AdminResponse::Report(report))) => Some(report),

@@ -56,6 +56,7 @@ impl<D: Domain> Node<D> {
         if target == shard.replica_id {
             return Ok(());
         }
+        self.inner.transfers.note_transfer(&shard.status(), to);
         replica.trigger().transfer_leader(target).await.map_err(|_| shard.closed())
     }
 }

@@ -1,5 +1,6 @@
 //! This node's view of the cluster state, built from the locally applied events of the system shard.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,24 +11,41 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::position::{Positions, ShardId};
 use tokio::sync::watch;
 
-use super::control::{ClusterState, Control};
+use super::control::{ClusterState, Control, Event};
 use crate::feed::subscription::Subscription;
 use crate::node::Node;
+use crate::replica::type_config::NodeId;
 
 /// The delay before retrying a failed read of the system shard.
 const READ_RETRY: Duration = Duration::from_millis(500);
+
+/// The present and former members at whose address a new node has joined.
+type Replacements = BTreeMap<NodeId, Replacement>;
+
+/// The latest node that has joined at a member's address.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Replacement {
+    pub(super) new: NodeId,
+    /// Whether the member was drained before its first replacement joined.
+    pub(super) was_drained: bool,
+}
 
 /// The cluster state, and the log index up to which it is built.
 #[derive(Debug)]
 pub(super) struct View {
     state: RwLock<Arc<ClusterState>>,
+    replacements: RwLock<Replacements>,
     folded: watch::Sender<u64>,
 }
 
 impl View {
     /// Applies the stored events, and spawns a task that applies new ones until the node is closed.
     pub(super) async fn open(control: &Node<Control>) -> Result<Arc<Self>, StoreError> {
-        let view = Arc::new(Self { state: RwLock::default(), folded: watch::Sender::new(0) });
+        let view = Arc::new(Self {
+            state: RwLock::default(),
+            replacements: RwLock::default(),
+            folded: watch::Sender::new(0),
+        });
         let mut subscription = control.subscribe(&Positions::start(1));
         while view.fold_next(&mut subscription).await? {}
         crate::runtime::spawn(follow(Arc::downgrade(&view), subscription));
@@ -36,6 +54,16 @@ impl View {
 
     pub(super) fn state(&self) -> Arc<ClusterState> {
         Arc::clone(&self.state.read())
+    }
+
+    pub(super) fn replacements(&self) -> Replacements {
+        self.replacements.read().clone()
+    }
+
+    /// Returns whether a node was replaced, and is no longer a member.
+    pub(super) fn has_retired(&self, node_id: NodeId) -> bool {
+        !self.state().members.contains_key(&node_id)
+            && self.replacements.read().contains_key(&node_id)
     }
 
     pub(super) fn changes(&self) -> watch::Receiver<u64> {
@@ -67,10 +95,30 @@ impl View {
         }
         let mut state = ClusterState::clone(&self.state.read());
         for (_, event) in entries.iter().flat_map(CommittedEntry::events) {
-            Control::evolve(&mut state, &Control::decode_event(event.kind, event.payload)?);
+            let event = Control::decode_event(event.kind, event.payload)?;
+            note_replacement(&mut self.replacements.write(), &state, &event);
+            Control::evolve(&mut state, &event);
         }
         *self.state.write() = Arc::new(state);
         Ok(())
+    }
+}
+
+/// Only an admission starts a replacement. Two members can also share an address while both are moving.
+fn note_replacement(replacements: &mut Replacements, before: &ClusterState, event: &Event) {
+    match event {
+        Event::MemberAdmitted(new, joined) | Event::WriteNodeAdmitted(new, joined) => {
+            let replaced = before.members.iter().filter(|(_, it)| it.address == joined.address);
+            for (old, _) in replaced {
+                let first = Replacement { new: *new, was_drained: before.draining.contains(old) };
+                replacements.entry(*old).or_insert(first).new = *new;
+            }
+        }
+        // The member still has its data, or an operator wants to keep it.
+        Event::MemberMoved(old, _) | Event::MemberRestored(old) => {
+            replacements.remove(old);
+        }
+        _ => {}
     }
 }
 

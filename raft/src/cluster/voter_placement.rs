@@ -37,17 +37,20 @@ pub(super) struct PlacementConstraints<'a> {
     pub(super) shards: u16,
 }
 
-/// Returns the number of voters per shard: the largest odd number that exceeds neither `wanted` nor `eligible`, or zero
-/// if there is none.
-pub(super) fn voters_of(wanted: u8, eligible: usize) -> usize {
-    let count = usize::from(wanted).min(eligible);
-    if count % 2 == 0 { count.saturating_sub(1) } else { count }
-}
-
 impl Placement {
+    /// Returns the next number of voters per shard: the largest odd number that exceeds neither `wanted` nor `eligible`.
+    /// But shards with several voters keep two on two nodes, so that each acknowledged write stays on two disks.
+    pub(super) fn voter_count(&self, wanted: u8, eligible: usize) -> usize {
+        match usize::from(wanted).min(eligible) {
+            2 if self.system.len() >= 2 => 2,
+            count if count % 2 == 0 => count.saturating_sub(1),
+            count => count,
+        }
+    }
+
     /// Returns this placement, adjusted to satisfy `wanted`. It is unchanged if no member is eligible.
     pub(super) fn adapted(&self, wanted: &PlacementConstraints<'_>) -> Self {
-        let count = voters_of(wanted.voters, wanted.eligible.len());
+        let count = self.voter_count(wanted.voters, wanted.eligible.len());
         if count == 0 {
             return self.clone();
         }
@@ -153,7 +156,7 @@ mod tests {
 
     fn adapted(from: &Placement, eligible: &Voters, voters: u8) -> Placement {
         let next = from.adapted(&PlacementConstraints { eligible, voters, shards: SHARDS });
-        let count = voters_of(voters, eligible.len());
+        let count = from.voter_count(voters, eligible.len());
         for voters in next.shards.iter().chain([&next.system]) {
             assert_eq!(voters.len(), count, "{next:?}");
             assert!(voters.is_subset(eligible), "{next:?}");
@@ -176,7 +179,7 @@ mod tests {
             let joined =
                 if step > 0 { eligible.insert(node_id) } else { !eligible.remove(&node_id) };
             placement = adapted(&before, &eligible, 3);
-            if voters_of(3, eligible.len()) < 3 {
+            if eligible.len() < 3 {
                 continue;
             }
             let votes: Vec<usize> = eligible.iter().map(|it| placement.votes_of(*it)).collect();

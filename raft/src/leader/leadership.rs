@@ -111,6 +111,7 @@ impl<D: Domain> LeaderTask<D> {
             last_batch: 0,
             wave_deadline: None,
             times: Times::new(Timestamp::default()),
+            last_leadership: None,
         }
     }
 
@@ -253,6 +254,9 @@ impl<D: Domain> LeaderTask<D> {
         self.shard.leadership.store(leadership, Ordering::Relaxed);
         self.update_ticks();
         tracing::debug!(shard = self.shard.id.0, term = leader.term, sequence, "leading");
+        if self.last_leadership.replace(leader) != Some(leader) && self.shard.others_vote() {
+            tracing::info!(shard = self.shard.id.0, term = leader.term, "won the election");
+        }
     }
 
     /// Enables openraft's heartbeat timer only if the replica has peers, so that an idle single replica never wakes.

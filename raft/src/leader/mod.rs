@@ -119,6 +119,8 @@ pub(crate) struct LeaderTask<D: Domain> {
     wave_deadline: Option<Pin<Box<Sleep>>>,
     /// The timestamps of logged and in-flight entries.
     times: Times<D>,
+    /// The last leadership that this task began. It begins the same one again after a rejected proposal.
+    last_leadership: Option<LeaderId>,
 }
 
 impl<D: Domain> LeaderTask<D> {
@@ -364,6 +366,10 @@ impl<D: Domain> LeaderTask<D> {
         if !statement.reply.take_up() {
             return;
         }
+        if !may_store(leader, statement.leadership) {
+            let retry = WriteError::Unavailable { shard: self.shard.id };
+            return statement.reply.send(StatementReply::Done(Err(retry)));
+        }
         if let Some(full) = self.refusal_for_full_disk(&statement.requests) {
             return statement.reply.send(StatementReply::Done(Err(full)));
         }
@@ -547,6 +553,12 @@ impl<D: Domain> LeaderTask<D> {
             sole.finish_durable().await;
         }
     }
+}
+
+/// Returns whether `leader` may store a write that is bound to the leadership `bound`. Once that leadership has ended,
+/// the coordinator may have retried the write ([`crate::remote::lost_response`]).
+fn may_store(leader: LeaderId, bound: Option<LeaderId>) -> bool {
+    bound.is_none_or(|bound| bound == leader) || planted::has(Bug::BindingIgnored)
 }
 
 /// Checks an entry against its role in the commit protocol, before the log makes a mistake permanent. `effective` is

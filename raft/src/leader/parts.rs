@@ -13,11 +13,11 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 
-use super::LeaderTask;
 use super::claims::Claim;
 use super::part_progress::PartProgress;
 use super::proposal::Response;
 use super::speculation::{DecideError, Draft, PartitionedEntries};
+use super::{LeaderTask, may_store};
 use crate::error::WriteError;
 use crate::metrics::add;
 use crate::replica::type_config::LeaderId;
@@ -263,7 +263,12 @@ impl<D: Domain> LeaderTask<D> {
 
     async fn follow_order(&mut self, leader: LeaderId, order: Order) {
         match order {
-            Order::Store { write, reply } => self.store_part(leader, write, reply).await,
+            Order::Store { write, leadership, reply } => {
+                if !may_store(leader, leadership) {
+                    self.drop_parts([write]);
+                }
+                self.store_part(leader, write, reply).await;
+            }
             Order::Prepare { write, attempt, deciding, reply } => {
                 self.prepare(leader, (write, attempt), deciding, reply).await;
             }
@@ -291,7 +296,7 @@ impl<D: Domain> LeaderTask<D> {
         }
         for order in orders {
             match order {
-                Order::Store { write, reply } | Order::Prepare { write, reply, .. } => {
+                Order::Store { write, reply, .. } | Order::Prepare { write, reply, .. } => {
                     self.parts.remove(&write);
                     self.refuse_part(write, reply);
                 }

@@ -56,6 +56,8 @@ pub(crate) struct ShardStatement<D: Domain> {
     pub(crate) nowait: bool,
     /// Set only for a barrier: the leadership that has been proven since its request arrived.
     pub(crate) proven: Option<LeaderId>,
+    /// If set, the only leadership that may store the statement.
+    pub(crate) leadership: Option<LeaderId>,
     /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
     pub(crate) reply: ReplySender<StatementReply<D>>,

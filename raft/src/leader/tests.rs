@@ -100,7 +100,7 @@ fn attempt() -> Attempt {
 }
 
 fn store(reply: oneshot::Sender<PartOutcome>) -> Order {
-    Order::Store { write: WRITE, reply }
+    Order::Store { write: WRITE, leadership: None, reply }
 }
 
 fn prepare(reply: oneshot::Sender<PartOutcome>) -> Order {

@@ -34,6 +34,8 @@ pub enum Feature {
     RequiredPositions,
     /// Grant options, and grants on the schema and the database.
     AccessLists,
+    /// Writes that only one leadership accepts, and the search for their outcomes.
+    BoundWrites,
 }
 
 impl Feature {
@@ -51,6 +53,7 @@ impl Feature {
             | Self::VoteReports
             | Self::RequiredPositions
             | Self::AccessLists => 8,
+            Self::BoundWrites => 9,
         }
     }
 }

@@ -101,6 +101,7 @@ pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
             metadata: Metadata::default(),
             requests: vec![request],
             nowait: false,
+            leadership: None,
         };
         seeds.push([&[1][..], &pack(&statement)[..]].concat());
     }

@@ -290,11 +290,10 @@ impl Network {
         self.shared.live(node_id, Purpose::Data).is_some()
     }
 
-    /// Sends an admin request to a member over a guest connection. Returns `None` if there is no response.
-    pub async fn ask(&self, node_id: NodeId, request: &[u8]) -> Option<Bytes> {
-        let address = self.shared.address_of(node_id)?;
+    /// Sends an admin request over a guest connection. Returns `None` if there is no response.
+    pub async fn ask(&self, address: &str, request: &[u8]) -> Option<Bytes> {
         let security = &*self.shared.security;
-        ask_as_guest(&address, security, request, HANDSHAKE_TIMEOUT).await.ok()
+        ask_as_guest(address, security, request, HANDSHAKE_TIMEOUT).await.ok()
     }
 
     /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
@@ -391,6 +390,8 @@ impl NetworkState {
         }
         let (here, from) = (self.node_id, hello.from);
         let (ours, theirs) = (self.cluster, hello.cluster);
+        // The members are set before `last`, so a node that is being admitted never counts as removed.
+        let last = self.last.load(Ordering::Acquire);
         let mut removed = false;
         let reason = if theirs != ours {
             self.note_claim(hello);
@@ -408,7 +409,7 @@ impl NetworkState {
             )
         } else if !self.hears(from) {
             // A higher id may belong to a new member whose admission has not replicated here yet.
-            removed = from.0 <= self.last.load(Ordering::Acquire);
+            removed = from.0 <= last;
             format!("node {from} is not a member of the cluster")
         } else {
             return None;
@@ -417,12 +418,17 @@ impl NetworkState {
     }
 
     fn level(&self) -> u16 {
-        let members: Vec<NodeId> = self.members.read().keys().copied().collect();
         let Versions { oldest, newest } = self.versions;
+        let recorded = self.peer_versions.level();
+        if recorded >= newest {
+            return recorded;
+        }
+
+        let members: Vec<NodeId> = self.members.read().keys().copied().collect();
         let others = members.into_iter().filter(|node_id| *node_id != self.node_id);
         let version_of =
             |node_id| self.peer_versions.by(node_id).unwrap_or(oldest).clamp(oldest, newest);
-        others.map(version_of).min().unwrap_or(newest).max(self.peer_versions.level())
+        others.map(version_of).min().unwrap_or(newest).max(recorded)
     }
 
     fn is_member(&self, node_id: NodeId) -> bool {

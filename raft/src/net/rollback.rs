@@ -39,9 +39,9 @@ impl Rollback {
     pub fn remedy(&self) -> String {
         let Self { node_id, peer } = self;
         format!(
-            "Stop the node, run `rotabase cluster remove {node_id} --peer {peer}`, move its data directory aside, and \
-             start it with `--join {peer}`. If the removal is refused, let the node join first. Keep the old directory \
-             until the node has caught up."
+            "Stop the node, move its data directory aside, and start it with `--join {peer}`. If its peer address has \
+             changed, then run `rotabase cluster remove {node_id} --peer {peer}`. Keep the old directory until the node \
+             has caught up."
         )
     }
 }

@@ -38,6 +38,8 @@ pub(crate) struct QueueOptions {
     pub(crate) has_followers: bool,
     /// Set only for a barrier: the leadership that has been proven since its request arrived.
     pub(crate) proven: Option<LeaderId>,
+    /// If set, the only leadership that may store the statement.
+    pub(crate) leadership: Option<LeaderId>,
 }
 
 /// The timeouts of a [`Timeouts`], as absolute deadlines.
@@ -106,7 +108,8 @@ impl<D: Domain> Node<D> {
             let moves = &mut RetryBudget::default();
             return Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await;
         };
-        match self.execute_in(shard, statement, until.left(), nowait).await? {
+        let options = QueueOptions { nowait, ..QueueOptions::default() };
+        match self.execute_in(shard, statement, until.left(), options).await? {
             StatementReply::Done(result) => result,
             StatementReply::TooLong(requests, metadata) => {
                 let statement = (requests, metadata, transaction);
@@ -151,9 +154,8 @@ impl<D: Domain> Node<D> {
         shard: ShardId,
         statement: StatementInput<D>,
         timeouts: Timeouts,
-        nowait: bool,
+        options: QueueOptions,
     ) -> Result<StatementReply<D>, WriteError<D>> {
-        let options = QueueOptions { nowait, ..QueueOptions::default() };
         let reply = self.put(shard, statement, options);
         self.await_response(shard, reply, timeouts).await
     }
@@ -164,7 +166,7 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         (requests, metadata, transaction): StatementInput<D>,
-        QueueOptions { pipeline_id, has_followers, nowait, proven }: QueueOptions,
+        QueueOptions { pipeline_id, has_followers, nowait, proven, leadership }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         let job = Job::Statement(ShardStatement {
@@ -174,6 +176,7 @@ impl<D: Domain> Node<D> {
             pipeline_id,
             nowait,
             proven,
+            leadership,
             pending: None,
             reply: sender,
         });

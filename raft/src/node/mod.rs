@@ -34,6 +34,7 @@ use self::read_replica::ReadReplica;
 use crate::announcements::Announcements;
 use crate::cluster::fitness::LeaderFitness;
 use crate::cluster::leader_affinity::LeaderAffinity;
+use crate::cluster::transfer_backoff::TransferBackoff;
 use crate::error::WriteError;
 use crate::feed::NodeFeed;
 use crate::feed::row_subscription::RowSubscription;
@@ -143,6 +144,9 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) metrics: Arc<NodeMetrics>,
     pub(crate) pacing: Arc<Pacing>,
     pub(crate) affinity: LeaderAffinity,
+    pub(crate) transfers: TransferBackoff,
+    /// For each shard, the highest log index in the outcomes of the writes that this node coordinated.
+    pub(crate) acknowledged: Vec<AtomicU64>,
     pub(crate) orphaned: Arc<Notify>,
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -163,8 +167,14 @@ impl<D: Domain> NodeInner<D> {
         self.shards.get(shard)
     }
 
-    /// Adopts the timestamp of a statement that this node coordinated, because it may never apply those events.
+    /// Records the positions and the timestamp of a statement that this node coordinated. It applies those events later,
+    /// or never.
     pub(crate) fn observe_outcome(&self, outcome: &Outcome) {
+        for (shard, position) in outcome.positions.iter() {
+            if let Some(acknowledged) = self.acknowledged.get(usize::from(shard.0)) {
+                acknowledged.fetch_max(position.index().0, Ordering::AcqRel);
+            }
+        }
         if self.announcements.is_active() {
             self.clock.adopt(outcome.timestamp);
         }

@@ -21,6 +21,7 @@ use crate::announcements::Announcements;
 use crate::announcements::sender::announce;
 use crate::clock_gap::distrust_beyond_gap;
 use crate::cluster::leader_affinity::LeaderAffinity;
+use crate::cluster::transfer_backoff::TransferBackoff;
 use crate::error::NodeError;
 use crate::feed::NodeFeed;
 use crate::hybrid_clock::HybridClock;
@@ -45,6 +46,7 @@ use crate::replica::config::raft_config;
 use crate::replica::identity;
 use crate::replica::log::ReplicaLog;
 use crate::replica::placed::PlacedRecords;
+use crate::replica::slow_syncs::SlowSyncs;
 use crate::replica::sole_voter::{Opened, SoleVoter, SoleVoterSetup};
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{NodeAddress, ReplicaId, TypeConfig};
@@ -79,6 +81,7 @@ pub(super) struct Common<D: Domain> {
     orphaned: Arc<Notify>,
     batching: Arc<Batching>,
     vote_requests: Arc<VoteRequests>,
+    slow_syncs: Arc<SlowSyncs>,
 }
 
 impl<D: Domain> Node<D> {
@@ -151,6 +154,7 @@ impl<D: Domain> Common<D> {
             pacing: Arc::new(Pacing::new(Arc::clone(&metrics))),
             metrics,
             orphaned: Arc::default(),
+            slow_syncs: Arc::default(),
             batching: Arc::new(Batching::with_waves(log.shards(), config.pacing.wave_statements)),
             vote_requests: VoteRequests::new(Arc::clone(&transport)),
             config,
@@ -185,6 +189,8 @@ impl<D: Domain> Common<D> {
                 tasks: Mutex::default(),
                 open_writes: AtomicUsize::new(0),
                 affinity: LeaderAffinity::default(),
+                transfers: TransferBackoff::default(),
+                acknowledged: (0..self.log.shards()).map(|_| AtomicU64::new(0)).collect(),
                 has_settled: AtomicBool::new(false),
                 run,
                 next_write: AtomicU64::new(1),
@@ -216,7 +222,8 @@ impl<D: Domain> Common<D> {
         shard: ShardId,
         replica_id: ReplicaId,
     ) -> Result<OpenShard<D>, NodeError> {
-        let replica_log = ReplicaLog::open(shard, Arc::clone(&self.log))?;
+        let replica_log = ReplicaLog::open(shard, Arc::clone(&self.log))?
+            .reporting_to(Arc::clone(&self.slow_syncs));
         let state_machine = StateMachine::open(
             shard,
             Arc::clone(&self.log),
@@ -244,6 +251,7 @@ impl<D: Domain> Common<D> {
             group,
             replica_log,
             log: Arc::clone(&self.log),
+            store: Arc::clone(&self.store),
             applied,
             apply_gate,
             clock: Arc::clone(&self.clock),

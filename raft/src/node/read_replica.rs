@@ -26,6 +26,7 @@ use super::local_shards::LocalShards;
 use super::{Environment, Node, NodeConfig, NodeInner};
 use crate::announcements::Announcements;
 use crate::cluster::leader_affinity::LeaderAffinity;
+use crate::cluster::transfer_backoff::TransferBackoff;
 use crate::error::NodeError;
 use crate::feed::{NodeFeed, Published};
 use crate::hybrid_clock::HybridClock;
@@ -233,6 +234,8 @@ impl<D: Domain> Node<D> {
                 tasks: parking_lot::Mutex::default(),
                 open_writes: AtomicUsize::new(0),
                 affinity: LeaderAffinity::default(),
+                transfers: TransferBackoff::default(),
+                acknowledged: Vec::new(),
                 has_settled: AtomicBool::new(false),
                 orphaned: Arc::default(),
                 run: random.next_u64(),

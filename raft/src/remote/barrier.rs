@@ -10,6 +10,7 @@ use crate::Feature;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::barrier::Barrier;
+use crate::node::execute::QueueOptions;
 
 /// The index of each requested shard, and the responding node's votes.
 pub(crate) type BarrierResponse<D> = Result<(Vec<LogIndex>, Votes), WriteError<D>>;
@@ -42,7 +43,10 @@ impl RemoteLeader {
         }
         let probes = shards.into_iter().map(|shard| async move {
             let (leader, statement) = (Self { shard, ..self.clone() }, barrier.statement(shard));
-            Barrier::index_of(shard, leader.execute(&statement, barrier.timeouts(), false).await)
+            Barrier::index_of(
+                shard,
+                leader.execute(&statement, barrier.timeouts(), QueueOptions::default()).await,
+            )
         });
         try_join_all(probes).await
     }

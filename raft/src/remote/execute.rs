@@ -2,12 +2,12 @@
 
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::position::ShardId;
 
-use super::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget};
+use super::{LEADER_WAIT_TIMEOUT, LeaderHandle, RetryBudget, outcome_of};
 use crate::error::WriteError;
-use crate::leader::reply::StatementReply;
 use crate::node::Node;
-use crate::node::execute::{Deadlines, StatementInput};
+use crate::node::execute::{Deadlines, QueueOptions, StatementInput};
 use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
@@ -21,11 +21,9 @@ impl<D: Domain> Node<D> {
     ) -> Result<Outcome, WriteError<D>> {
         let mut moves = RetryBudget::default();
         loop {
-            let result = self.execute_once(statement.clone(), until, nowait, &mut moves).await;
+            let result = self.execute_once(&statement, until, nowait, &mut moves).await;
             let is_lost = |error: &WriteError<D>| {
-                (moves.explain(error) && !(nowait && matches!(error, WriteError::Conflict)))
-                    || (planted::has(Bug::StatementRepeated)
-                        && matches!(error, WriteError::OutcomeUnknown))
+                moves.explain(error) && !(nowait && matches!(error, WriteError::Conflict))
             };
             if !result.as_ref().is_err_and(is_lost) || !moves.wait_until(self, until.started).await
             {
@@ -36,37 +34,54 @@ impl<D: Domain> Node<D> {
 
     async fn execute_once(
         &self,
-        statement: StatementInput<D>,
+        statement: &StatementInput<D>,
         until: Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
-        let Some(shard) = self.only_shard(&statement.0) else {
-            return self.execute_in_pieces(statement, until, nowait, moves).await;
-        };
         let started = tokio::time::Instant::now();
-        let note = |outcome: &Outcome| {
+        if let Some(shard) = self.only_shard(&statement.0)
+            && let Some(outcome) =
+                self.execute_in_one_entry(shard, statement, until, nowait).await?
+        {
             let events = outcome.emitted.iter().copied().map(u64::from).sum();
             self.inner.affinity.note_write(started, events);
-        };
-        let leader_deadline = until.started.min(started + LEADER_WAIT_TIMEOUT);
-        let too_long = match self.inner.find_leader(shard, leader_deadline).await? {
+            return Ok(outcome);
+        }
+        self.execute_in_pieces(statement.clone(), until, nowait, moves).await
+    }
+
+    /// Sends a statement to its shard's leader. Returns `None` if its events do not fit in one entry.
+    async fn execute_in_one_entry(
+        &self,
+        shard: ShardId,
+        statement: &StatementInput<D>,
+        until: Deadlines,
+        nowait: bool,
+    ) -> Result<Option<Outcome>, WriteError<D>> {
+        let leader_deadline = until.started.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
+        let leader = self.inner.find_leader(shard, leader_deadline).await?;
+        let binding = self.inner.bind(shard);
+        let leadership = binding.map(|it| it.leadership);
+        let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
+
+        let response = match leader {
             LeaderHandle::Local(_) => {
-                let transaction = statement.2;
-                match self.execute_in(shard, statement, until.left(), nowait).await? {
-                    StatementReply::Done(result) => return result.inspect(note),
-                    StatementReply::TooLong(requests, metadata) => {
-                        (requests, metadata, transaction)
-                    }
-                }
+                outcome_of(self.execute_in(shard, statement.clone(), until.left(), options).await)
             }
-            LeaderHandle::Remote(leader) => {
-                match leader.execute(&statement, until.left(), nowait).await? {
-                    Some(outcome) => return Ok(outcome).inspect(note),
-                    None => statement,
-                }
-            }
+            LeaderHandle::Remote(leader) => leader.execute(statement, until.left(), options).await,
         };
-        self.execute_in_pieces(too_long, until, nowait, moves).await
+        if !matches!(response, Err(WriteError::OutcomeUnknown)) {
+            return response;
+        }
+        if planted::has(Bug::StatementRepeated) {
+            return Err(WriteError::Unavailable { shard });
+        }
+
+        let (requests, _, transaction) = statement;
+        let write = (*transaction, requests.as_slice());
+        Box::pin(self.inner.learn_outcome(shard, binding, write, until.left().ended))
+            .await
+            .map(Some)
     }
 }

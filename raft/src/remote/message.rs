@@ -15,9 +15,10 @@ use super::codec::Codec;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::barrier::Barrier;
-use crate::replica::type_config::NodeId;
+use crate::replica::type_config::{LeaderId, NodeId};
 use crate::request::Request;
 use crate::row_locks::{LockError, RowLock};
+use crate::shard::write_search::{Binding, SearchResult, WriteSearch};
 use crate::transactions::orders::{CommitDecision, IfUndecided, PartFailure};
 use crate::transactions::reservation::WriteId;
 
@@ -35,6 +36,8 @@ pub(crate) enum LeaderRequest<D: Domain> {
         requests: Vec<Request<D>>,
         /// Whether to fail instead of waiting for reserved aggregates.
         nowait: bool,
+        /// If set, the only leadership that may store the statement.
+        leadership: Option<LeaderId>,
     },
     /// Reserve aggregates for a write.
     Reserve { shard: ShardId, write: WriteId, may_wait: bool, ids: Vec<D::Id> },
@@ -60,6 +63,8 @@ pub(crate) enum LeaderRequest<D: Domain> {
     Votes,
     /// Pass a barrier in `shards`, counting the sender's `votes`. Replaces `ReadIndex` from protocol version 8 on.
     Barrier { shards: Vec<ShardId>, barrier: Barrier<D>, votes: Votes },
+    /// Return the [`SearchResult`] for a write without a response, or `None` if the node does not store the shard.
+    Search { shard: ShardId, search: WriteSearch<D> },
 }
 
 /// A request to decide one shard's part of a statement.
@@ -76,7 +81,7 @@ pub(crate) struct PartRequest<D: Domain> {
 /// An [`Order`](crate::transactions::orders::Order) without its reply channel.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderMessage {
-    Store { write: WriteId },
+    Store { write: WriteId, leadership: Option<LeaderId> },
     Prepare { write: WriteId, attempt: Attempt, deciding: ShardId },
     Decide { attempt: Attempt, if_undecided: IfUndecided },
     Conclude { attempt: Attempt, write: Option<WriteId>, verdict: CommitDecision },
@@ -170,15 +175,25 @@ impl<D: Domain> Codec for PartRequest<D> {
 }
 
 impl<D: Domain> Codec for LeaderRequest<D> {
+    #[expect(clippy::too_many_lines, reason = "one short arm for each request")]
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Execute { shard, deadline, transaction, metadata, requests, nowait } => {
+            Self::Execute {
+                shard,
+                deadline,
+                transaction,
+                metadata,
+                requests,
+                nowait,
+                leadership,
+            } => {
                 out.push(if *nowait { 8 } else { 1 });
                 shard.put(out);
                 deadline.put(out);
                 transaction.put(out);
                 metadata.put(out);
                 requests.put(out);
+                put_leadership(*leadership, out);
             }
             Self::Reserve { shard, write, may_wait, ids } => {
                 out.push(2);
@@ -199,8 +214,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             }
             Self::Abort { shard, write } => {
                 out.push(5);
-                shard.put(out);
-                write.put(out);
+                (*shard, *write).put(out);
             }
             Self::ReadIndex { shards, instant } => {
                 out.push(6);
@@ -209,8 +223,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             }
             Self::Transfer { shard, to } => {
                 out.push(7);
-                shard.put(out);
-                to.put(out);
+                (*shard, *to).put(out);
             }
             Self::Lock { shard, transaction, waits, rows } => {
                 out.push(9);
@@ -237,6 +250,11 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 barrier.put(out);
                 votes.put(out);
             }
+            Self::Search { shard, search } => {
+                out.push(15);
+                shard.put(out);
+                search.put(out);
+            }
         }
     }
 
@@ -249,6 +267,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 metadata: Codec::get(from)?,
                 requests: Codec::get(from)?,
                 nowait: kind == 8,
+                leadership: get_leadership(from)?,
             },
             2 => Self::Reserve {
                 shard: Codec::get(from)?,
@@ -280,7 +299,60 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 barrier: Codec::get(from)?,
                 votes: Codec::get(from)?,
             },
+            15 => Self::Search { shard: Codec::get(from)?, search: Codec::get(from)? },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
+        })
+    }
+}
+
+/// Ends a request with the leadership that it is bound to. An unbound request stays readable for older releases.
+fn put_leadership(leadership: Option<LeaderId>, out: &mut Vec<u8>) {
+    if let Some(leadership) = leadership {
+        leadership.put(out);
+    }
+}
+
+fn get_leadership(from: &mut Reader<'_>) -> Read<Option<LeaderId>> {
+    (from.remaining() > 0).then(|| Codec::get(from)).transpose()
+}
+
+impl<D: Domain> Codec for WriteSearch<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.binding.leadership.put(out);
+        self.binding.after.put(out);
+        self.transaction.put(out);
+        self.requests.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        let binding = Binding { leadership: Codec::get(from)?, after: Codec::get(from)? };
+        Ok(Self { binding, transaction: Codec::get(from)?, requests: Codec::get(from)? })
+    }
+}
+
+impl Codec for SearchResult {
+    fn put(&self, out: &mut Vec<u8>) {
+        match self {
+            Self::Stored(outcome) => {
+                out.push(1);
+                outcome.put(out);
+            }
+            Self::NeverStored => out.push(2),
+            Self::AbsentUpTo(index) => {
+                out.push(3);
+                index.put(out);
+            }
+            Self::Failed => out.push(4),
+        }
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        Ok(match from.byte()? {
+            1 => Self::Stored(Codec::get(from)?),
+            2 => Self::NeverStored,
+            3 => Self::AbsentUpTo(Codec::get(from)?),
+            4 => Self::Failed,
+            kind => return Err(from.error(format!("unknown search result type {kind}"))),
         })
     }
 }
@@ -322,9 +394,10 @@ fn get_ids<D: Domain>(from: &mut Reader<'_>) -> Read<Vec<D::Id>> {
 impl Codec for OrderMessage {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Store { write } => {
+            Self::Store { write, leadership } => {
                 out.push(1);
                 write.put(out);
+                put_leadership(*leadership, out);
             }
             Self::Prepare { write, attempt, deciding } => {
                 out.push(2);
@@ -348,7 +421,7 @@ impl Codec for OrderMessage {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         Ok(match from.byte()? {
-            1 => Self::Store { write: Codec::get(from)? },
+            1 => Self::Store { write: Codec::get(from)?, leadership: get_leadership(from)? },
             2 => Self::Prepare {
                 write: Codec::get(from)?,
                 attempt: Codec::get(from)?,
@@ -488,7 +561,8 @@ mod tests {
         check(WriteError::<Schedule>::Removed);
         check(LockError::<Schedule>::Deadlock);
         check(DecisionResponse::Unknown);
-        check(OrderMessage::Store { write: WriteId(1) });
+        check(OrderMessage::Store { write: WriteId(1), leadership: None });
+        check(SearchResult::Failed);
         check(LeaderRequest::<Schedule>::ReadIndex { shards: vec![ShardId(3)], instant: None });
     }
 

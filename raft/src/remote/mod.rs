@@ -11,13 +11,14 @@
 //! # Failures
 //!
 //! A request that was never sent stored nothing. A request without a response may have taken effect, and only the log
-//! can show whether it did. The leader's side ([`service`]) ties a statement's state to the requesting connection. When
-//! that closes, unprepared work is dropped, and [`crate::transactions::resolve`] resolves prepared work as after a
-//! coordinator crash.
+//! can show whether it did ([`lost_response`]). The leader's side ([`service`]) ties a statement's state to the
+//! requesting connection. When that closes, unprepared work is dropped, and [`crate::transactions::resolve`] resolves
+//! prepared work as after a coordinator crash.
 
 pub(crate) mod barrier;
 pub(crate) mod codec;
 mod execute;
+pub(crate) mod lost_response;
 pub(crate) mod message;
 pub(crate) mod peer;
 mod retry;
@@ -41,7 +42,7 @@ use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
 use crate::leader::votes::Votes;
 use crate::node::NodeInner;
-use crate::node::execute::StatementInput;
+use crate::node::execute::{QueueOptions, StatementInput};
 use crate::replica::type_config::NodeId;
 use crate::request::{Outcome, Timeouts};
 use crate::row_locks::{LockError, Locked, RowLock};
@@ -151,7 +152,7 @@ impl RemoteLeader {
         &self,
         (requests, metadata, transaction): &StatementInput<D>,
         timeouts: Timeouts,
-        nowait: bool,
+        QueueOptions { nowait, leadership, .. }: QueueOptions,
     ) -> Result<Option<Outcome>, WriteError<D>> {
         let statement = LeaderRequest::Execute {
             shard: self.shard,
@@ -160,6 +161,7 @@ impl RemoteLeader {
             metadata: metadata.clone(),
             requests: requests.clone(),
             nowait,
+            leadership,
         };
         let asked = self.ask::<D, Result<Option<Outcome>, WriteError<D>>>(&statement);
         drop(statement);
@@ -188,8 +190,8 @@ impl RemoteLeader {
 
     fn order<D: Domain>(&self, order: Order) {
         match order {
-            Order::Store { write, reply } => {
-                self.send_order::<D, _>(OrderMessage::Store { write }, reply, refused);
+            Order::Store { write, leadership, reply } => {
+                self.send_order::<D, _>(OrderMessage::Store { write, leadership }, reply, refused);
             }
             Order::Prepare { write, attempt, deciding, reply } => {
                 self.send_order::<D, _>(

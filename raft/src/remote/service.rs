@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Weak;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::FutureExt as _;
+use futures::future::OptionFuture;
 use openraft::base::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
@@ -23,6 +25,7 @@ use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::barrier::Barrier;
+use crate::node::execute::{QueueOptions, StatementInput};
 use crate::node::{Node, NodeInner};
 use crate::replica::type_config::NodeId;
 use crate::request::Timeouts;
@@ -142,6 +145,7 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Order { shard, .. }
             | Self::Abort { shard, .. }
             | Self::Transfer { shard, .. }
+            | Self::Search { shard, .. }
             | Self::Lock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
             Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
@@ -185,15 +189,22 @@ impl<D: Domain> NodeSession<D> {
 
     fn respond(&self, node: &Node<D>, ask: LeaderRequest<D>) -> BoxFuture<'static, Bytes> {
         match ask {
-            LeaderRequest::Execute { shard, deadline, transaction, metadata, requests, nowait } => {
-                let node = node.clone();
-                let timeouts = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
-                async move {
-                    let statement = (requests, metadata, transaction);
-                    let response = node.execute_in(shard, statement, timeouts, nowait).await;
-                    pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
-                }
-                .boxed()
+            LeaderRequest::Execute {
+                shard,
+                deadline,
+                transaction,
+                metadata,
+                requests,
+                nowait,
+                leadership,
+            } => {
+                let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
+                execute(node.clone(), shard, (requests, metadata, transaction), deadline, options)
+                    .boxed()
+            }
+            LeaderRequest::Search { shard, search } => {
+                let searching = node.inner.shard(shard).map(|here| here.search_write(search));
+                OptionFuture::from(searching).map(|result| pack(&result)).boxed()
             }
             LeaderRequest::Reserve { shard, write, may_wait, ids } => {
                 self.touched.lock().insert((write, shard));
@@ -272,7 +283,9 @@ impl<D: Domain> NodeSession<D> {
             order => {
                 let (reply, response) = oneshot::channel();
                 shard.order(match order {
-                    OrderMessage::Store { write } => Order::Store { write, reply },
+                    OrderMessage::Store { write, leadership } => {
+                        Order::Store { write, leadership, reply }
+                    }
                     OrderMessage::Prepare { write, attempt, deciding } => {
                         Order::Prepare { write, attempt, deciding, reply }
                     }
@@ -289,9 +302,8 @@ impl<D: Domain> NodeSession<D> {
     /// Stops tracking a write if this order is its last one in the shard.
     fn let_go(&self, shard: ShardId, order: &OrderMessage) {
         let ended = match order {
-            OrderMessage::Store { write } | OrderMessage::Conclude { write: Some(write), .. } => {
-                Some(*write)
-            }
+            OrderMessage::Store { write, .. }
+            | OrderMessage::Conclude { write: Some(write), .. } => Some(*write),
             OrderMessage::Decide { if_undecided, .. } => if_undecided.own_part(),
             OrderMessage::Prepare { .. } | OrderMessage::Conclude { .. } => None,
         };
@@ -299,6 +311,19 @@ impl<D: Domain> NodeSession<D> {
             self.touched.lock().remove(&(write, shard));
         }
     }
+}
+
+/// Executes a forwarded statement in the local shard, and returns the encoded result.
+async fn execute<D: Domain>(
+    node: Node<D>,
+    shard: ShardId,
+    statement: StatementInput<D>,
+    deadline: Duration,
+    options: QueueOptions,
+) -> Bytes {
+    let timeouts = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
+    let response = node.execute_in(shard, statement, timeouts, options).await;
+    pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
 }
 
 /// Queues a part in the local shard, and returns a future of the encoded result.

@@ -24,7 +24,9 @@ use rotabase_engine::threshold::Threshold;
 use rotabase_engine::writer::{OnDurable, WriteTask};
 use tokio::sync::oneshot;
 
+use crate::replica::election_backoff::ElectionBackoff;
 use crate::replica::records::{self, VOTE};
+use crate::replica::slow_syncs::SlowSyncs;
 use crate::replica::type_config::{EncodedEntry, LogId, Payload, RaftEntry, TypeConfig, Vote};
 use crate::storage::shard_log::{ShardLog, submit};
 
@@ -40,11 +42,13 @@ pub struct ReplicaLog {
     shard: ShardId,
     log: Arc<dyn ShardLog>,
     state: Arc<Mutex<ReplicaLogState>>,
+    slow_syncs: Arc<SlowSyncs>,
 }
 
 #[derive(Debug)]
 struct ReplicaLogState {
     vote: Option<Vote>,
+    elections: ElectionBackoff,
     committed: Option<LogId>,
     /// Whether `committed` has been submitted. It is written with the next append, so it needs no write of its own.
     committed_saved: bool,
@@ -65,12 +69,23 @@ impl ReplicaLog {
             .map(|committed| records::log_id_of(committed.index, committed.leader));
         let state = ReplicaLogState {
             vote,
+            elections: ElectionBackoff::default(),
             committed,
             committed_saved: true,
             archive_failing: false,
             memberships: BTreeMap::new(),
         };
-        Ok(Self { shard, log, state: Arc::new(Mutex::new(state)) })
+        Ok(Self { shard, log, state: Arc::new(Mutex::new(state)), slow_syncs: Arc::default() })
+    }
+
+    /// Shares the limit on warnings about slow syncs with the node's other replicas.
+    pub(crate) fn reporting_to(self, slow_syncs: Arc<SlowSyncs>) -> Self {
+        Self { slow_syncs, ..self }
+    }
+
+    /// Returns whether the election of the latest vote has had enough time.
+    pub(crate) fn may_campaign(&self) -> bool {
+        self.state.lock().elections.may_campaign(tokio::time::Instant::now())
     }
 
     /// Returns the latest saved vote.
@@ -270,6 +285,7 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
+        let started = tokio::time::Instant::now();
         let (saved, wait) = oneshot::channel();
         let done = Box::new(move |result| {
             // The waiter may be gone.
@@ -280,7 +296,15 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         if !planted::has(Bug::VoteNotSynced) {
             wait.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
         }
-        self.state.lock().vote = Some(*vote);
+        self.slow_syncs.note(started);
+
+        let now = tokio::time::Instant::now();
+        let mut state = self.state.lock();
+        state.vote = Some(*vote);
+        if let Some(failures) = state.elections.note_vote(vote, now - started, now) {
+            let term = vote.leader_id.term;
+            tracing::info!(shard = self.shard.0, term, failures, "repeating a failed election");
+        }
         Ok(())
     }
 
@@ -288,6 +312,9 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         let mut state = self.state.lock();
         state.committed = committed;
         state.committed_saved = committed.is_none();
+        if let Some(committed) = committed {
+            state.elections.note_commit(committed.leader_id);
+        }
         Ok(())
     }
 
@@ -312,8 +339,13 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         if let Some(task) = self.committed_task() {
             submit(&*self.log, task).await.map_err(io::Error::other)?;
         }
-        let done: OnDurable =
-            Box::new(move |result| callback.io_completed(result.map_err(io::Error::other)));
+
+        let started = tokio::time::Instant::now();
+        let slow_syncs = Arc::clone(&self.slow_syncs);
+        let done: OnDurable = Box::new(move |result| {
+            callback.io_completed(result.map_err(io::Error::other));
+            slow_syncs.note(started);
+        });
         let task = if rows.is_empty() {
             WriteTask::Sync(done)
         } else {

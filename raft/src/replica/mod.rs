@@ -4,10 +4,12 @@
 //! [`type_config`] as its types. On a single node, `sole_voter` follows the same rules without openraft.
 
 pub mod config;
+mod election_backoff;
 pub(crate) mod identity;
 pub mod log;
 pub(crate) mod placed;
 pub mod records;
+pub(crate) mod slow_syncs;
 pub(crate) mod sole_voter;
 pub mod state_machine;
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! The shared state of one local shard: its replica, its leader task's queues, and its reservations and row locks.
 
 mod status;
+pub(crate) mod write_search;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,6 +30,7 @@ use crate::replica::sole_voter::SoleVoterStatus;
 use crate::replica::state_machine::{AppliedState, ApplyGate};
 use crate::replica::type_config::{NodeAddress, ReplicaId};
 use crate::row_locks::{Locked, RowLock, RowLocks};
+use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::{ShardLog, read_row};
 use crate::transactions::orders::{CommitDecision, Order, PartOrders};
 use crate::transactions::reservation::{Reservations, Reserved, WriteId};
@@ -87,6 +89,7 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) vote_requests: Arc<VoteRequests>,
     pub(crate) replica_log: ReplicaLog,
     pub(crate) log: Arc<dyn ShardLog>,
+    pub(crate) store: Arc<dyn Store<D>>,
     /// The replica's apply progress.
     pub(crate) applied: Arc<Mutex<AppliedState>>,
     pub(crate) apply_gate: ApplyGate,

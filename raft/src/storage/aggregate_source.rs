@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
-use rotabase_engine::position::{ShardId, Version};
+use rotabase_engine::position::{Position, ShardId, Version};
 
 use crate::storage::shard_log::ShardLog;
 
@@ -43,4 +43,12 @@ pub trait Store<D: Domain>: Debug + Send + Sync + 'static {
 
     /// Creates the aggregate cache of a shard.
     fn aggregates(&self, shard: ShardId) -> Box<dyn AggregateSource<D>>;
+
+    /// Returns an aggregate's state and version just before an applied position. May read from disk.
+    fn state_before(
+        &self,
+        shard: ShardId,
+        id: &D::Id,
+        position: Position,
+    ) -> Result<(D::State, Version), StoreError>;
 }

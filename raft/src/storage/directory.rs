@@ -15,7 +15,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Attempt;
 use rotabase_engine::index::{DAMAGE_HINT, IndexProgress, Indexer, Prepared, check_older_index};
 use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogStore};
-use rotabase_engine::position::{LogIndex, ShardId, Version};
+use rotabase_engine::position::{LogIndex, Position, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
 
 use crate::node_type::NodeType;
@@ -160,6 +160,15 @@ impl<D: Domain> Store<D> for DirectoryStore {
         let aggregates = Aggregates::new(shard, Arc::clone(&self.log.writer), bytes_max);
         self.log.counters.lock().insert(shard, aggregates.counters());
         Box::new(aggregates)
+    }
+
+    fn state_before(
+        &self,
+        shard: ShardId,
+        id: &D::Id,
+        position: Position,
+    ) -> Result<(D::State, Version), StoreError> {
+        rotabase_engine::aggregates::state_before::<D>(&self.log.store, shard, id, position)
     }
 }
 

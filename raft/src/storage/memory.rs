@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use rotabase_engine::db::{DbOptions, MemoryDisk, StoreError};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::log::{Identity, LogOptions};
-use rotabase_engine::position::ShardId;
+use rotabase_engine::position::{Position, ShardId, Version};
 use rotabase_engine::writer::LogWriter;
 
 use super::aggregate_source::{AggregateSource, Store};
@@ -124,5 +124,14 @@ impl<D: Domain> Store<D> for MemoryStore {
 
     fn aggregates(&self, shard: ShardId) -> Box<dyn AggregateSource<D>> {
         self.0.store.aggregates(shard)
+    }
+
+    fn state_before(
+        &self,
+        shard: ShardId,
+        id: &D::Id,
+        position: Position,
+    ) -> Result<(D::State, Version), StoreError> {
+        Store::<D>::state_before(&*self.0.store, shard, id, position)
     }
 }

@@ -13,7 +13,7 @@
 //! A commit continues even if its caller stops waiting. If a leader change interrupts it,
 //! [`crate::transactions::resolve`] completes it. Any failure before the decision is logged means that nothing was
 //! stored. If the decision's outcome is unknown, the coordinator queries the deciding shard until it responds or this
-//! node closes.
+//! node closes. For a statement with one entry, it searches the log ([`crate::remote::lost_response`]).
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -33,6 +33,7 @@ use crate::metrics::add;
 use crate::node::Node;
 use crate::node_type::NodeType;
 use crate::remote::LeaderHandle;
+use crate::remote::lost_response::SEARCH_TIMEOUT;
 use crate::request::Outcome;
 use crate::transactions::orders::{
     CommitDecision, DecisionResponse, IfUndecided, Order, PartOutcome,
@@ -66,9 +67,9 @@ impl<D: Domain> Commit<D> {
         let parts: Vec<(ShardId, u32)> =
             self.entries.iter().filter(|(_, n)| **n > 0).map(|(shard, n)| (*shard, *n)).collect();
         let result = match parts.as_slice() {
-            [] => self.store_in(&self.shards()).await,
+            [] => self.confirm_reads().await,
             [(shard, 1)] if self.deciding.is_none() => match self.entries.len() {
-                1 => self.store_in(&[*shard]).await,
+                1 => self.store_in(*shard).await,
                 _ => self.store_beside_reads(*shard).await,
             },
             _ => self.commit_parts(EntryCounts(parts)).await,
@@ -101,25 +102,40 @@ impl<D: Domain> Commit<D> {
         join_all(replies).await
     }
 
-    /// Stores a statement that has only one entry, or confirms the reads of one that has none.
-    async fn store_in(&self, shards: &[ShardId]) -> Result<Outcome, WriteError<D>> {
-        debug_assert!(
-            self.entries.values().sum::<u32>() <= 1,
+    /// Confirms the reads of a statement without events. Its outcome is never unknown, because it stores nothing.
+    async fn confirm_reads(&self) -> Result<Outcome, WriteError<D>> {
+        let shards = self.shards();
+        let confirm = |reply| Order::Store { write: self.write, leadership: None, reply };
+        let parts = self.order(&shards, confirm).await;
+
+        let mut outcome = Outcome { transaction: self.transaction, ..Outcome::default() };
+        for (shard, part) in shards.into_iter().zip(parts) {
+            let part = part.ok().filter(|part| !part.unknown);
+            add_part(&mut outcome, shard, part.ok_or(WriteError::Unavailable { shard })?)?;
+        }
+        Ok(outcome)
+    }
+
+    /// Stores a statement that has only one entry.
+    async fn store_in(&self, shard: ShardId) -> Result<Outcome, WriteError<D>> {
+        debug_assert_eq!(
+            self.entries.values().sum::<u32>(),
+            1,
             "several entries need two-phase commit"
         );
-        let parts = self.order(shards, |reply| Order::Store { write: self.write, reply }).await;
+        let node = &self.node.inner;
+        let binding = node.bind(shard);
+        let leadership = binding.map(|it| it.leadership);
+
+        let (reply, response) = oneshot::channel();
+        self.leader_of(shard).order(Order::Store { write: self.write, leadership, reply });
+        let Some(part) = response.await.ok().filter(|part| !part.unknown) else {
+            let write = (self.transaction, [].as_slice());
+            return Box::pin(node.learn_outcome(shard, binding, write, SEARCH_TIMEOUT)).await;
+        };
+
         let mut outcome = Outcome { transaction: self.transaction, ..Outcome::default() };
-        for (shard, part) in shards.iter().zip(parts) {
-            let Ok(part) = part else { return Err(WriteError::OutcomeUnknown) };
-            if part.unknown {
-                return Err(WriteError::OutcomeUnknown);
-            }
-            if part.refused {
-                return Err(WriteError::not_led(*shard, part.leader));
-            }
-            outcome.positions.advance(*shard, part.position);
-            outcome.timestamp = outcome.timestamp.max(part.timestamp);
-        }
+        add_part(&mut outcome, shard, part)?;
         Ok(outcome)
     }
 
@@ -129,7 +145,7 @@ impl<D: Domain> Commit<D> {
         let attempt = self.attempt;
         let prepared = self.prepare(&readers, attempt, shard).await;
         let result = match prepared {
-            Ok(_) => self.store_in(&[shard]).await,
+            Ok(_) => self.store_in(shard).await,
             Err(error) => {
                 self.leader_of(shard).abort(self.write);
                 Err(error)
@@ -335,4 +351,18 @@ impl<D: Domain> Commit<D> {
             LeaderHandle::Remote(leader) => leader.concluded_at(attempt, prepared).await,
         }
     }
+}
+
+/// Adds a shard's response to the outcome of a one-phase commit. Fails if the shard rejected its part.
+fn add_part<D: Domain>(
+    outcome: &mut Outcome,
+    shard: ShardId,
+    part: PartOutcome,
+) -> Result<(), WriteError<D>> {
+    if part.refused {
+        return Err(WriteError::not_led(shard, part.leader));
+    }
+    outcome.positions.advance(shard, part.position);
+    outcome.timestamp = outcome.timestamp.max(part.timestamp);
+    Ok(())
 }

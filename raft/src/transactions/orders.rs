@@ -14,7 +14,7 @@ use rotabase_engine::position::{Position, ShardId, Version};
 use tokio::sync::oneshot;
 
 use crate::error::WriteError;
-use crate::replica::type_config::NodeAddress;
+use crate::replica::type_config::{LeaderId, NodeAddress};
 use crate::request::Request;
 use crate::transactions::reservation::WriteId;
 
@@ -57,8 +57,9 @@ pub(crate) enum PartFailure<D: Domain> {
 /// A commit protocol step that the coordinator or recovery asks a leader task to perform.
 #[derive(Debug)]
 pub(crate) enum Order {
-    /// Commit in one phase: store the statement's only entry, or confirm the part's reads if it has no events.
-    Store { write: WriteId, reply: oneshot::Sender<PartOutcome> },
+    /// Commit in one phase: store the statement's only entry, or confirm the part's reads if it has no events. If
+    /// `leadership` is set, any other one rejects the order.
+    Store { write: WriteId, leadership: Option<LeaderId>, reply: oneshot::Sender<PartOutcome> },
     /// Log the part as prepared, or confirm its reads if it has no events. Its aggregates stay reserved until the
     /// outcome.
     Prepare {

@@ -15,6 +15,7 @@ pub(crate) mod vote;
 use std::fmt::Debug;
 use std::future::Future;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _, TryStreamExt as _};
@@ -26,6 +27,7 @@ use openraft::raft::{
     TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{AnyError, OptionalSend, Raft, RaftNetworkFactory, RaftNetworkV2, alias};
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 
 pub use self::pending_reads::PendingReads;
@@ -34,6 +36,10 @@ use crate::pacing::stream::ReplicaPacing;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId, TypeConfig, Vote};
+
+/// The timeout of a vote request, whose response waits for a sync. openraft proposes its election timeout, but also
+/// counts a later response while the election lasts.
+const VOTE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A handle to an openraft replica.
 pub type Replica = Raft<TypeConfig, StateMachine>;
@@ -289,6 +295,8 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        let is_fixed = planted::has(Bug::ElectionsNotDelayed);
+        let option = if is_fixed { option } else { RPCOption::new(VOTE_TIMEOUT) };
         self.transport.vote(self.route.clone(), rpc, option).await
     }
 
@@ -297,6 +305,10 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        // Each campaign begins with a pre-vote, which openraft repeats after its election timeout.
+        if !self.log.may_campaign() && !planted::has(Bug::ElectionsNotDelayed) {
+            return Err(unreachable("the previous election may still succeed"));
+        }
         self.transport.pre_vote(self.route.clone(), rpc, option).await
     }
 

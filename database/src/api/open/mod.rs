@@ -244,7 +244,6 @@ impl Database {
     async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         super::open::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
-        let replica = config.replica.clone().map(Replica::new);
         let (store, membership) = match &config.peer {
             Some(peer) => {
                 let (store, membership) =
@@ -254,6 +253,7 @@ impl Database {
             None => (open_store(&config, &reserve, &failures).await?, None),
         };
         let log = Arc::clone(store.log_store());
+        let replica = config.replica.clone().map(|options| Replica::new(options, log.identity()));
         let archive = match store.node_type()? {
             NodeType::Full => crate::api::backup::archive::attach(&log, config.archive.as_ref())?,
             NodeType::Write => None,

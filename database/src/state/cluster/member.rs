@@ -9,14 +9,15 @@ use rotabase_engine::db::{Db, DbOptions, DiskReserve};
 use rotabase_engine::log::{Identity, LogOptions};
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_raft::cluster::{
-    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ask, ask_time,
-    join_as, known_members,
+    AdminRequest, AdminResponse, Admission, BOOTSTRAP_NODE, Cluster, ClusterOptions, ClusterStatus,
+    ask, ask_time, join_as, known_members,
 };
 use rotabase_raft::config::Timing;
 use rotabase_raft::net::{self, Members, Network};
 use rotabase_raft::type_config::{NodeAddress, NodeId};
-use rotabase_raft::{DirectoryStore, NodeConfig, NodeType, is_read_replica, names_other_nodes};
+use rotabase_raft::{DirectoryStore, NodeConfig, is_read_replica, names_other_nodes};
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 
 use super::options::PeerOptions;
 use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
@@ -27,6 +28,9 @@ pub const CLUSTER_DIRECTORY: &str = "cluster";
 
 /// The delay before a failed join request is retried.
 const JOIN_PAUSE: Duration = Duration::from_millis(500);
+
+/// How long a node at a member's address waits for the seed to notice that member's failure.
+const DISCONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The size in bytes of each of the system shard's caches and its write buffer. The shard holds little data.
 const CONTROL_BYTES: usize = 2 << 20;
@@ -83,6 +87,9 @@ pub(crate) async fn open(
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
     let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
+    if let Some(seed) = &peer.join {
+        cluster.set_seed(seed.clone());
+    }
     if store.began_empty().map_err(SqlError::from)? {
         // A node that began without events may be a member of another cluster that was started without its
         // disk mounted. Watch for that cluster's attempts to reach it.
@@ -160,8 +167,8 @@ fn check_cluster_state(store: &DirectoryStore, data: &Path, node_id: NodeId) -> 
     )
     .with_detail(format!("The log belongs to node {node_id} of a cluster with other members."))
     .with_hint(format!(
-        "If its disk is not mounted, mount it. Otherwise run `rotabase cluster remove {node_id}`, \
-         and join with a new data directory. If the cluster has lost its quorum for good, \
+        "If its disk is not mounted, mount it. Otherwise join with a new data directory, and then \
+         run `rotabase cluster remove {node_id}`. If the cluster has lost its quorum for good, \
          use `rotabase recover`."
     )))
 }
@@ -184,7 +191,7 @@ async fn ask_to_join(
         }
         let asked = async {
             if !may_join {
-                reject_member_address(peer, seed, address, node_type).await?;
+                check_replacement(peer, seed, address).await?;
                 may_join = true;
             }
             join_as(seed, &*peer.security, address.to_owned(), token, node_type).await
@@ -225,38 +232,43 @@ fn check_clock(config: &DatabaseConfig, seed: &str, there: Option<i64>) -> Resul
     )))
 }
 
-/// Fails if a member already has `address`. In that case this node is that member, but has lost its data directory.
-async fn reject_member_address(
-    peer: &PeerOptions,
-    seed: &str,
-    address: &str,
-    node_type: NodeType,
-) -> io::Result<()> {
-    let answer = ask(seed, &*peer.security, &AdminRequest::Status).await?;
-    let Ok(AdminResponse::Status(status)) = answer else { return Ok(()) };
-    let Some(member) = status.members.iter().find(|member| member.address == address) else {
-        return Ok(());
-    };
-    let node = member.node_id;
-    // The last full node cannot be removed until its replacement has joined, and any of several lost ones may be it.
-    let mut full_nodes = status.members.iter().filter(|it| it.node_type == NodeType::Full);
-    let are_full = node_type == NodeType::Full && member.node_type == NodeType::Full;
-    // Neither can a voter without which write nodes would delete their logs.
-    let has_write_nodes =
-        status.members.iter().any(|it| it.node_type == NodeType::Write && it.node_id != node);
-    let voters = status.members.iter().filter(|it| !it.draining).count();
-    let is_needed_voter =
-        has_write_nodes && !member.draining && voters <= status.placement.system.len();
-    if (are_full && full_nodes.all(|it| !it.connected)) || (is_needed_voter && !member.connected) {
-        tracing::warn!(
-            "replacing node {node}, which the cluster cannot spare; run `rotabase cluster remove {node} --peer {seed}` afterwards"
-        );
-        return Ok(());
+/// Checks that this node may replace the members that have its `address`. They must be down, and every shard must have a
+/// quorum without them.
+async fn check_replacement(peer: &PeerOptions, seed: &str, address: &str) -> io::Result<()> {
+    let until = Instant::now() + DISCONNECT_TIMEOUT;
+    loop {
+        let answer = ask(seed, &*peer.security, &AdminRequest::Status).await?;
+        let Ok(AdminResponse::Status(status)) = answer else { return Ok(()) };
+        let replaced =
+            || status.members.iter().filter(|it| it.address == address).map(|it| it.node_id);
+
+        let Some(refusal) = replaced().find_map(|node| replacement_refusal(&status, node)) else {
+            for node in replaced() {
+                tracing::warn!(
+                    "replacing node {node}, whose data is not in this directory; the cluster removes it once its votes have moved"
+                );
+            }
+            return Ok(());
+        };
+        if Instant::now() >= until {
+            return Err(io::Error::other(format!("{address} is the address of {refusal}")));
+        }
+        tokio::time::sleep(JOIN_PAUSE).await;
     }
-    Err(io::Error::other(format!(
-        "{address} is the address of node {node}, whose data is not in this directory. If its disk is not mounted, mount \
-         it. If it is lost, run `rotabase cluster remove {node} --peer {seed}` and start this node again"
-    )))
+}
+
+fn replacement_refusal(status: &ClusterStatus, node: NodeId) -> Option<String> {
+    if status.is_connected(node) {
+        return Some(format!(
+            "node {node}, which is running. Give this node its own --peer address"
+        ));
+    }
+    status.shard_depending_on(node).map(|_| {
+        format!(
+            "node {node}, whose data is not in this directory, and without which a shard has no quorum. If its disk is \
+             not mounted, mount it. Otherwise start the other nodes, or use `rotabase recover` if they are lost too"
+        )
+    })
 }
 
 /// Returns the members that a stopped node last knew, and the node's own id.

@@ -7,7 +7,7 @@
 //! | --- | --- | --- | --- |
 //! | Nothing | New | Bootstraps a one-node cluster | Requests admission and receives the cluster's shards |
 //! | A database | Single node | Becomes the founder, node 1 | Rejected |
-//! | A database and `cluster/` | Member | Required | Ignored |
+//! | A database and `cluster/` | Member | Required | Names a further source of the member list |
 //!
 //! A corrupt log is repaired with entries from other nodes (`log_repair.rs`).
 

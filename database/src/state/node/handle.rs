@@ -417,7 +417,7 @@ impl Database {
     /// Returns positions that cover every write that any node acknowledged before the call.
     pub(crate) async fn read_barrier(&self) -> Result<Positions> {
         match self.replica() {
-            Some(replica) => replica.barrier(COMMAND_DEADLINE).await,
+            Some(replica) => replica.barrier(&self.node().applied(), COMMAND_DEADLINE).await,
             None => {
                 let barrier = self.shared.node.read_barrier(COMMAND_DEADLINE).await;
                 barrier.map_err(sqlstate::write_error)

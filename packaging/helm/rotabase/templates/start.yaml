@@ -8,7 +8,7 @@ metadata:
 data:
   node: |
     # Starts the node of a pod. The first pod bootstraps the cluster, and the others join it. A node that has data
-    # ignores --join.
+    # does not join again.
     set -eu
     host() { echo "{{ $name }}-$1.{{ $name }}-nodes.{{ .Release.Namespace }}.svc"; }
     address() { echo "$(host "$1"):7433"; }

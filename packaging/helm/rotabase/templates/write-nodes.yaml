@@ -76,7 +76,7 @@ spec:
               host=$POD.{{ $write }}-nodes.{{ .Release.Namespace }}.svc
               # The node listens at its DNS name, which appears shortly after the pod starts.
               until getent hosts "$host" > /dev/null; do sleep 1; done
-              # A node that has data ignores --join.
+              # A node that has data does not join again.
               exec /usr/lib/rotabase/entrypoint start --node-type write --peer "$host:7433" \
                   --join {{ include "rotabase.firstPeer" . }}
           env:

@@ -14,7 +14,7 @@ use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{Positions, ShardId};
 
-use super::voter_placement::{Placement, PlacementConstraints, Voters, voters_of};
+use super::voter_placement::{Placement, PlacementConstraints, Voters};
 use crate::node_type::NodeType;
 use crate::replica::type_config::NodeId;
 
@@ -110,10 +110,10 @@ impl ClusterState {
     }
 
     /// Returns whether the shards would have fewer voters without a member.
-    fn is_needed_as_voter(&self, node_id: NodeId) -> bool {
+    pub(super) fn is_needed_as_voter(&self, node_id: NodeId) -> bool {
         let eligible = self.eligible();
-        eligible.contains(&node_id)
-            && voters_of(self.voters, eligible.len() - 1) < voters_of(self.voters, eligible.len())
+        let count = |eligible| self.placement.voter_count(self.voters, eligible);
+        eligible.contains(&node_id) && count(eligible.len() - 1) < count(eligible.len())
     }
 
     /// Checks that a node is a member, that a full node would remain without it, and that no write node would lose its

@@ -4,7 +4,8 @@
 //! It gives the same guarantees as the real network. A stream of appends and the requests to one node arrive in order,
 //! or their connection breaks and everything in flight on it is lost. Single Raft messages may arrive in any order,
 //! twice or never. A crashed node does not respond, and messages in flight to it do not reach it after a restart. Two
-//! nodes communicate only if each regards the other as a member, and a removed node is notified of its removal.
+//! nodes communicate only if each regards the other as a member, and if the sender has the receiver's address. A removed
+//! node is notified of its removal.
 
 mod stream;
 
@@ -186,12 +187,23 @@ impl SimulatedNetwork {
         let (Some(here), Some(there)) = (state.nodes.get(&from), state.nodes.get(&to)) else {
             return false;
         };
+        if here.members.get(&to).is_none_or(|address| there.members.get(&to) != Some(address)) {
+            return false;
+        }
         let admitted = there.members.contains_key(&from) || there.last < to;
         if !admitted && there.last >= from {
             here.removal_notice
                 .send_if_modified(|is_notified| !std::mem::replace(is_notified, true));
         }
-        admitted && here.members.contains_key(&to)
+        admitted
+    }
+
+    /// Returns the node that listens at an address. Each node's member list has its own address.
+    fn node_at(&self, address: &str) -> Option<NodeId> {
+        let state = self.state.lock();
+        let mut nodes = state.nodes.iter();
+        let found = nodes.find(|(id, node)| node.members.get(id).is_some_and(|it| it == address));
+        found.map(|(id, _)| *id)
     }
 
     /// Returns a watch that fires when the node's current run crashes.
@@ -321,16 +333,16 @@ impl ClusterNetwork for Attachment {
         Transport::reaches(self, node_id)
     }
 
-    fn ask(&self, node_id: NodeId, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
-        let guests = self.network.with(node_id, |attached| attached.guests.clone()).flatten();
-        let guests = guests.filter(|_| Transport::reaches(self, node_id));
-        let (there, back) =
-            (self.fate(node_id), self.network.conditions.fate(node_id, self.node_id));
-        let ways = there.first().copied().zip(back.first().copied());
+    fn ask(&self, address: String, request: Bytes) -> BoxFuture<'static, Option<Bytes>> {
+        let Self { network, node_id: from, .. } = self.clone();
         Box::pin(async move {
-            let (there, back) = ways?;
+            let to = network.node_at(&address)?;
+            let there = *network.conditions.fate(from, to).first()?;
+            let back = *network.conditions.fate(to, from).first()?;
+
             tokio::time::sleep(there).await;
-            let response = guests?.respond(request, PROTOCOL_VERSION).await;
+            let guests = network.with(to, |attached| attached.guests.clone())??;
+            let response = guests.respond(request, PROTOCOL_VERSION).await;
             tokio::time::sleep(back).await;
             Some(response)
         })

@@ -1,0 +1,130 @@
+//! Exchanges member lists and addresses with peers, while a node lacks a leader or a connection.
+//!
+//! The exchange uses the admin protocol, which authenticates a peer but does not require its membership. It changes only
+//! the [`AddressBook`]. Each Raft group still decides which replicas vote.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use rotabase_engine::domain::DecodeError;
+use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::varint::Reader;
+use uuid::Uuid;
+
+use super::address_book::{AddressBook, MemberList};
+use super::admin::{AdminRequest, AdminResponse};
+use super::{Cluster, Inner};
+use crate::net::Members;
+use crate::remote::codec::{Codec, pack, unpack};
+
+/// The pause between two rounds of exchanges.
+const INTERVAL: Duration = Duration::from_millis(500);
+
+/// One node's knowledge of the members of its cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KnownMembers {
+    cluster: Uuid,
+    list: MemberList,
+    /// The addresses of the sender and of the members that it is connected to.
+    reachable: Members,
+}
+
+impl Cluster {
+    /// Sets the address of a further node that knows the members. Only the first call has an effect.
+    pub fn set_seed(&self, address: String) {
+        self.inner.seed.get_or_init(|| address);
+    }
+}
+
+impl Inner {
+    /// Changes the address book, and passes the result to the network.
+    pub(super) fn update_addresses(&self, change: impl FnOnce(&mut AddressBook)) {
+        // Without the lock, an older list could overtake a newer one, whose new members would then count as removed.
+        let mut book = self.addresses.lock();
+        change(&mut book);
+        self.network.set_members(book.members());
+        self.network.admitted_up_to(book.list().last);
+    }
+
+    /// Runs until the cluster is closed.
+    pub(super) async fn discover(self: Arc<Self>) {
+        let mut stopped = self.stop.subscribe();
+        let discovering = async {
+            // A node does not notice that its peers lack its address, so it sends that address after each start.
+            let mut is_introduced = false;
+            loop {
+                tokio::time::sleep(INTERVAL).await;
+                if (!is_introduced || self.lacks_peers()) && !*self.removed.borrow() {
+                    is_introduced |= self.exchange_with_all().await;
+                }
+            }
+        };
+        tokio::select! { biased;
+            () = discovering, if !planted::has(Bug::MembersNotExchanged) => {}
+            _ = stopped.wait_for(|stopped| *stopped) => {}
+        }
+    }
+
+    fn lacks_peers(&self) -> bool {
+        let members = self.addresses.lock().members();
+        members.keys().any(|id| !self.reaches(*id)) || self.control.leaderless().next().is_some()
+    }
+
+    /// Contacts all known addresses. Returns whether a node of this cluster responded.
+    async fn exchange_with_all(&self) -> bool {
+        let mut addresses = self.addresses.lock().peer_addresses();
+        addresses.extend(self.seed.get().filter(|it| **it != self.node_address.address).cloned());
+
+        let request = pack(&AdminRequest::ExchangeMembers(self.known_members()));
+        let exchanges = addresses.into_iter().map(|address| {
+            let response = self.network.ask(address, request.clone());
+            async {
+                match response.await.map(|it| unpack::<Result<AdminResponse, String>>(&it)) {
+                    Some(Ok(Ok(AdminResponse::Members(known)))) => {
+                        self.learn_members(known).is_ok()
+                    }
+                    _ => false,
+                }
+            }
+        });
+        join_all(exchanges).await.contains(&true)
+    }
+
+    pub(super) fn known_members(&self) -> KnownMembers {
+        let book = self.addresses.lock();
+        let mut reachable = book.members();
+        reachable.retain(|id, _| self.reaches(*id));
+        KnownMembers { cluster: self.network.identity().0, list: book.list().clone(), reachable }
+    }
+
+    /// Takes a peer's member list if it is newer, and its addresses for the members that this node does not reach.
+    pub(super) fn learn_members(&self, known: KnownMembers) -> Result<(), String> {
+        let KnownMembers { cluster, list, mut reachable } = known;
+        let own = self.network.identity().0;
+        if cluster != own {
+            return Err(format!("this node belongs to cluster {own}, not {cluster}"));
+        }
+
+        reachable.retain(|id, _| !self.reaches(*id));
+        self.update_addresses(|book| book.take_from_peer(list, reachable));
+        Ok(())
+    }
+}
+
+impl Codec for KnownMembers {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.cluster.put(out);
+        self.list.last.put(out);
+        Vec::from_iter(self.list.members.clone()).put(out);
+        Vec::from_iter(self.reachable.clone()).put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let cluster = Codec::get(from)?;
+        let last = Codec::get(from)?;
+        let members = Members::from_iter(<Vec<_> as Codec>::get(from)?);
+        let reachable = Members::from_iter(<Vec<_> as Codec>::get(from)?);
+        Ok(Self { cluster, list: MemberList { last, members }, reachable })
+    }
+}
