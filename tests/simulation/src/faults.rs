@@ -9,11 +9,11 @@ use rotabase_engine::position::ShardId;
 use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
-use crate::deposed_leader;
 use crate::host::{Host, Process, Role};
 use crate::network_conditions::Conditions;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
+use crate::{deposed_leader, late_requests};
 
 /// The number of fault kinds per seed. It is small so that faults do not mask each other.
 const KINDS: usize = 6;
@@ -82,6 +82,8 @@ pub enum Fault {
     ClockWhileDown,
     /// A leader with a slow disk loses entries that its followers have, and restarts at once.
     LeaderCrash,
+    /// Requests reach a leader after its re-election, and their responses are lost.
+    LateRequests,
     /// A vote moves, and a write node loses power just as it opens or deletes a replica.
     CrashDuringMove,
     /// All full nodes are lost for good, and a new one is rebuilt from the write nodes.
@@ -95,7 +97,7 @@ impl Fault {
     pub const OF_WRITE_NODES: [Self; 2] = [Self::CrashDuringMove, Self::FullNodeLoss];
 
     /// The kinds from which each cluster draws.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 27] = [
         Self::Loss,
         Self::Duplication,
         Self::Delay,
@@ -122,6 +124,7 @@ impl Fault {
         Self::JoinWhileDown,
         Self::ClockWhileDown,
         Self::LeaderCrash,
+        Self::LateRequests,
     ];
 
     /// Whether the fault applies to a single-node database, which has no peers and cannot repair its log.
@@ -283,6 +286,10 @@ impl FaultInjector {
             }
             Fault::DeposedLeader => {
                 return Box::pin(deposed_leader::inject(&self.world, &self.conditions, random))
+                    .await;
+            }
+            Fault::LateRequests => {
+                return Box::pin(late_requests::inject(&self.world, &self.conditions, random))
                     .await;
             }
             Fault::DiskLoss => return self.lose_disk(host),

@@ -129,6 +129,10 @@ struct HostState {
     flushes: u64,
     /// The member list received on admission. It is used only for the first start.
     told: Members,
+    /// The peer address.
+    address: String,
+    /// The address that `--join` names.
+    seed: Option<String>,
     /// Whether the host is retired and never restarts.
     gone: bool,
     /// The log's end positions when the process ended, or `None` if it was still starting.
@@ -172,10 +176,6 @@ impl Process {
     }
 }
 
-pub(crate) fn address(id: NodeId) -> Address {
-    Address { id, address: format!("machine{id}") }
-}
-
 /// The environment shared by all hosts.
 #[derive(Clone, Debug)]
 pub(crate) struct Site {
@@ -197,6 +197,7 @@ impl Host {
         random: SeededRandom,
     ) -> Arc<Self> {
         let clock = HostClock { tasks: Arc::clone(&site.tasks), wrong_by: AtomicI64::new(0) };
+        let address = members.get(&id).cloned().unwrap_or_else(|| format!("host{id}"));
         Arc::new(Self {
             id,
             role,
@@ -205,7 +206,7 @@ impl Host {
             site: site.clone(),
             random: Arc::new(random),
             home: site.home.join(id.to_string()),
-            state: Mutex::new(HostState { told: members, ..HostState::default() }),
+            state: Mutex::new(HostState { told: members, address, ..HostState::default() }),
         })
     }
 
@@ -365,6 +366,17 @@ impl Host {
         self.site.tasks.start(Some(life), Box::pin(boot));
     }
 
+    /// Starts a stopped host with another peer address, and with `seed` as its `--join` option.
+    pub(crate) fn boot_at_new_address(self: &Arc<Self>, seed: &Self) {
+        self.state().seed = Some(seed.address().address);
+        self.state().address.push_str("-moved");
+        self.boot();
+    }
+
+    pub(crate) fn address(&self) -> Address {
+        Address { id: self.id, address: self.state().address.clone() }
+    }
+
     /// Kills the process. `survivors` maps the number of unsynced writes to the number that the disk keeps. With
     /// `torn`, the next write is partly kept.
     pub(crate) fn kill(&self, torn: bool, survivors: impl FnMut(usize) -> usize) {
@@ -407,7 +419,7 @@ impl Host {
             }
             role => {
                 let config = NodeConfig {
-                    node_address: address(self.id),
+                    node_address: self.address(),
                     feed_bytes: FEED_BYTES.get(),
                     clock_offset_max: CLOCK_OFFSET_MAX,
                     ..NodeConfig::default()
@@ -458,7 +470,7 @@ impl Host {
         let control = self.open_store(life, "cluster", 1)?;
         let members = std::mem::take(&mut self.state().told);
         let options = ClusterOptions {
-            node_address: address(self.id),
+            node_address: self.address(),
             members,
             timing: Timing::default(),
             clock_offset_max: CLOCK_OFFSET_MAX,
@@ -467,6 +479,9 @@ impl Host {
         let (clock, random) = (Arc::clone(&environment.clock), Arc::clone(&environment.random));
         let cluster = Cluster::open(options, cluster_network, control, clock, random).await;
         let cluster = cluster.map_err(|error| error.to_string())?;
+        if let Some(seed) = self.state().seed.clone() {
+            cluster.set_seed(seed);
+        }
         let config =
             NodeConfig { feed_bytes: FEED_BYTES.get(), pacing: PACING, ..cluster.node_config() };
         let environment = Environment { transport: cluster.transport(), ..environment };

@@ -17,7 +17,8 @@
 //! 2. Clients run the workload that the seed has chosen ([`Shape`]). Most seeds also inject a few kinds of faults
 //!    ([`faults`]), which may include membership changes and shard moves ([`operator`]). With [`Options::contention`],
 //!    most writes compete for keys, references and row locks ([`contention`]).
-//! 3. The faults stop. All hosts must restart, converge, resolve their transactions and serve.
+//! 3. The faults stop. A random majority must serve without the other members ([`majority`]). Then all hosts must
+//!    restart, converge, resolve their transactions and serve.
 //! 4. The clients' responses are checked against the log ([`history`], [`unlogged`]), and the hosts against each other
 //!    ([`oracles`]).
 
@@ -30,6 +31,8 @@ mod faults;
 mod following;
 mod history;
 mod host;
+mod late_requests;
+mod majority;
 mod network_conditions;
 mod operator;
 mod oracles;
@@ -70,6 +73,7 @@ use faults::{FaultInjector, restart_failed};
 use following::{ReceivedEvents, feed_replica, subscriber};
 use history::Answer;
 use host::{Host, Role, Site};
+use majority::MajorityCheck;
 use network_conditions::Conditions;
 use operator::Operator;
 use pace::Pace;
@@ -459,14 +463,28 @@ impl Simulation {
         self.conditions.clear();
         for host in &self.world.hosts() {
             self.tasks.resume(host.id);
-            host.slow_down(0);
             host.flush_often(0);
             host.disk.fail(DiskFaults::default());
+            host.boot();
+        }
+
+        // A corrupt member already counts as failed.
+        let Self { world, operator, random, .. } = &*self;
+        if world.shape.has_faults
+            && !world.is_single_node
+            && corrupt.is_none()
+            && !world.history.has_wrong()
+        {
+            Box::pin(MajorityCheck { world, operator, random }.run()).await;
+        }
+        for host in &self.world.hosts() {
+            host.slow_down(0);
             host.boot();
         }
         if self.world.history.has_wrong() {
             return None;
         }
+
         // Let requests in flight finish.
         tokio::time::sleep(Duration::from_secs(1)).await;
         self.world.stop.store(true, Ordering::Relaxed);

@@ -8,6 +8,7 @@ use futures::future::BoxFuture;
 use rotabase_engine::position::ShardId;
 use rotabase_raft::simulated::NetworkConditions;
 use rotabase_raft::type_config::{NodeId, ReplicaId};
+use tokio::time::Instant;
 
 use crate::random::SeededRandom;
 use crate::shape::Shape;
@@ -32,6 +33,8 @@ struct MessageFates {
     late: u64,
     /// The directed links that drop all messages, as (sender, receiver).
     cut: BTreeSet<(NodeId, NodeId)>,
+    /// The directed links that deliver no message before the given time.
+    held: BTreeMap<(NodeId, NodeId), Instant>,
 }
 
 impl Conditions {
@@ -73,6 +76,10 @@ impl Conditions {
         self.state().cut.insert((from, to));
     }
 
+    pub(crate) fn hold(&self, from: NodeId, to: NodeId, until: Instant) {
+        self.state().held.insert((from, to), until);
+    }
+
     /// Returns the highest term in which a replica has sent a vote.
     pub(crate) fn promised_term(&self, replica: ReplicaId, (node, shard): (u8, ShardId)) -> u64 {
         let promises = self.promises.lock().expect("nothing panics while it holds them");
@@ -103,7 +110,8 @@ impl NetworkConditions for Conditions {
                 self.random.milliseconds(1, 3)
             }
         };
-        let mut copies = vec![self.until_delivery(delay())];
+        let held = state.held.get(&(from, to)).map(|until| until.duration_since(Instant::now()));
+        let mut copies = vec![self.until_delivery(held.unwrap_or_default() + delay())];
         if self.random.chance(state.doubled) {
             copies.push(delay() + self.random.milliseconds(0, 100));
         }

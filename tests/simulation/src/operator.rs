@@ -15,7 +15,7 @@ use rotabase_raft::cluster::{
 use rotabase_raft::type_config::NodeId;
 
 use crate::clients::World;
-use crate::host::{Host, Process, Role, Site, address};
+use crate::host::{Host, Process, Role, Site};
 use crate::random::SeededRandom;
 
 /// The number of members at which the operator stops adding more.
@@ -53,11 +53,18 @@ pub(crate) struct Operator {
     site: Site,
     random: SeededRandom,
     busy: AtomicBool,
+    has_lost_members: AtomicBool,
 }
 
 impl Operator {
     pub(crate) fn new(world: Arc<World>, site: Site, random: SeededRandom) -> Arc<Self> {
-        Arc::new(Self { world, site, random, busy: AtomicBool::new(false) })
+        Arc::new(Self {
+            world,
+            site,
+            random,
+            busy: AtomicBool::new(false),
+            has_lost_members: AtomicBool::new(false),
+        })
     }
 
     /// Adds members until there are `count`, and waits until the placement has settled.
@@ -82,8 +89,14 @@ impl Operator {
         self.busy.load(Ordering::Relaxed)
     }
 
+    /// Whether a member has lost its disk or may have been removed.
+    pub(crate) fn has_lost_members(&self) -> bool {
+        self.has_lost_members.load(Ordering::Relaxed)
+    }
+
     /// Starts an operation. Returns false if another one is in progress.
     pub(crate) fn begin(self: &Arc<Self>, act: AdminOperation) -> bool {
+        self.has_lost_members.fetch_or(act == AdminOperation::Remove, Ordering::Relaxed);
         let operator = Arc::clone(self);
         self.start(async move { operator.act(act).await })
     }
@@ -111,6 +124,15 @@ impl Operator {
             host.retire();
         }
         let (operator, role) = (Arc::clone(self), hosts[0].role);
+        self.has_lost_members.store(true, Ordering::Relaxed);
+        if let [host] = hosts
+            && self.random.chance(400)
+        {
+            // The cluster itself removes a member after a new node has joined at its address.
+            let address = host.address().address;
+            return self.start(async move { drop(operator.join_at(role, address).await) });
+        }
+
         let lost: Vec<NodeId> = hosts.iter().map(|host| host.id).collect();
         // The last full node, and a voter beside write nodes, can be removed only after its replacement has joined.
         let joins_first = self.world.has_write_nodes || self.random.chance(500);
@@ -170,7 +192,7 @@ impl Operator {
             && enough(&status[0].placement)
     }
 
-    fn statuses(&self) -> Vec<ClusterStatus> {
+    pub(crate) fn statuses(&self) -> Vec<ClusterStatus> {
         let members = self.members();
         let clusters = members.iter().filter_map(|process| process.cluster.as_ref());
         clusters.map(Cluster::status).collect()
@@ -197,8 +219,10 @@ impl Operator {
             }
             AdminOperation::Move if members.len() > VOTERS => self.move_shard(&status).await,
             // The other operations need more members, so add one.
-            _ if has_write_nodes && self.random.chance(700) => self.join(Role::WriteNode).await,
-            _ => self.join(Role::Member).await,
+            _ if has_write_nodes && self.random.chance(700) => {
+                drop(self.join(Role::WriteNode).await)
+            }
+            _ => drop(self.join(Role::Member).await),
         }
     }
 
@@ -217,23 +241,31 @@ impl Operator {
         self.ask(&AdminRequest::Move { shard, from, to }).await;
     }
 
-    /// Adds a member, retrying until it is admitted or the cluster is full.
-    async fn join(&self, role: Role) {
+    /// Adds a member at a new address.
+    pub(crate) async fn join(&self, role: Role) -> Arc<Host> {
+        self.join_at(role, format!("host-{}", self.random.below(u64::MAX))).await
+    }
+
+    /// Adds a member, retrying until it is admitted.
+    async fn join_at(&self, role: Role, address: String) -> Arc<Host> {
         let node_type = if role == Role::WriteNode { NodeType::Write } else { NodeType::Full };
-        let token = self.random.below(u64::MAX);
+        let request =
+            AdminRequest::JoinAs { address, token: self.random.below(u64::MAX), node_type };
         let host = loop {
-            let request =
-                AdminRequest::JoinAs { address: address(NodeId(0)).address, token, node_type };
             match self.ask(&request).await {
                 Some(Ok(AdminResponse::Admitted(admission))) => {
                     break self.admitted(admission, role);
                 }
-                Some(Err(refusal)) if refusal.contains("at most") => return,
                 _ => tokio::time::sleep(Duration::from_millis(100)).await,
             }
         };
+
+        if self.world.all_hosts().iter().any(|other| other.id == host.id) {
+            self.world.history.wrong(format!("the id of node {} was assigned twice", host.id));
+        }
         host.boot();
-        self.world.add(host);
+        self.world.add(Arc::clone(&host));
+        host
     }
 
     fn admitted(&self, admission: Admission, role: Role) -> Arc<Host> {
@@ -254,7 +286,7 @@ impl Operator {
     }
 
     /// Sends one request to remove a member. Returns whether the member is known to be removed.
-    async fn remove(&self, node_id: NodeId) -> bool {
+    pub(crate) async fn remove(&self, node_id: NodeId) -> bool {
         match self.ask(&AdminRequest::Remove(node_id)).await {
             Some(Ok(_)) => true,
             Some(Err(refusal)) if refusal.contains("not a member") => true,
@@ -288,7 +320,10 @@ impl Operator {
     }
 
     /// Sends an admin request to a random member. Returns `None` if there is no response.
-    async fn ask(&self, request: &AdminRequest) -> Option<Result<AdminResponse, String>> {
+    pub(crate) async fn ask(
+        &self,
+        request: &AdminRequest,
+    ) -> Option<Result<AdminResponse, String>> {
         let members = self.members();
         if members.is_empty() {
             tokio::time::sleep(Duration::from_millis(100)).await;

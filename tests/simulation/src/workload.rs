@@ -145,6 +145,11 @@ impl Workload {
         statements
     }
 
+    /// Returns a statement that changes a rotation in the shard with the given number.
+    pub(crate) fn probe(&self, shard: usize) -> Statement {
+        vec![(AggregateId::Rotation(self.probes[shard]), Command::RenameRotation(self.name()))]
+    }
+
     fn change_airport(&self, airport: AirportCode) -> (AggregateId, Command) {
         let command = Command::ChangeAirportMinimumGroundTime(self.ground_time());
         (AggregateId::Airport(airport), command)

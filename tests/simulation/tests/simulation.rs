@@ -236,6 +236,11 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::PartRefusedWithoutProof, 1),
     (Bug::MinorityConfirms, 1),
     (Bug::LaterVoteCounted, 1),
+    (Bug::BindingIgnored, 0),
+    (Bug::StoredWriteOverlooked, 0),
+    (Bug::DeadVoterPreferred, 0),
+    (Bug::MembersNotExchanged, 0),
+    (Bug::ElectionsNotDelayed, 0),
 ];
 
 #[test]
