@@ -380,6 +380,7 @@ fn an_upstream_that_was_restored_from_a_backup_is_noticed() {
     primary.kill();
     copy("backup", "restored");
     primary = Server::try_start_at(port, &world.data("restored"), &[]).unwrap();
+    assert!(replica.psql(CONTENTS).err.contains("cannot determine the latest position"));
     eventually("the replica reports the shorter log", || ready("log is shorter"));
     // The restored primary's log becomes long enough again, but with different entries.
     for round in 0..3 {

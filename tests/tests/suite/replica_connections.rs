@@ -1,10 +1,10 @@
-//! Read replicas whose upstream is down at their start or requires TLS, and clients without TLS at a peer port.
+//! Read replicas whose upstream is down, restored or requires TLS, and clients without TLS at a peer port.
 
 use std::process::Command;
 
-use rotabase_tests::cluster::free_port;
+use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::server::{Server, binary};
-use rotabase_tests::{certificates, tool};
+use rotabase_tests::{certificates, command, tool};
 
 const INSERT: &str = "INSERT INTO airports (code) VALUES ('FRA');";
 const STORED: &str = "SET rotabase.consistency = session; SELECT code FROM airports ORDER BY code;";
@@ -30,6 +30,32 @@ fn a_replica_that_restarts_without_its_upstream_serves_its_data() {
     let primary = Server::try_start_at(primary.port, &upstream, &[]).unwrap();
     primary.run("INSERT INTO airports (code) VALUES ('MUC');");
     replica.wait_for_output(STORED, "SET\nFRA\nMUC\n");
+}
+
+#[test]
+fn replica_of_a_restored_primary_rejects_strong_reads_and_is_not_ready() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name| directory.path().join(name);
+    let mut primary = Server::try_start_at(free_port(), &path("primary"), &[]).unwrap();
+    primary.run(INSERT);
+    command::back_up(&primary, &path("backup")).expect_success();
+    for _ in 0..5 {
+        primary.run("INSERT INTO rotations (name) VALUES ('lost');");
+    }
+    let replica = Server::start_on(&path("replica"), &["--replica-of", &primary.address()]);
+    let strong = "SELECT count(*) FROM rotations;";
+    assert_eq!(replica.run(strong), "5\n");
+
+    primary.kill();
+    command::restore(&path("backup"), &path("restored"), &[]).expect_success();
+    let _restored = Server::try_start_at(primary.port, &path("restored"), &[]).unwrap();
+
+    let read = replica.psql_with(&["-v", "VERBOSITY=verbose"], strong);
+    assert!(read.err.contains("57P03"), "{read:?}");
+    eventually("the replica is not ready", || {
+        let (status, body) = replica.http("/readyz");
+        (status.contains("503") && body.contains("another cluster")).then_some(()).ok_or(body)
+    });
 }
 
 #[test]

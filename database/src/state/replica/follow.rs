@@ -45,7 +45,11 @@ enum FollowError {
     Upstream(#[from] UpstreamError),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("upstream belongs to another cluster")]
+    #[error(
+        "upstream belongs to another cluster, possibly after a restore from a backup; the replica may hold the only \
+         copy of the writes that the upstream lacks. If the upstream is correct, move the replica's data directory \
+         aside and restart it"
+    )]
     OtherCluster,
     #[error("upstream is behind the nodes that accept writes, or its stream is delayed")]
     Behind,
@@ -88,7 +92,7 @@ async fn follow_for_ever(database: &Database, replica: &Replica) {
         let Err(error) =
             follow_node(database, replica, node, &mut has_received, &mut behind_max).await;
         let was_connected = replica.upstreams.lock().connected.take().is_some();
-        if matches!(error, FollowError::OtherHistory(_)) {
+        if matches!(error, FollowError::OtherHistory(_) | FollowError::OtherCluster) {
             tracing::error!(node, %error, "could not replicate from upstream");
             replica.upstreams.lock().refused = Some(format!("{node}: {error}"));
         } else if let FollowError::Upstream(error) = &error
@@ -144,7 +148,9 @@ async fn follow_node(
 ) -> Result<std::convert::Infallible, FollowError> {
     let upstream = Upstream::connect(node, &replica.options).await?;
     let had = database.node().newest();
-    let mut entries = upstream.entries(&database.node().resume()).await?;
+    let resumed_at = database.node().resume();
+    let mut entries = upstream.entries(&resumed_at).await?;
+    replica.upstreams.lock().resumed_at = resumed_at;
     let (begun, freshness) = (Instant::now(), &database.shared().freshness);
     let (mut before, mut behind_since) = (had.clone(), None);
     loop {
@@ -161,7 +167,7 @@ async fn follow_node(
                         behind_since = Some(Instant::now());
                     }
                 }
-                Message::Hello(hello) => handle_hello(database, replica, node, hello)?,
+                Message::Hello(hello) => handle_hello(replica, node, hello)?,
                 Message::Catalog(catalog, _) => take_catalog(database, replica, &catalog).await?,
                 Message::Heartbeat(proof) => {
                     let is_current = proof.began.elapsed() < CURRENT_FOR;
@@ -227,13 +233,8 @@ impl EntryBatch {
 }
 
 /// Handles the stream's first message: checks the cluster ID and shard count, and records the upstream as connected.
-fn handle_hello(
-    database: &Database,
-    replica: &Replica,
-    node: &str,
-    hello: Hello,
-) -> Result<(), FollowError> {
-    if hello.cluster != database.cluster().to_string() || hello.shards != database.node().shards() {
+fn handle_hello(replica: &Replica, node: &str, hello: Hello) -> Result<(), FollowError> {
+    if !replica.is_own_cluster(&hello) {
         return Err(FollowError::OtherCluster);
     }
     tracing::info!(node, writable = hello.writable, "replicating from the upstream node");
@@ -313,7 +314,7 @@ pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlEr
     loop {
         let mut refusals = Vec::new();
         for node in &options.nodes {
-            match introduce_by(node, options).await {
+            match Upstream::hello_of(node, options, &Positions::default()).await {
                 Ok(hello) => return Ok(hello),
                 Err(error) => {
                     tracing::info!(node, %error, "could not replicate from upstream");
@@ -328,14 +329,5 @@ pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlEr
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
-    }
-}
-
-async fn introduce_by(node: &str, options: &ReplicaOptions) -> Result<Hello, UpstreamError> {
-    let upstream = Upstream::connect(node, options).await?;
-    let mut entries = upstream.entries(&Positions::default()).await?;
-    match entries.next(READ_TIMEOUT).await?.into_iter().next() {
-        Some(Message::Hello(hello)) => Ok(hello),
-        _ => Err(UpstreamError::Malformed("hello")),
     }
 }

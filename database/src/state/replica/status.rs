@@ -5,18 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use rotabase_engine::log::Identity;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
 use super::options::ReplicaOptions;
-use super::upstream::{BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, Upstream};
+use super::upstream::{BARRIER, CATALOG_BARRIER, Hello, INSTANT_BARRIER, Upstream};
 
 /// The replication state that the replication task shares with sessions and health checks.
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(super) options: ReplicaOptions,
+    /// The cluster ID and the shard count of the replica's log.
+    identity: Identity,
     pub(super) upstreams: Mutex<Upstreams>,
     pub(super) caught_up: watch::Sender<bool>,
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
@@ -33,16 +36,19 @@ pub(super) struct Upstreams {
     pub(super) connected: Option<String>,
     /// The address of the writable node, if known.
     pub(super) writer: Option<String>,
-    /// The error from the last upstream whose history diverges from this replica's log. Cleared by a valid heartbeat.
+    /// The error from the last upstream that has another cluster ID or history. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
     /// The number of upstreams in a row that were left because their catalog had no revision.
     pub(super) skipped: usize,
+    /// The positions after which the latest stream began.
+    pub(super) resumed_at: Positions,
 }
 
 impl Replica {
-    pub(crate) fn new(options: ReplicaOptions) -> Arc<Self> {
+    pub(crate) fn new(options: ReplicaOptions, identity: Identity) -> Arc<Self> {
         Arc::new(Self {
             options,
+            identity,
             upstreams: Mutex::default(),
             caught_up: watch::Sender::new(false),
             serves_stored: watch::Sender::new(false),
@@ -76,9 +82,14 @@ impl Replica {
         *self.caught_up.borrow()
     }
 
-    /// Returns the error if an upstream was rejected because its history diverges from this replica's.
+    /// Returns the error if an upstream was rejected because it has another cluster ID or history.
     pub(crate) fn refused(&self) -> Option<String> {
         self.upstreams.lock().refused.clone()
+    }
+
+    /// Returns whether a greeting comes from the database whose log this replica stores.
+    pub(super) fn is_own_cluster(&self, hello: &Hello) -> bool {
+        hello.cluster == self.identity.cluster.to_string() && hello.shards == self.identity.shards
     }
 
     /// Whether an upstream is connected.
@@ -110,34 +121,53 @@ impl Replica {
     }
 
     /// Returns positions that cover every write that any node acknowledged before the call. Fails with 57P03 if no
-    /// upstream responds in time.
-    pub(crate) async fn barrier(&self, deadline: Duration) -> Result<Positions> {
-        self.ask_for(BARRIER, deadline).await
+    /// upstream responds in time, or if it has lost entries that this replica had `applied` before the call.
+    pub(crate) async fn barrier(
+        &self,
+        applied: &Positions,
+        deadline: Duration,
+    ) -> Result<Positions> {
+        let barrier = self.ask_for_positions(BARRIER, deadline).await?;
+        if barrier.iter().any(|(shard, position)| position.index() < applied.get(shard).index()) {
+            return Err(self.unknown_position());
+        }
+        Ok(barrier)
     }
 
     /// Like [`Replica::barrier`], but covers every change with a timestamp up to now, acknowledged or not.
     pub(crate) async fn instant_barrier(&self, deadline: Duration) -> Result<Positions> {
-        self.ask_for(INSTANT_BARRIER, deadline).await
+        self.ask_for_positions(INSTANT_BARRIER, deadline).await
     }
 
     /// Like [`Replica::barrier`], but returns a revision of the roles and views.
     pub(crate) async fn catalog_barrier(&self, deadline: Duration) -> Result<u64> {
-        self.ask_for(CATALOG_BARRIER, deadline).await
+        self.ask(CATALOG_BARRIER, deadline).await.ok_or_else(|| self.unknown_position())
     }
 
-    async fn ask_for<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Result<T> {
-        let asked = timeout(deadline, self.ask(barrier, deadline)).await;
-        asked.ok().flatten().ok_or_else(|| {
-            error!(
-                CANNOT_CONNECT_NOW,
-                "read replica cannot determine the latest position: no upstream is reachable"
-            )
-            .with_hint("Read with rotabase.consistency = session, or from another node.")
-        })
+    async fn ask_for_positions(&self, barrier: &str, deadline: Duration) -> Result<Positions> {
+        let positions = self.ask(barrier, deadline).await;
+        // In a diverged history, the same positions belong to other entries.
+        positions.filter(|_| self.refused().is_none()).ok_or_else(|| self.unknown_position())
+    }
+
+    fn unknown_position(&self) -> SqlError {
+        let error = error!(
+            CANNOT_CONNECT_NOW,
+            "read replica cannot determine the latest position: no upstream is reachable that has its history"
+        )
+        .with_hint("Read with rotabase.consistency = session, or from another node.");
+        match self.refused() {
+            Some(reason) => error.with_detail(format!("The replica has rejected {reason}.")),
+            None => error,
+        }
+    }
+
+    async fn ask<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
+        timeout(deadline, self.ask_in_turn(barrier, deadline)).await.ok()?
     }
 
     /// Asks the upstreams in turn, starting with the connected one. Each gets an equal share of `deadline`.
-    async fn ask<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
+    async fn ask_in_turn<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
         let share = deadline / u32::try_from(self.options.nodes.len()).ok()?.max(1);
         let mut asking = self.asking.lock().await;
         // The connection is put back only after a response, so that a cancelled request discards one that hangs.
@@ -153,7 +183,7 @@ impl Replica {
                 {
                     return Some((upstream, value));
                 }
-                let upstream = Upstream::connect(node, &self.options).await.ok()?;
+                let upstream = self.connect_to_own_cluster(node).await?;
                 let value = upstream.show::<T>(barrier).await.ok()?;
                 Some((upstream, value))
             };
@@ -163,6 +193,16 @@ impl Replica {
             }
         }
         None
+    }
+
+    /// Connects to an upstream, unless it serves another database, whose positions mean nothing here.
+    async fn connect_to_own_cluster(&self, node: &str) -> Option<Upstream> {
+        // Only a stream has the cluster ID, and it needs its own connection. That one is opened second, so a server that
+        // is replaced in between breaks the first.
+        let upstream = Upstream::connect(node, &self.options).await.ok()?;
+        let after = self.upstreams.lock().resumed_at.clone();
+        let hello = Upstream::hello_of(node, &self.options, &after).await.ok()?;
+        self.is_own_cluster(&hello).then_some(upstream)
     }
 
     /// Signals the replication task to stop.

@@ -213,6 +213,20 @@ impl Upstream {
         Ok(Self::of(client, connection))
     }
 
+    /// Opens a stream of the entries after `positions`, and closes it after its greeting.
+    pub(super) async fn hello_of(
+        node: &str,
+        options: &ReplicaOptions,
+        positions: &Positions,
+    ) -> Result<Hello, UpstreamError> {
+        let upstream = Self::connect(node, options).await?;
+        let mut entries = upstream.entries(positions).await?;
+        match entries.next(CATALOG_TIMEOUT).await?.into_iter().next() {
+            Some(Message::Hello(hello)) => Ok(hello),
+            _ => Err(UpstreamError::Malformed("hello")),
+        }
+    }
+
     /// Wraps an established client, and spawns the task that drives its connection.
     pub(crate) fn of(
         client: Client,
