@@ -40,6 +40,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is cut off from the leaders of {{ $value }} shards"
           description: Other nodes can reach the leaders. This node rejects writes and strong reads (57P03).
+      - alert: RotabaseTooFewVoters
+        # A member that is catching up knows outdated voters, so the highest count applies.
+        expr: max by (job) (rotabase_shard_voters_min) < min by (job) (rotabase_shard_voters_configured)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A shard has only {{ $value }} voters"
+          description: The cluster tolerates fewer failures than configured. Add a node, or run `rotabase cluster voters`.
       - alert: RotabaseLogDamaged
         expr: rotabase_damaged_aggregates > 0
         labels: { severity: critical }

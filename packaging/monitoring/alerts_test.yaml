@@ -15,6 +15,8 @@ tests:
       - { series: 'rotabase_clock_offset_seconds{job="rotabase", instance="a"}', values: "-0.01x180" }
       - { series: 'rotabase_open_prepares{job="rotabase", instance="a"}', values: "0 3 0 2 0x176" }
       - { series: 'rotabase_damaged_aggregates{job="rotabase", instance="a"}', values: "0x180" }
+      - { series: 'rotabase_shard_voters_min{job="rotabase", instance="a"}', values: "3x180" }
+      - { series: 'rotabase_shard_voters_configured{job="rotabase", instance="a"}', values: "3x180" }
     promql_expr_test:
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: [] }
       - { expr: 'ALERTS{alertstate="firing"}', eval_time: 3h, exp_samples: [] }
@@ -31,6 +33,8 @@ tests:
       - { series: 'rotabase_clock_offset_seconds{job="rotabase", instance="a"}', values: "-2x180" }
       - { series: 'rotabase_open_prepares{job="rotabase", instance="a"}', values: "1x180" }
       - { series: 'rotabase_damaged_aggregates{job="rotabase", instance="a"}', values: "5x180" }
+      - { series: 'rotabase_shard_voters_min{job="rotabase", instance="a"}', values: "2x180" }
+      - { series: 'rotabase_shard_voters_configured{job="rotabase", instance="a"}', values: "3x180" }
     promql_expr_test:
       - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
         eval_time: 45m
@@ -38,6 +42,7 @@ tests:
           - { labels: '{alertname="RotabaseDown", instance="b"}', value: 1 }
           - { labels: '{alertname="RotabaseRestarts", instance="a"}', value: 1 }
           - { labels: '{alertname="RotabaseLeaderlessShards"}', value: 1 }
+          - { labels: '{alertname="RotabaseTooFewVoters"}', value: 1 }
           - { labels: '{alertname="RotabaseLogDamaged", instance="a"}', value: 1 }
           - { labels: '{alertname="RotabaseLag", instance="a"}', value: 1 }
           - { labels: '{alertname="RotabaseDiskFillsUp", instance="a"}', value: 1 }

@@ -9,6 +9,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ClusterStatus, ask};
 use rotabase_raft::net::Security;
 use rotabase_raft::type_config::NodeId;
+use tokio::time::Instant;
 
 use super::error::CliError;
 use super::{print, runtime};
@@ -94,6 +95,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// How long to wait for shards to move before returning an error.
 const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
 
+/// How long to wait for an unreachable node, once only its shards have not moved.
+const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(15);
+
 /// Runs a `rotabase cluster` subcommand.
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let config = Config::load(&arguments.data, None, crate::environment::settings()?, &[])?;
@@ -128,7 +132,9 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
             _ => put(&peer, Arc::clone(&security), &request).await?,
         };
         if waits {
-            wait_until_settled(&peer, &security).await?;
+            check_moves(&request, &wait_for_moves(&peer, &security).await?)?;
+        } else if matches!(request, AdminRequest::Voters(_)) {
+            check_moves(&request, &status(&peer, &security).await?)?;
         }
         Ok::<_, CliError>(answer)
     })?;
@@ -138,6 +144,7 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         | AdminResponse::Admitted(_)
         | AdminResponse::Condition(_)
         | AdminResponse::Report(_)
+        | AdminResponse::Members(_)
         | AdminResponse::Rows(_) => print("done"),
     }
 }
@@ -161,36 +168,81 @@ async fn remove(
     node_id: NodeId,
 ) -> Result<AdminResponse, CliError> {
     // The contacted node can be the removed one, which may have no status afterwards.
-    let before = put(peer, Arc::clone(security), &AdminRequest::Status).await?;
+    let ClusterStatus { members, voters, .. } = status(peer, security).await?;
     let answer = put(peer, Arc::clone(security), &AdminRequest::Remove(node_id)).await?;
-    if let AdminResponse::Status(ClusterStatus { members, voters, .. }) = before
-        && members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into()
-    {
+
+    if members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into() {
         eprintln!(
             "WARNING: the remaining nodes are too few for {voters} voters per shard. Until another node joins, the \
-             shards have fewer voters, and a failure can stop them or lose acknowledged writes."
+             shards have fewer voters, and a failure can stop them. Add a replacement before you remove a node."
         );
     }
     Ok(answer)
 }
 
-/// Waits until voters and leaders match the desired placement.
-async fn wait_until_settled(peer: &str, security: &Arc<dyn Security>) -> Result<(), CliError> {
-    let settled = async {
-        loop {
-            match put(peer, Arc::clone(security), &AdminRequest::Status).await? {
-                AdminResponse::Status(status) if status.is_settled() => return Ok(()),
-                _ => tokio::time::sleep(POLL_INTERVAL).await,
-            }
+async fn status(peer: &str, security: &Arc<dyn Security>) -> Result<ClusterStatus, CliError> {
+    match put(peer, Arc::clone(security), &AdminRequest::Status).await? {
+        AdminResponse::Status(status) => Ok(status),
+        _ => Err(CliError::Cluster(format!("{peer} sent an unexpected response"))),
+    }
+}
+
+/// Waits until voters and leaders match the placement, or until only unreachable nodes prevent that.
+async fn wait_for_moves(
+    peer: &str,
+    security: &Arc<dyn Security>,
+) -> Result<ClusterStatus, CliError> {
+    let started = Instant::now();
+    let mut last_moving = started;
+    while started.elapsed() < MOVE_TIMEOUT {
+        let status = status(peer, security).await?;
+        let can_move =
+            status.pending_targets().any(|it| it.iter().all(|id| status.is_connected(*id)));
+        if can_move || status.shards.is_empty() {
+            last_moving = Instant::now();
         }
+        if status.is_settled() || last_moving.elapsed() >= UNREACHABLE_TIMEOUT {
+            return Ok(status);
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+
+    let late =
+        "the request was accepted, but shards are still moving: see `rotabase cluster status`";
+    Err(CliError::Cluster(late.to_owned()))
+}
+
+/// Reports an unreachable node that keeps shards from their target voters. It is an error if the request was to take a
+/// vote from a node that still has it.
+#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
+fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), CliError> {
+    let Some(absent) = status.pending_targets().flatten().find(|it| !status.is_connected(**it))
+    else {
+        return Ok(());
     };
-    let late = || {
-        "the request was accepted, but shards are still moving: see `rotabase cluster status`"
-            .to_owned()
+    let remedy =
+        format!("Restart node {absent}, or add a replacement and then remove node {absent}.");
+
+    let still_voting = match request {
+        AdminRequest::Drain(node) => {
+            status.all_shards().any(|it| it.voters.contains(node)).then_some(node)
+        }
+        AdminRequest::Move { shard, from, .. } => status
+            .shards
+            .iter()
+            .any(|it| it.shard == *shard && it.voters.contains(from))
+            .then_some(from),
+        _ => None,
     };
-    tokio::time::timeout(MOVE_TIMEOUT, settled)
-        .await
-        .unwrap_or_else(|_| Err(CliError::Cluster(late())))
+    if let Some(node) = still_voting {
+        return Err(CliError::Cluster(format!(
+            "the request was accepted, but node {node} stays a voter while node {absent} is unreachable\nhint: {remedy}"
+        )));
+    }
+    eprintln!(
+        "WARNING: node {absent} is unreachable, so shards keep other voters in its place. {remedy}"
+    );
+    Ok(())
 }
 
 fn how_to_add(peer: &str) -> String {
@@ -199,11 +251,25 @@ fn how_to_add(peer: &str) -> String {
     )
 }
 
+/// Formats the actual number of voters per shard, and the configured one if it differs.
+fn describe_voters(status: &ClusterStatus) -> String {
+    let configured = usize::from(status.voters);
+    match status.actual_voters().into_inner() {
+        (fewest, most) if fewest < most => {
+            format!("{fewest} to {most} voters per shard ({configured} configured)")
+        }
+        (actual, _) if actual == configured => format!("{actual} voters per shard"),
+        (actual, _) => format!("{actual} voters per shard ({configured} configured)"),
+    }
+}
+
 /// Formats the output of `rotabase cluster status`.
 fn describe(status: &ClusterStatus) -> Vec<String> {
     let mut lines = vec![format!(
-        "cluster {}, {} voters per shard, as seen by node {}",
-        status.cluster, status.voters, status.node_id
+        "cluster {}, {}, as seen by node {}",
+        status.cluster,
+        describe_voters(status),
+        status.node_id
     )];
     if status.removed {
         lines.push(format!("node {} was removed from the cluster", status.node_id));

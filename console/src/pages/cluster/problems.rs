@@ -39,6 +39,12 @@ pub(super) struct Shard {
     pub(super) lag: f64,
 }
 
+impl Shard {
+    fn voter_ids(&self) -> impl Iterator<Item = &str> {
+        self.voters.split_terminator(", ")
+    }
+}
+
 /// A problem and the commands that address it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Problem {
@@ -87,7 +93,7 @@ fn upstream_failure(upstream: &UpstreamState) -> Option<String> {
 }
 
 fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
-    if let Some(trouble) = quorum_loss(nodes) {
+    if let Some(trouble) = quorum_loss(nodes, shards) {
         return vec![trouble];
     }
     // Address the suggested commands to a reachable node.
@@ -109,11 +115,13 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
     }
     for node in nodes.iter().filter(|node| !node.is_connected) {
         let text = format!(
-            "Node {} at {} is unreachable. Restart it with the same options and it will catch up. If its disk is \
-             lost, remove the node and add a new one.",
-            node.id, node.address
+            "Node {} at {} is unreachable. {} Restart the node with the same options and it will catch up. If its disk \
+             is lost, first add a new node, and then remove this one.",
+            node.id,
+            node.address,
+            state_of_writes(nodes, shards)
         );
-        let commands = vec![command(format!("remove {}", node.id)), command("add".to_owned())];
+        let commands = vec![command("add".to_owned()), command(format!("remove {}", node.id))];
         problems.push(Problem { is_bad: true, text, commands });
     }
     let lag = shards.iter().map(|shard| shard.lag).fold(0.0, f64::max);
@@ -146,20 +154,52 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
             commands: vec![command("status".to_owned())],
         });
     }
-    if nodes.len() == 2 {
-        let text =
-            "A two-node cluster cannot tolerate the loss of a node. Add a third node.".to_owned();
-        problems.push(Problem { is_bad: false, text, commands: vec![command("add".to_owned())] });
-    }
+    problems.extend(too_few_voters(nodes, shards, &command));
     problems
 }
 
-/// Reports quorum loss if at least half of the voters are unreachable. Nodes cannot be removed then, so no other advice
-/// applies.
-fn quorum_loss(nodes: &[Node]) -> Option<Problem> {
+fn shards_without_quorum(nodes: &[Node], shards: &[Shard]) -> usize {
+    let lacks_quorum = |shard: &&Shard| {
+        let reachable =
+            nodes.iter().filter(|it| it.is_connected && shard.voter_ids().any(|id| id == it.id));
+        reachable.count() * 2 <= shard.voter_ids().count()
+    };
+    shards.iter().filter(lacks_quorum).count()
+}
+
+fn state_of_writes(nodes: &[Node], shards: &[Shard]) -> String {
+    match shards_without_quorum(nodes, shards) {
+        0 => "Writes continue.".to_owned(),
+        stopped => format!("Writes fail in {} without a quorum.", counted(stopped, "shard")),
+    }
+}
+
+/// Reports the shards that tolerate no failure. With enough nodes, that is temporary or configured.
+fn too_few_voters(
+    nodes: &[Node],
+    shards: &[Shard],
+    command: &dyn Fn(String) -> String,
+) -> Option<Problem> {
+    let fewest = shards.iter().map(|shard| shard.voter_ids().count()).min()?;
+    if nodes.len() < 2 || fewest >= 3 {
+        return None;
+    }
+
+    let lacks_nodes = nodes.iter().filter(|node| !node.is_draining).count() < 3;
+    let (remedy, subcommand) = if lacks_nodes { (" Add a node.", "add") } else { ("", "status") };
+    let text = format!(
+        "Shards have only {}, so the cluster cannot tolerate the loss of a node.{remedy}",
+        counted(fewest, "voter")
+    );
+    Some(Problem { is_bad: lacks_nodes, text, commands: vec![command(subcommand.to_owned())] })
+}
+
+/// Reports quorum loss if at least half of the voters are unreachable, and a shard has stopped. Nodes cannot be removed
+/// then, so no other advice applies.
+fn quorum_loss(nodes: &[Node], shards: &[Shard]) -> Option<Problem> {
     let voters = nodes.iter().filter(|node| node.voted > 0);
     let (there, lost): (Vec<&Node>, Vec<&Node>) = voters.partition(|node| node.is_connected);
-    if there.len() > lost.len() || lost.is_empty() {
+    if there.len() > lost.len() || lost.is_empty() || shards_without_quorum(nodes, shards) == 0 {
         return None;
     }
     let named: Vec<String> =
@@ -193,20 +233,39 @@ mod tests {
         }
     }
 
+    fn shard_of(voters: &str) -> Shard {
+        Shard { leader: "1".to_owned(), voters: voters.to_owned(), ..Shard::default() }
+    }
+
+    #[test]
+    fn actual_voters_decide_whether_writes_continue() {
+        let nodes = ["1", "2", "3", "4", "5"].map(|id| node(id, !["3", "4"].contains(&id)));
+        let first = |count: usize, voters: [&str; 2]| {
+            problems(&nodes[..count], &voters.map(shard_of), None).swap_remove(0)
+        };
+
+        assert!(first(4, ["1, 2, 3", "1, 2, 4"]).text.contains("Writes continue."));
+        assert!(first(5, ["1, 2, 3", "1, 3, 4"]).text.contains("Writes fail in 1 shard"));
+        let two = first(2, ["1, 2", "1, 2"]);
+        assert!(two.is_bad && two.text.starts_with("Shards have only 2 voters"), "{two:?}");
+    }
+
     #[test]
     fn unreachable_node_is_reported_with_commands() {
         let nodes = [node("1", false), node("2", true), node("3", true)];
         let shard = |leader: &str| Shard {
             id: "0".to_owned(),
             leader: leader.to_owned(),
-            ..Shard::default()
+            ..shard_of("1, 2, 3")
         };
         let found = problems(&nodes, &[shard("2")], None);
         assert_eq!(found.len(), 1);
         assert!(
             found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is unreachable.")
         );
-        assert_eq!(found[0].commands[0], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
+        assert!(found[0].text.contains("Writes continue."));
+        assert_eq!(found[0].commands[0], "rotabase cluster add --peer 10.0.0.2:7433");
+        assert_eq!(found[0].commands[1], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
         let found = problems(&nodes, &[shard("")], None);
         assert!(found[0].text.starts_with("1 shard is without a leader: 0."), "{}", found[0].text);
     }
@@ -214,7 +273,7 @@ mod tests {
     #[test]
     fn quorum_loss_suggests_recovery_instead_of_removal() {
         let nodes = [node("1", true), node("2", false), node("3", false)];
-        let found = problems(&nodes, &[], None);
+        let found = problems(&nodes, &[shard_of("1, 2, 3")], None);
         assert_eq!(found.len(), 1);
         assert!(found[0].text.starts_with("2 of 3 nodes are unreachable: 2 at 10.0.0.2:7433, 3"));
         assert_eq!(found[0].commands, ["rotabase recover"]);

@@ -103,8 +103,28 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
             "Highest version of the peer protocol that all nodes support.",
             read(|watched| f64::from(watched.database.node().protocol_level())),
         );
+        register_voters(&weak, metrics);
     }
     register_logs(&weak, metrics);
+}
+
+/// Registers a cluster member's actual and configured numbers of voters.
+fn register_voters(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
+    metrics.gauge(
+        "rotabase_shard_voters_min",
+        "Members that vote in the shard with the fewest voters, including unreachable members.",
+        reading(watched, |watched| {
+            let cluster = watched.database.shared().membership();
+            float(count(cluster.map_or(0, |it| *it.status().actual_voters().start())))
+        }),
+    );
+    metrics.gauge(
+        "rotabase_shard_voters_configured",
+        "Voters per shard, as set by `rotabase cluster voters`.",
+        reading(watched, |watched| {
+            watched.database.shared().membership().map_or(0.0, |it| f64::from(it.state().voters))
+        }),
+    );
 }
 
 /// Returns a gauge callback that evaluates `value`, or returns 0 once the database is gone.
