@@ -84,8 +84,10 @@ fn a_killed_node_fails_over_and_restarts() {
     second.wait_for("INSERT INTO airports (code) VALUES ('ZZZ') ON CONFLICT DO NOTHING", "");
     let inserted = "SELECT code FROM airports WHERE code = 'ZZZ'";
     replica.wait_for(inserted, "ZZZ");
-    let pgbench = last_line(&demo, "pgbench -n").replace("-T 30", "-t 2");
-    assert!(shell(&pgbench).expect_success().contains("processed: 8/8"));
+    for script in ["pgbench.sql", "validate.sql"] {
+        let pgbench = last_line(&demo, script).replace("-T 30", "-t 2");
+        assert!(shell(&pgbench).expect_success().contains("processed: 8/8"));
+    }
     second.wait_for(
         "SELECT count(*) > 0 FROM legs WHERE date_part('minute', arrival_time)::int % 5 = 4",
         "t",

@@ -18,7 +18,7 @@ use crate::cli::error::CliError;
 use crate::cli::serve::{free_port, reachable};
 use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
 use crate::cli::start::database_config;
-use crate::cli::workload::script_argument;
+use crate::cli::workload::{VALIDATION_SCRIPT, script_argument};
 use crate::cli::{demo_schedule, directory, notify, print};
 use crate::config::Config;
 use crate::database::DatabaseConfig;
@@ -129,7 +129,8 @@ impl DemoCluster<'_> {
     }
 
     async fn start_replicas(&mut self) -> Result<(), CliError> {
-        let upstreams = self.list_nodes(|address| address.to_string());
+        let upstreams =
+            list_addresses(&self.servers[..self.arguments.nodes], |address| address.to_string());
         for number in 1..=self.arguments.replicas {
             self.add(format!("replica {number}"), ANY_PORTS, &["--replica-of", &upstreams]).await?;
         }
@@ -216,20 +217,10 @@ impl DemoCluster<'_> {
         Ok(())
     }
 
-    /// Formats the nodes' PostgreSQL addresses as a comma-separated list.
-    fn list_nodes(&self, format: fn(SocketAddr) -> String) -> String {
-        let nodes = self.servers.iter().take(self.arguments.nodes).map(|it| it.addresses.listen);
-        let items = nodes.map(|it| format(SocketAddr::new(reachable(it.ip()), it.port())));
-        items.collect::<Vec<_>>().join(",")
-    }
-
     fn print_instructions(&self, day: i64) -> Result<(), CliError> {
         let mut lines: Vec<String> =
             self.servers.iter().filter_map(ChildServer::description).collect();
-        lines.push(format!(
-            "\nRun reads and writes from another terminal:\n  {}",
-            self.prepare_pgbench(day)?
-        ));
+        lines.push(self.prepare_pgbench(day)?);
         let nodes = self.arguments.nodes;
         lines.push(match self.servers[nodes - 1].pid().filter(|_| nodes >= FAILOVER_VOTERS) {
             Some(pid) => format!(
@@ -243,17 +234,28 @@ impl DemoCluster<'_> {
         print(&lines.join("\n"))
     }
 
-    /// Writes the pgbench script, and returns the command that runs it on the first reachable node.
+    /// Writes the pgbench scripts, and returns the instructions for running them.
     fn prepare_pgbench(&self, day: i64) -> Result<String, CliError> {
-        let path = self.root.join("pgbench.sql");
-        std::fs::write(&path, demo_schedule::pgbench_script(day))
-            .map_err(|error| CliError::io(format!("write \"{}\"", path.display()), error))?;
-        let hosts = self.list_nodes(|address| address.ip().to_string());
-        let ports = self.list_nodes(|address| address.port().to_string());
-        Ok(format!(
-            "pgbench -n -M prepared -c 4 -R 20 -T 30 -P 1 -f {} \"host={hosts} port={ports} user=rotabase dbname=rotabase\"",
-            script_argument(&path)
-        ))
+        let write = |name: &str, script: &str| {
+            let path = self.root.join(name);
+            std::fs::write(&path, script)
+                .map_err(|error| CliError::io(format!("write \"{}\"", path.display()), error))?;
+            Ok::<_, CliError>(path)
+        };
+        let edits =
+            write("pgbench.sql", &(demo_schedule::pgbench_script(day) + VALIDATION_SCRIPT))?;
+        let validations = write("validate.sql", VALIDATION_SCRIPT)?;
+
+        let (nodes, replicas) = self.servers.split_at(self.arguments.nodes);
+        let mut instructions = vec![
+            "\nRun reads and writes from another terminal:".to_owned(),
+            pgbench_command(&edits, nodes),
+        ];
+        if !replicas.is_empty() {
+            instructions.push("Send the validation queries to the read replicas:".to_owned());
+            instructions.push(pgbench_command(&validations, replicas));
+        }
+        Ok(instructions.join("\n"))
     }
 
     /// Reports each server that stops or becomes ready, and restarts the stopped ones on each signal. Returns only
@@ -293,4 +295,21 @@ async fn strong_read(conninfo: &str) -> Result<(), SqlError> {
     let client = Client::connect(conninfo, "rotabase demo", |_| None).await?;
     client.execute("SET rotabase.consistency = 'strong'").await?;
     client.execute("SELECT count(*) FROM legs").await
+}
+
+/// Formats the servers' PostgreSQL addresses as a comma-separated list.
+fn list_addresses(servers: &[ChildServer], format: fn(SocketAddr) -> String) -> String {
+    let addresses = servers.iter().map(|server| server.addresses.listen);
+    let items = addresses.map(|it| format(SocketAddr::new(reachable(it.ip()), it.port())));
+    items.collect::<Vec<_>>().join(",")
+}
+
+/// Returns the indented command that runs a script on the first reachable server.
+fn pgbench_command(script: &Path, servers: &[ChildServer]) -> String {
+    let hosts = list_addresses(servers, |address| address.ip().to_string());
+    let ports = list_addresses(servers, |address| address.port().to_string());
+    format!(
+        "  pgbench -n -M prepared -c 4 -R 20 -T 30 -P 1 -f {} \"host={hosts} port={ports} user=rotabase dbname=rotabase\"",
+        script_argument(script)
+    )
 }

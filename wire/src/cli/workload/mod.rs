@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, value_parser};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-pub(super) use scripts::script_argument;
+pub(super) use scripts::{VALIDATION_SCRIPT, script_argument};
 
 use super::build_info::RELEASE_HINT;
 use super::error::CliError;

@@ -10,6 +10,9 @@ use crate::cli::generator::airports::AIRPORTS;
 use crate::cli::generator::schedule::date;
 use crate::cli::generator::season::{REGISTRATION_PREFIX, Season};
 
+/// A script that runs one validation query. It needs no variables.
+pub(crate) const VALIDATION_SCRIPT: &str = include_str!("validate.sql");
+
 /// The id of every rotation and open leg that the scripts create, without its last twelve digits.
 pub(super) const PLAN_PREFIX: &str = "706c616e-0000-4000-a000-";
 
@@ -17,7 +20,7 @@ pub(super) const PLAN_PREFIX: &str = "706c616e-0000-4000-a000-";
 /// transactions, which would sometimes conflict with `retime.sql`.
 const SCRIPTS: [(&str, &str, u32); 5] = [
     ("plan.sql", include_str!("plan.sql"), 3),
-    ("validate.sql", include_str!("validate.sql"), 1),
+    ("validate.sql", VALIDATION_SCRIPT, 1),
     ("lookup.sql", include_str!("lookup.sql"), 5),
     ("retime.sql", include_str!("retime.sql"), 1),
     ("transactions.sql", include_str!("transactions.sql"), 0),
