@@ -220,6 +220,11 @@ impl Cluster {
         &self.peers[number - 1]
     }
 
+    /// Gives a stopped node another peer address on loopback.
+    pub fn change_peer_address(&mut self, number: usize) {
+        self.peers[number - 1] = format!("127.0.0.1:{}", free_port());
+    }
+
     /// Registers a server that the caller started as node `number`.
     pub fn adopt(&mut self, number: usize, server: Server) {
         self.nodes.insert(number, server);

@@ -43,9 +43,10 @@ fn member_without_its_disk_rejects_statements_and_can_be_replaced() {
     std::fs::remove_dir_all(&data).expect("its directory");
     let seed = cluster.peer(1).to_owned();
     let arguments = ["--peer", &peer, "--join", &seed];
-    let refused = Server::try_start_on(&data, &arguments).expect_err("it is node 3");
-    let command = format!("rotabase cluster remove 3 --peer {seed}");
-    assert!(refused.contains(&command), "{refused}");
+    cluster.kill(2);
+    let refused = Server::try_start_on(&data, &arguments).expect_err("the quorum needs node 3");
+    assert!(refused.contains("If its disk is not mounted, mount it"), "{refused}");
+    cluster.restart(2);
     cluster.command(1, &["remove", "3"]).expect_success();
     let replacing = Server::start_on(&data, &arguments);
     cluster.adopt(3, replacing);

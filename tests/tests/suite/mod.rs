@@ -62,6 +62,7 @@ mod long_assignments;
 mod long_rotations;
 mod lost_disk;
 mod main_workflow;
+mod majority;
 mod manual;
 mod memory;
 mod messages;
