@@ -12,6 +12,7 @@ const CREATOR: &[u8] = b"ROTABASE";
 /// The texts at byte 109. The first is followed by two dates.
 const COMPLETE_DAYS: &[u8] = b"COMPLETE DAYS OF ORIGIN";
 const INCOMPLETE: &[u8] = b"INCOMPLETE";
+const SELECTED_FLIGHTS: &[u8] = b"INCOMPLETE SELECTED FLIGHTS";
 
 /// The text at byte 149.
 const OMITS_UNWRITABLE: &[u8] = b"OMITS NON-SSIM LEGS";
@@ -24,6 +25,8 @@ pub struct ExportScope {
     pub complete_days: Option<(i32, i32)>,
     /// Whether the carrier has further legs, which SSIM cannot represent.
     pub omits_unwritable: bool,
+    /// Whether the file has only selected flights, each with all its legs. `complete_days` is then `None`.
+    pub selects_flights: bool,
 }
 
 impl ExportScope {
@@ -45,7 +48,8 @@ impl ExportScope {
             Self::ALL_DAYS
         };
         let omits_unwritable = record.bytes(149, 168).starts_with(OMITS_UNWRITABLE);
-        Some(Self { complete_days, omits_unwritable })
+        let selects_flights = remark.starts_with(SELECTED_FLIGHTS);
+        Some(Self { complete_days, omits_unwritable, selects_flights })
     }
 
     /// Writes the creator reference and the remark into a carrier record.
@@ -59,6 +63,7 @@ impl ExportScope {
                 line.put(133, &text(first));
                 line.put(141, &text(last));
             }
+            None if self.selects_flights => line.put(109, SELECTED_FLIGHTS),
             None => line.put(109, INCOMPLETE),
         }
         if self.omits_unwritable {

@@ -38,8 +38,12 @@ impl Sections {
         if after == Some(day) { Section::Incomplete } else { Section::Complete { after } }
     }
 
-    /// Returns the heading of each section that covers a flight.
-    pub(super) fn headings(&self, mode: TimeMode) -> BTreeMap<Section, Heading> {
+    /// Returns the heading of each section that covers a flight. With `selects_flights`, no day is complete.
+    pub(super) fn headings(
+        &self,
+        mode: TimeMode,
+        selects_flights: bool,
+    ) -> BTreeMap<Section, Heading> {
         let mut headings = BTreeMap::new();
         for &(day, date) in &self.covered {
             let section = self.of(day);
@@ -48,7 +52,11 @@ impl Sections {
                 _ if mode == TimeMode::Local || self.omitted.is_empty() => ExportScope::ALL_DAYS,
                 Section::Complete { .. } => Some((day, day)),
             };
-            let scope = ExportScope { complete_days, omits_unwritable: self.omits_unwritable };
+            let scope = ExportScope {
+                complete_days: complete_days.filter(|_| !selects_flights),
+                omits_unwritable: self.omits_unwritable,
+                selects_flights,
+            };
 
             let heading =
                 headings.entry(section).or_insert(Heading { period: (date, date), scope });

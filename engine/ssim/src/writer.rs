@@ -99,6 +99,7 @@ impl SsimLeftOut {
 pub struct SsimWriter {
     created: UtcTime,
     mode: TimeMode,
+    selects_flights: bool,
     flight: Option<FlightId>,
     legs: Vec<Written>,
     left_out: SsimLeftOut,
@@ -143,6 +144,7 @@ impl SsimWriter {
         Self {
             created,
             mode: TimeMode::Local,
+            selects_flights: false,
             flight: None,
             legs: Vec::new(),
             left_out: SsimLeftOut::default(),
@@ -178,6 +180,12 @@ impl SsimWriter {
     /// Call this before adding legs.
     pub fn omit(&mut self, carrier: Carrier, day: DayOfOrigin) {
         self.sections.entry(carrier).or_default().omitted.insert(day.0);
+    }
+
+    /// Declares that the file has only selected flights, so that a receiver cancels no others. Call this before adding
+    /// legs.
+    pub fn omit_other_flights(&mut self) {
+        self.selects_flights = true;
     }
 
     /// Adds a leg without attributes, and appends any completed records to `out`. Legs must arrive in flight order. The
@@ -225,7 +233,11 @@ impl SsimWriter {
                 NO_AIRLINE.parse().expect("the placeholder is a valid airline designator")
             });
             let (today, _) = self.today();
-            let scope = ExportScope { complete_days: None, omits_unwritable: false };
+            let scope = ExportScope {
+                complete_days: None,
+                omits_unwritable: false,
+                selects_flights: false,
+            };
             self.write_block(airline, Heading { period: (today, today), scope }, &[], out);
         }
         self.write_trailer(b'E', out);
@@ -267,7 +279,7 @@ impl SsimWriter {
             return;
         }
 
-        for (section, heading) in sections.headings(self.mode) {
+        for (section, heading) in sections.headings(self.mode, self.selects_flights) {
             let blocks = self.blocks.remove(&section).unwrap_or_default();
             if blocks.is_empty() && section != Section::Incomplete {
                 // All flights of the section are cancelled.

@@ -1,9 +1,9 @@
 //! Searches the earlier filings of a flight.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Event, FiledLegs, Filing, FlightId, LegId};
+use rotabase_engine::schedule::{Event, FiledLegs, Filing, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::read::{records, states};
@@ -17,6 +17,9 @@ use crate::undo::{Limits, cancelled};
 
 /// The number of filings that are read from the log at a time.
 const FILINGS_TOGETHER: usize = 4;
+
+/// The number of rows of a leg's history that are read at a time.
+const ROWS_TOGETHER: usize = 256;
 
 /// Returns the `ids` that no committed filing of `flight` has ever contained.
 pub fn never_filed(
@@ -41,6 +44,44 @@ pub fn never_filed(
         }
     }
     Ok(ids)
+}
+
+/// Returns the values that `flight` had most recently filed for each of `ids` when that leg last changed in the plan.
+pub fn filed_at_last_edit(
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+    flight: FlightId,
+    ids: impl Iterator<Item = LegId>,
+) -> Result<BTreeMap<LegId, Leg>> {
+    let plan = snapshot.plan();
+    let mut filed = BTreeMap::new();
+    let Some(feed) = plan.feed() else { return Ok(filed) };
+
+    let mut edited = BTreeMap::new();
+    for id in ids {
+        let mut history = until(Subject::Leg(id), Timestamp(u64::MAX));
+        while !history.is_empty() {
+            cancel.check()?;
+            let rows = plan.chunk(&mut history, ROWS_TOGETHER, Row::decode)?;
+            edited.extend(rows.last().map(|row| (id, row.first.timestamp)));
+        }
+    }
+    let Some(latest) = edited.values().max() else { return Ok(filed) };
+
+    let mut history = until(Subject::Filing(flight), *latest);
+    while !history.is_empty() {
+        cancel.check()?;
+        let rows = plan.chunk(&mut history, FILINGS_TOGETHER, Row::decode)?;
+        for (row, record) in records(&**feed, &rows)? {
+            let Event::FlightFiled(filing) = record.event else { continue };
+            let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
+            let precedes_edit =
+                |leg: &Leg| edited.get(&leg.id).is_some_and(|at| rows[row].first.timestamp <= *at);
+            let legs = runs.iter().flat_map(FiledLegs::dated).filter(precedes_edit);
+            filed.extend(legs.map(|leg| (leg.id, leg)));
+        }
+    }
+    Ok(filed)
 }
 
 /// Calls `visit` with the old and the new filing for each change to that of `flight` after `since`, except for undos.

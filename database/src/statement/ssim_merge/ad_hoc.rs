@@ -65,7 +65,8 @@ impl AdHocDays {
         let filed = held.iter().chain(&stored.filed).filter(|it| it.layer().is_effective());
         let filed_days: BTreeMap<_, _> = filed.map(|it| (it.leg.id, it.day())).collect();
         stored.legs.retain(|row| {
-            let filed_day = filed_days.get(&row.leg.id).filter(|_| !stored.is_mirrored);
+            let filed_day =
+                filed_days.get(&row.leg.id).filter(|_| !stored.moved.contains_key(&row.leg.id));
             !days.contains(filed_day.unwrap_or(&row.leg.designator.day_of_origin.0))
         });
 

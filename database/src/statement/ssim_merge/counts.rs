@@ -11,6 +11,7 @@ use rotabase_queries::tables::overruled_edits::{overruled_fields, overwritten_fi
 use rotabase_queries::types::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
+use super::warnings::LegWarnings;
 use crate::state::roles::{Effects, Privilege};
 use crate::state::session::outcome::{ImportOutcome, LegCounts, Listed};
 use crate::state::sqlstate::describe;
@@ -30,6 +31,7 @@ pub(super) struct ImportCounts {
     pub(super) deleted: u64,
     /// Whether an export has turned a planner's edit into filed values.
     pub(super) files_edits: bool,
+    pub(super) warnings: LegWarnings,
 }
 
 impl ImportCounts {
@@ -149,6 +151,7 @@ impl ImportCounts {
         self.counts.add(other.counts);
         self.deleted += other.deleted;
         self.files_edits |= other.files_edits;
+        self.warnings.add(other.warnings);
         self.released_count += other.released_count;
         let room = NAMED_MAX - self.released.len();
         self.released.extend(other.released.into_iter().take(room));
@@ -189,9 +192,14 @@ fn difference(one: &Leg, other: &Leg) -> Difference {
     }
 }
 
+/// Returns whether two legs differ in more than their leg sequence and itinerary variation.
+pub(super) fn differs(one: &Leg, other: &Leg) -> bool {
+    difference(one, other) != Difference::None
+}
+
 /// Returns whether a planner has changed a `filed` leg to `now`, and the `file` has the result.
 pub(super) fn agrees_with_edit(filed: &Leg, now: &Leg, file: &Leg) -> bool {
-    difference(filed, now) != Difference::None && difference(now, file) == Difference::None
+    differs(filed, now) && !differs(now, file)
 }
 
 /// Returns the legs that share their designator with another leg.

@@ -20,19 +20,32 @@ pub(super) struct FlightDate {
     pub(super) utc: i32,
 }
 
+impl FlightDate {
+    /// Returns the date of the flight with this `first` leg.
+    pub(super) fn of(first: &Leg) -> Self {
+        Self { day: first.designator.day_of_origin.0, utc: date(first.block.departure(), 0) }
+    }
+
+    /// Returns the date under which a carrier would file the flight. It differs after a delay past local midnight.
+    pub(super) fn of_departure(first: &Leg) -> Self {
+        let day = date(first.block.departure(), first.departure_utc_offset_minutes);
+        Self { day, ..Self::of(first) }
+    }
+}
+
 /// Returns the date of each of the legs of one flight number.
+pub(super) fn flight_dates<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<FlightDate> {
+    first_legs(legs).into_iter().map(FlightDate::of).collect()
+}
+
+/// Returns the first leg of the flight of each of the legs of one flight number.
 ///
 /// A day of origin can have several flights, as when clocks change. A leg continues a leg of its itinerary variation that
 /// arrives at its airport: the one of the same rank if all flights continue, and otherwise the latest one.
-pub(super) fn flight_dates<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<FlightDate> {
+pub(super) fn first_legs<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<&'l Leg> {
     let legs: Vec<&Leg> = legs.collect();
-    let own_date = |leg: &&Leg| FlightDate {
-        day: leg.designator.day_of_origin.0,
-        utc: date(leg.block.departure(), 0),
-    };
-    let mut dates: Vec<FlightDate> = legs.iter().map(own_date).collect();
     if legs.iter().all(|leg| leg.leg_sequence == 1) {
-        return dates;
+        return legs;
     }
 
     let itinerary =
@@ -43,6 +56,7 @@ pub(super) fn flight_dates<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<Fligh
         (itinerary(index), legs[*index].leg_sequence, departure(index))
     });
 
+    let mut firsts = legs.clone();
     for flights in order.chunk_by(|one, next| itinerary(one) == itinerary(next)) {
         let mut previous: &[usize] = &[];
         for same in
@@ -60,13 +74,13 @@ pub(super) fn flight_dates<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<Fligh
 
                 let connecting = ranked.into_iter().chain(latest).find(connects);
                 if let Some(predecessor) = connecting.or(previous.get(earlier.saturating_sub(1))) {
-                    dates[*index] = dates[*predecessor];
+                    firsts[*index] = firsts[*predecessor];
                 }
             }
             previous = same;
         }
     }
-    dates
+    firsts
 }
 
 /// Like [`flight_dates`], for the legs of a file or a filing.
@@ -90,6 +104,8 @@ pub(super) struct Period {
     pub(super) utc: bool,
     /// The first and the last day of origin for which the file is the complete schedule, if any.
     pub(super) complete_days: Option<(i32, i32)>,
+    /// Whether the file has all legs of each of its flights, even on other days than `complete_days`.
+    pub(super) whole_flights: bool,
 }
 
 impl Period {
@@ -131,6 +147,7 @@ impl Coverage {
                     to: to.0,
                     utc: record.utc,
                     complete_days,
+                    whole_flights: export.is_some_and(|it| it.selects_flights),
                 });
             }
         }
@@ -149,7 +166,8 @@ impl Coverage {
 
     /// Returns whether the file is an export that may have only some legs of a flight on the date.
     pub(super) fn is_partial_on(&self, date: FlightDate) -> bool {
-        self.includes(date) && !self.is_complete_on(date)
+        self.periods.iter().any(|it| it.includes(date) && !it.whole_flights)
+            && !self.is_complete_on(date)
     }
 
     /// Returns whether the file is an export that had to omit a leg with these values.
@@ -164,8 +182,13 @@ impl Coverage {
         let outside = dates.iter().filter(|date| !self.includes(**date));
         let outside = outside.map(|date| if self.utc { date.utc } else { date.day });
         let span = outside.clone().min().zip(outside.max());
-        let undeclared =
-            span.map(|(from, to)| Period { from, to, utc: self.utc, complete_days: None });
+        let undeclared = span.map(|(from, to)| Period {
+            from,
+            to,
+            utc: self.utc,
+            complete_days: None,
+            whole_flights: true,
+        });
         Scope { coverage: self, undeclared }
     }
 }

@@ -10,12 +10,13 @@ use rotabase_queries::projection::LegRow;
 use rotabase_ssim as ssim;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::counts::{ImportCounts, agrees_with_edit};
+use super::counts::{ImportCounts, agrees_with_edit, differs};
 use super::coverage::{FlightDate, dates_of};
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
 use super::matching::{Itinerary, matches};
 use super::options::MergeOptions;
+use super::warnings::LegWarning;
 
 /// The number of itinerary variations that a leg id can encode.
 const ID_VARIATIONS: i32 = 1 << 10;
@@ -99,10 +100,13 @@ impl Merger<'_> {
         };
 
         let first_change = self.result.changes.len();
-        for (leg, index) in file.iter().zip(matches(file, known, itinerary)) {
+        let indexes = matches(file, known, itinerary);
+        let outside =
+            known.iter().find(|it| it.is_imported && it.reach != Reach::Inside && !it.is_matched);
+        for (leg, index) in file.iter().zip(indexes) {
             match index {
                 Some(index) => self.merge_matched(leg.clone(), &known[index], known),
-                None => self.add(leg.clone()),
+                None => self.add_beside(leg.clone(), outside),
             }
         }
 
@@ -110,17 +114,26 @@ impl Merger<'_> {
             let matched =
                 known.iter().filter(|it| it.is_matched && it.is_imported).map(|it| it.date);
             let stated: BTreeSet<FlightDate> = matched.chain(dates.iter().copied()).collect();
+            let followed: BTreeSet<FlightDate> =
+                known.iter().filter(|it| it.is_matched).filter_map(|it| it.crossing).collect();
             for known in known.iter().filter(|it| it.is_imported && !it.is_matched) {
                 let has_flight =
                     if coverage.utc { stated.contains(&known.date) } else { !file.is_empty() };
                 let is_left_out = has_flight && known.reach == Reach::Inside;
                 let is_lacking = coverage.is_complete_on(known.date);
-                if !is_partial
+                let is_cancelled = !is_partial
                     && !is_omitted(known)
-                    && (is_left_out || (is_lacking && self.options.replace))
-                {
-                    self.cancel(known);
+                    && (is_left_out || (is_lacking && self.options.replace));
+                // The file of the adjacent period can have the flight.
+                let departs_outside = !self.options.overwrite
+                    && known.crossing.is_some_and(|it| !followed.contains(&it));
+
+                if is_cancelled && !departs_outside {
+                    self.cancel(known, has_flight);
                 } else {
+                    if let Some(now) = known.now.filter(|_| is_cancelled) {
+                        self.result.tally.warnings.push(&LegWarning::KeptOutside(now.leg));
+                    }
                     self.result.tally.counts.absent += u64::from(is_lacking && known.now.is_some());
                     self.result.filed.extend(known.filed.cloned());
                 }
@@ -156,7 +169,11 @@ impl Merger<'_> {
                 leg.designator.day_of_origin = file.leg.designator.day_of_origin;
             }
 
-            let was_filed = known.filed.is_some() || self.stored.origins.contains_key(&id);
+            if known.crossing.is_some() && movement(known.leg()) != movement(&file.leg) {
+                self.result.tally.warnings.push(&LegWarning::MatchedAcross(now.leg));
+            }
+
+            let was_filed = known.filed.is_some() || self.origin(id).is_some();
             self.result.tally.merge_matched(&now.leg, &leg, &file.leg, was_filed);
             self.result.tally.files_edits |= self.options.coverage.is_export
                 && known.filed.map_or(!known.is_imported && leg == now.leg, |filed| {
@@ -189,11 +206,25 @@ impl Merger<'_> {
         }
 
         // The file agrees with the leg's new flight and day, which overrules none of its other edits.
-        let origin = self.stored.origins.get(&file.id)?;
+        let origin = self.origin(file.id)?;
         let days = file.designator.day_of_origin.0 - origin.designator.day_of_origin.0;
         let mut base = origin.days_later(days).unwrap_or(*origin);
         base.designator.flight = file.designator.flight;
         Some(base)
+    }
+
+    /// Returns the filed values of a leg that comes from another flight or day.
+    fn origin(&self, id: LegId) -> Option<&Leg> {
+        self.stored.bases.get(&id).or_else(|| self.stored.origins.get(&id))
+    }
+
+    /// Adds a leg, with a warning if its day of origin also has a leg `outside` the file's dates.
+    fn add_beside(&mut self, file: FileLeg, outside: Option<&KnownLeg<'_>>) {
+        self.add(file);
+        if let Some((added, outside)) = self.result.filed.last().zip(outside) {
+            let warning = LegWarning::Doubled { added: added.leg, outside: *outside.leg() };
+            self.result.tally.warnings.push(&warning);
+        }
     }
 
     fn add(&mut self, mut file: FileLeg) {
@@ -203,7 +234,14 @@ impl Merger<'_> {
         self.result.filed.push(file);
     }
 
-    fn cancel(&mut self, known: &KnownLeg<'_>) {
+    /// Cancels a leg. `has_flight` is whether the file has other legs of its flight.
+    fn cancel(&mut self, known: &KnownLeg<'_>, has_flight: bool) {
+        let is_planned =
+            |row: &LegRow| row.owner.rotation().is_some() || differs(&row.leg, known.leg());
+        if known.is_at_boundary && !has_flight && known.now.is_none_or(is_planned) {
+            self.result.tally.warnings.push(&LegWarning::CancelledAtBoundary(*known.leg()));
+        }
+
         if let Some(now) = known.now {
             self.result.tally.counts.cancelled += 1;
             self.result.changes.push((0, LegChange::Cancelled(*now)));
@@ -244,7 +282,8 @@ impl FlightMerge {
             // The filed legs lack the ad hoc days, from which a leg can have moved.
             let origin =
                 stored.origins.get(&row.leg.id).filter(|it| it.flight() == row.leg.flight());
-            self.tally.count_overruled(filed.get(&row.leg.id).copied().or(origin), &row.leg, after);
+            let own = stored.refiled.get(&row.leg.id).or_else(|| filed.get(&row.leg.id).copied());
+            self.tally.count_overruled(own.or(origin), &row.leg, after);
         }
     }
 

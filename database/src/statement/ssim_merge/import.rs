@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use rotabase_engine::schedule::{Carrier, Filing, FlightId, Leg, LegId};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::filing_history::never_filed;
+use rotabase_queries::planning::filing_history::{filed_at_last_edit, never_filed};
 use rotabase_queries::projection::{Count, LegRow, Snapshot};
 use rotabase_ssim::{
     CarrierBlock, SsimRecord, flight_of_leg_id, has_id_of_its_day, leg_id, leg_id_bounds,
@@ -19,6 +19,7 @@ use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::filing::{self, FileLeg, on_day};
 use super::flight::{FlightMerge, compare, free_id};
 use super::known::{StoredFlight, movement};
+use super::moves::{self, Move};
 use super::options::MergeOptions;
 use super::{FiledAttributes, LoadOptions};
 
@@ -50,6 +51,8 @@ struct FlightInputs<'a> {
     file: Vec<FileLeg>,
     stored: StoredFlight,
     ad_hoc: AdHocDays,
+    /// The whole filing after [`moves::refile`], if that has changed it.
+    refiled: Option<Vec<FileLeg>>,
 }
 
 impl FlightInputs<'_> {
@@ -129,8 +132,12 @@ impl<'a> Import<'a> {
             compared.tally.counts.absent +=
                 u64::from(compared.filed.iter().all(|it| it.leg.id != *id));
         }
+        moves::warn(&inputs.stored, &compared.filed, &mut compared.tally.warnings);
         separate_ids(&inputs.stored, &mut compared.filed);
 
+        // A file that only repeats the flight leaves each moved leg its own filed attributes.
+        let is_repeated = compared.changes.is_empty() && !options.overwrite;
+        let filed = inputs.refiled.filter(|_| is_repeated).unwrap_or(filed);
         let filing =
             (!filing::is_same(&filed, &compared.filed)).then(|| filing::of(&compared.filed));
         Ok(MergedFlight { compared, before, filing })
@@ -160,12 +167,18 @@ impl<'a> Import<'a> {
     ) -> Result<FlightInputs<'o>> {
         let mut file = self.file_legs(flight);
         let mut stored = self.stored(options, flight, filed, &file)?;
+        stored.bases = self.bases(flight, &stored, &file)?;
+        let refiled = (!stored.refiled.is_empty()).then(|| stored.filed.clone());
         let ad_hoc = AdHocDays::set_apart(options, &mut stored, &mut file);
 
         if options.is_wiped {
             let coverage = &options.coverage;
             for (FileLeg { leg, .. }, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
-                let is_covered = coverage.periods.is_empty() || coverage.is_complete_on(date);
+                let is_covered = coverage.periods.is_empty()
+                    || coverage.is_complete_on(date)
+                    || (coverage.includes(date)
+                        && !coverage.is_partial_on(date)
+                        && !on_day(&file, date.day).is_empty());
                 if is_covered
                     && stored.moved.get(&leg.id).is_none_or(|it| it.carrier() != flight.carrier)
                 {
@@ -173,7 +186,7 @@ impl<'a> Import<'a> {
                 }
             }
         }
-        Ok(FlightInputs { options, file, stored, ad_hoc })
+        Ok(FlightInputs { options, file, stored, ad_hoc, refiled })
     }
 
     fn stored(
@@ -208,16 +221,17 @@ impl<'a> Import<'a> {
         let mut unfiled: FxHashMap<LegId, &Leg> =
             legs.iter().map(|row| (row.leg.id, &row.leg)).collect();
         let mut missing = Vec::new();
+        let mut moves = Vec::new();
         for filed in effective() {
             match unfiled.remove(&filed.id) {
-                Some(now) if !is_mirrored || now.has_flight_and_day_of(filed) => {}
-                Some(now) => {
-                    stored.moved.insert(filed.id, *now);
-                    stored.origins.insert(filed.id, *filed);
-                }
+                Some(now) if now.has_flight_and_day_of(filed) => {}
+                Some(now) => moves.push(Move { filed: *filed, now: *now }),
                 None => missing.push(filed.id),
             }
         }
+        moves::remove_reverted(options, file, &stored, &mut moves);
+        moves::refile(&mut stored, &moves);
+
         let renumbered = self.snapshot.legs(&missing)?.into_iter().flatten();
         stored.moved.extend(renumbered.map(|row| (row.leg.id, row.leg)));
 
@@ -238,6 +252,50 @@ impl<'a> Import<'a> {
         }
         let legacy = never_filed(self.snapshot, self.cancel, flight, derived)?;
         Ok(StoredFlight { legs, legacy, ..stored })
+    }
+
+    /// Returns the merge bases of the legs that have moved to the days of `file`. They come from the log, because a
+    /// file for another period can have changed or cancelled the former day since.
+    fn bases(
+        &self,
+        flight: FlightId,
+        stored: &StoredFlight,
+        file: &[FileLeg],
+    ) -> Result<BTreeMap<LegId, Leg>> {
+        let edited = stored.legs.iter().map(|row| &row.leg).filter(|it| it.revision > 1);
+        let mut by_flight: BTreeMap<FlightId, BTreeMap<LegId, &Leg>> = BTreeMap::new();
+        for leg in edited {
+            let day = leg.designator.day_of_origin;
+            let origin = stored.origins.get(&leg.id);
+            if on_day(&stored.filed, day.0).iter().any(|it| it.leg.id == leg.id)
+                || origin.is_some_and(|it| it.designator.day_of_origin == day)
+                || (day.0 - 1..=day.0 + 1).all(|it| on_day(file, it).is_empty())
+            {
+                continue;
+            }
+            // The log lacks a scenario's edits and imports.
+            if origin.is_some() && self.snapshot.plan().leg(leg.id)?.is_none_or(|it| it.leg != *leg)
+            {
+                continue;
+            }
+
+            let former = origin.map(|it| it.designator.flight).or_else(|| flight_of_leg_id(leg.id));
+            for flight in former.into_iter().chain([flight]) {
+                by_flight.entry(flight).or_default().insert(leg.id, leg);
+            }
+        }
+
+        let mut bases = BTreeMap::new();
+        for (former, legs) in by_flight {
+            let ids = legs.keys().copied();
+            for (id, filed) in filed_at_last_edit(self.snapshot, self.cancel, former, ids)? {
+                let is_preferred = former == flight || !bases.contains_key(&id);
+                if is_preferred && !filed.has_flight_and_day_of(legs[&id]) {
+                    bases.insert(id, filed);
+                }
+            }
+        }
+        Ok(bases)
     }
 
     /// Returns the moved legs of a flight that this file or an earlier one files where they are now.
@@ -286,7 +344,7 @@ impl<'a> Import<'a> {
             } else if stated.is_empty() && options.coverage.is_complete_on(date) {
                 true
             } else {
-                // A series that has moved by a day matches an unchanged file too, so only a new number proves agreement.
+                // Only a renumbering frees a place that the file still has, because another day can be in another file.
                 let is_reused = scope.includes(date)
                     && !stated.is_empty()
                     && stated.iter().all(|it| movement(&it.leg) != movement(leg));

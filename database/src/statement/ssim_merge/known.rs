@@ -1,7 +1,7 @@
 //! Pairs a flight's filed and stored legs, and assigns each pair to the day on which a file can match it.
 //!
-//! A leg belongs to its filed day until a file agrees with another one. A renumbered leg counts as deleted where it was
-//! filed, and as entered by hand where it is now.
+//! A leg belongs to its current flight and day of origin. After a renumbering or a move, it counts as deleted where it
+//! was filed, and as entered by hand where it is now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AirportCode, Leg, LegId, UtcTime};
 use rotabase_queries::projection::LegRow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::coverage::{FlightDate, Scope, date, dates_of, flight_dates};
+use super::coverage::{FlightDate, Scope, date, dates_of, first_legs};
 use super::filing::{FileLeg, on_day};
 use super::options::MergeOptions;
 
@@ -23,12 +23,16 @@ pub(super) struct StoredFlight {
     pub(super) filed: Vec<FileLeg>,
     /// The legs that have the flight's number.
     pub(super) legs: Vec<LegRow>,
-    /// Whether the file is an export of the flight's current legs. It then agrees with all moves, even out of its periods.
+    /// Whether the file is an export of the flight's current legs.
     pub(super) is_mirrored: bool,
-    /// The current values of the filed legs that have another flight or, if `is_mirrored`, another day.
+    /// The current values of the filed legs that have another flight or day.
     pub(super) moved: BTreeMap<LegId, Leg>,
     /// The filed values of the `legs` that come from another flight or day.
     pub(super) origins: BTreeMap<LegId, Leg>,
+    /// The stored filing's values for the moved legs that have taken over those of another leg in `filed`.
+    pub(super) refiled: BTreeMap<LegId, Leg>,
+    /// The filed values of the `legs` that come from another day, as of their last edit.
+    pub(super) bases: BTreeMap<LegId, Leg>,
     /// The ids that new legs must avoid, in addition to those of `filed` and `legs`.
     pub(super) taken: BTreeSet<LegId>,
     /// The imported legs that never had a filing, because they come from a dump or from a release without filings.
@@ -47,6 +51,10 @@ pub(super) struct KnownLeg<'a> {
     /// Whether a file has put the leg on this day, so that a file can cancel it.
     pub(super) is_imported: bool,
     pub(super) reach: Reach,
+    /// The date of the flight's departure, if a planner has retimed it into or out of the file's dates.
+    pub(super) crossing: Option<FlightDate>,
+    /// Whether the carrier can have retimed the filed flight out of the file's UTC dates, within its day of origin.
+    pub(super) is_at_boundary: bool,
     pub(super) is_matched: bool,
 }
 
@@ -84,7 +92,7 @@ pub(super) fn known_legs<'a>(
     file: &[FileLeg],
     stored: &'a StoredFlight,
 ) -> Vec<KnownLeg<'a>> {
-    let stored_dates = flight_dates(stored.legs.iter().map(|row| &row.leg));
+    let firsts = first_legs(stored.legs.iter().map(|row| &row.leg));
     let mut unpaired: FxHashMap<LegId, usize> =
         stored.legs.iter().map(|row| row.leg.id).zip(0..).collect();
     let reach = |date, current: Option<FlightDate>| {
@@ -99,7 +107,8 @@ pub(super) fn known_legs<'a>(
     };
 
     let mut known = Vec::with_capacity(stored.filed.len().max(stored.legs.len()));
-    for (filed, date) in stored.filed.iter().zip(dates_of(&stored.filed)) {
+    for (filed, first) in stored.filed.iter().zip(first_legs(stored.filed.iter().map(|it| &it.leg)))
+    {
         let index = unpaired.get(&filed.leg.id).copied();
         let index = index.filter(|_| !stored.moved.contains_key(&filed.leg.id));
         if index.is_some() {
@@ -108,11 +117,17 @@ pub(super) fn known_legs<'a>(
             continue;
         }
 
+        let date = FlightDate::of(first);
         let now = index.map(|it| &stored.legs[it]);
+        let crossing = index.map(|it| FlightDate::of_departure(firsts[it])).filter(|it| {
+            *it != FlightDate::of_departure(first)
+                && scope.includes(*it) != scope.includes(date)
+                && !options.coverage.is_export
+        });
         let reach = if regains_first_leg(filed, &stored.filed, file) {
             Reach::Inside
         } else {
-            reach(date, index.map(|it| stored_dates[it]))
+            reach(date, index.map(|it| FlightDate::of(firsts[it])))
         };
         known.push(KnownLeg {
             date,
@@ -120,12 +135,14 @@ pub(super) fn known_legs<'a>(
             now,
             is_imported: true,
             reach,
+            crossing,
+            is_at_boundary: !options.coverage.is_export && is_at_boundary(scope, first),
             is_matched: false,
         });
     }
 
     let local_days = local_days(stored);
-    for (now, mut date) in stored.legs.iter().zip(stored_dates) {
+    for (now, mut date) in stored.legs.iter().zip(firsts.into_iter().map(FlightDate::of)) {
         if !unpaired.contains_key(&now.leg.id) {
             continue;
         }
@@ -144,6 +161,8 @@ pub(super) fn known_legs<'a>(
             now: Some(now),
             is_imported,
             reach,
+            crossing: None,
+            is_at_boundary: false,
             is_matched: false,
         });
     }
@@ -154,6 +173,15 @@ pub(super) fn known_legs<'a>(
     }
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
+}
+
+/// Returns whether the midnight UTC nearest to a flight's `first` departure ends `scope` and divides its day of origin.
+fn is_at_boundary(scope: Scope<'_>, first: &Leg) -> bool {
+    let own = FlightDate::of(first);
+    let is_late = date(first.block.departure(), 12 * 60) > own.utc;
+    let utc = if is_late { own.utc + 1 } else { own.utc - 1 };
+    let other_date = own.day - first.departure_utc_offset_minutes.signum();
+    [own.day, other_date].contains(&utc) && !scope.includes(FlightDate { utc, ..own })
 }
 
 /// Returns whether a file continues a flight with a `leg` that is filed without its first leg, and so without a UTC date.
@@ -219,7 +247,11 @@ fn follow_redated(
         let Some(&day) = days.get(&now) else { continue };
         let is_new = !repeated.contains(&(day, now));
         let follows = match leg.filed {
-            Some(filed) => leg.reach != Reach::Outside || (is_new && movement(&filed.leg) != now),
+            Some(filed) => {
+                leg.reach != Reach::Outside
+                    || leg.crossing.is_some()
+                    || (is_new && movement(&filed.leg) != now)
+            }
             // A planner has chosen this leg's day, so it does not return to its filed one.
             None => is_new && on_day(filed, day).iter().all(|it| it.leg.id != leg.leg().id),
         };
@@ -235,7 +267,7 @@ fn follow_redated(
     }
 
     // A leg stays if the file repeats its filed values and no other leg arrives for them. In a daily series that a planner
-    // has moved by a day, that holds back one leg after the other.
+    // has delayed by a day, that holds back one leg after the other.
     let mut waiting: Vec<_> = unmatched.into_iter().collect();
     while let Some(needed) = waiting.pop() {
         waiting.extend(
@@ -245,52 +277,37 @@ fn follow_redated(
         );
     }
 
-    let arrivals = moves.values().copied().collect();
     for ((_, index), (day, _)) in moves {
         known[index].date.day = day;
         known[index].reach = Reach::Inside;
-    }
-    release_displaced(known, &arrivals);
-}
-
-/// Keeps the leg with which a moved series continues beyond the file's dates, if one of the `arrivals` takes its filed
-/// day. It counts as entered by hand until a file has its new day.
-fn release_displaced(known: &mut [KnownLeg<'_>], arrivals: &FxHashSet<DatedMovement>) {
-    let dated = |leg: &Leg| (leg.designator.day_of_origin.0, movement(leg));
-    let beyond = known.iter().filter(|it| it.reach != Reach::Inside && it.filed.is_some());
-    let beyond: FxHashMap<_, _> = beyond.map(|it| (dated(it.leg()), it.date)).collect();
-
-    for leg in known.iter_mut().filter(|it| it.reach == Reach::Inside) {
-        if let Some((filed, now)) = leg.filed.zip(leg.now)
-            && leg.date.day == filed.day()
-            && arrivals.contains(&dated(&filed.leg))
-            && let Some(&date) = beyond.get(&dated(&now.leg))
-        {
-            *leg =
-                KnownLeg { date, filed: None, is_imported: false, reach: Reach::Outside, ..*leg };
-        }
     }
 }
 
 /// A day of origin and a movement.
 type DatedMovement = (i32, Movement);
 
-/// Drops the moves into the file's dates that would displace a filed leg at the end of their series, and returns their
-/// targets. A file that starts within a moved series repeats most of its legs without agreeing.
+/// Drops the first move of each series that would displace a filed leg at its end, and returns their targets. A file
+/// repeats most legs of a series that is delayed by a day, without agreeing. The series remains if it starts within the
+/// file's dates and the displaced leg departs beyond them.
 fn drop_displacing_moves(
     known: &[KnownLeg<'_>],
     moves: &mut BTreeMap<(DatedMovement, usize), DatedMovement>,
 ) -> Vec<DatedMovement> {
     let targets: FxHashMap<_, _> = moves.iter().map(|((from, _), to)| (*from, *to)).collect();
-    let filed = known.iter().filter(|it| it.now.is_some()).filter_map(|it| it.filed);
-    let occupied: FxHashSet<_> = filed.map(|it| (it.day(), movement(&it.leg))).collect();
-    let displaces = |target: DatedMovement| {
+    let arrivals: FxHashSet<_> = moves.values().copied().collect();
+    let filed = known.iter().filter(|it| it.now.is_some() && it.filed.is_some());
+    let occupants: FxHashMap<_, _> =
+        filed.map(|it| ((it.date.day, movement(it.leg())), it)).collect();
+    let displaces = |first: &KnownLeg<'_>, target: DatedMovement| {
         let series = std::iter::successors(Some(target), |it| targets.get(it).copied());
-        series.take(targets.len()).last().is_some_and(|end| occupied.contains(&end))
+        let last = series.take(targets.len()).last().and_then(|end| occupants.get(&end));
+        last.is_some_and(|it| first.reach != Reach::Inside || it.crossing.is_none())
     };
 
     moves
-        .extract_if(.., |(_, index), to| known[*index].reach != Reach::Inside && displaces(*to))
+        .extract_if(.., |(from, index), to| {
+            !arrivals.contains(from) && displaces(&known[*index], *to)
+        })
         .map(|(_, target)| target)
         .collect()
 }

@@ -27,11 +27,13 @@ mod matching;
 mod message_input;
 mod message_notices;
 mod messages;
+mod moves;
 mod options;
 mod rotation;
 #[cfg(test)]
 mod tests;
 mod violations;
+mod warnings;
 
 use std::collections::BTreeMap;
 use std::io::Read;
@@ -132,7 +134,7 @@ pub(crate) fn load(
     if output.effects.may_read(Target::Legs) {
         let warnings =
             [loaded.tally.deleted_warning(summary.legs), loaded.tally.filed_edits_warning()];
-        for warning in warnings.into_iter().flatten() {
+        for warning in warnings.into_iter().flatten().chain(loaded.tally.warnings.into_errors()) {
             output.notice(Severity::Warning, warning);
         }
     }

@@ -151,7 +151,13 @@ fn missing_legs_are_cancelled_only_with_replace() {
     let mut now = last.clone();
     let by_hand = Leg { id: LegId(uuid::Uuid::from_u128(5)), ..leg(1, "FRA-HAM", 20, 1, 1) };
     now.push(by_hand);
-    let periods = vec![Period { from: 0, to: 2, utc: false, complete_days: Some((0, 2)) }];
+    let periods = vec![Period {
+        from: 0,
+        to: 2,
+        utc: false,
+        complete_days: Some((0, 2)),
+        whole_flights: false,
+    }];
     let coverage = Coverage { periods, ..Coverage::default() };
     let terms = MergeOptions { coverage, ..MergeOptions::default() };
     let (compared, legs) = next_file(&terms, &last, &now, &last[..1]);

@@ -45,7 +45,7 @@ impl FiledChange {
         self.leg().designator.day_of_origin
     }
 
-    /// Returns the row that the import makes of `row`. It leaves a leg of another flight unchanged.
+    /// Returns the row that the import makes of `row`. It leaves a leg of another flight or day unchanged.
     pub(super) fn applied_to(&self, row: Option<&RowState>) -> Option<RowState> {
         let Some(RowState::Leg(rotation, leg)) = row else {
             let Self::Added(added) = self else { return None };
@@ -56,10 +56,12 @@ impl FiledChange {
             Self::Added(added) if leg.has_flight_and_day_of(added) => {
                 Leg { revision: leg.revision, ..*added }
             }
-            Self::Changed { before, after } if leg.flight() == before.flight() => {
+            Self::Changed { before, after }
+                if leg.has_flight_and_day_of(after) || leg.has_flight_and_day_of(before) =>
+            {
                 leg.with_filed_change(before, after)
             }
-            Self::Cancelled(filed) if leg.flight() == filed.flight() => return None,
+            Self::Cancelled(filed) if leg.has_flight_and_day_of(filed) => return None,
             _ => **leg,
         };
         Some(RowState::Leg(*rotation, Box::new(imported)))

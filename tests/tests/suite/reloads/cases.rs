@@ -286,24 +286,6 @@ async fn a_cancelled_flight_conflicts_with_a_further_leg() {
 }
 
 #[tokio::test]
-async fn a_moved_series_belongs_to_its_filed_days() {
-    for (change, options) in
-        [(Action::Delay(30), ""), (Action::Cancel, "(REPLACE)"), (Action::Delay(0), "(OVERWRITE)")]
-    {
-        let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
-        it.planner(FIVE_DAYS, Action::Move(1)).await;
-        let moved = it.database.legs().await;
-        assert_eq!(it.load("(REPLACE)").await, 0);
-        assert_eq!(it.database.legs().await, moved);
-
-        it.carrier(FIVE_DAYS, change);
-        assert_eq!(it.load(options).await, 5, "{options}");
-        assert_eq!(it.database.overruled().await.len(), 5);
-        it.assert_as_timetable().await;
-    }
-}
-
-#[tokio::test]
 async fn a_file_that_starts_within_a_moved_series_keeps_it() {
     let mut it = Fixture::new(&[("FRA-MUC", 720)]).await;
     it.planner(FIVE_DAYS, Action::Move(1)).await;
@@ -411,4 +393,21 @@ async fn two_files_can_agree_with_one_moved_series() {
         it.load_periods(&[period], "(REPLACE)").await;
         assert_eq!(it.database.legs().await, moved);
     }
+}
+
+#[tokio::test]
+async fn an_export_by_flight_number_replaces_only_its_itineraries() {
+    let series = [("FRA-MUC-LHR", 720), ("FRA-LHR", 600)];
+    let sender = Fixture::new(&series).await;
+    let mut partner = Fixture::new(&series).await;
+    sender.planner(FIVE_DAYS, Action::DropStops).await;
+    partner.carrier(FIVE_DAYS, Action::DropStops);
+
+    let file = sender.database.export("WHERE flight_number = 1").await;
+    partner.database.load(&file, "(REPLACE, STRICT)").await;
+    partner.assert_as_timetable().await;
+
+    partner.database.run("DELETE FROM legs").await;
+    partner.database.load(&file, "").await;
+    assert_eq!(partner.database.legs().await.len(), 5);
 }

@@ -20,6 +20,16 @@ const COLUMNS: &str = "flight_number + 10000 * ascii(suffix),
 /// Legs by id.
 pub(super) type Legs = BTreeMap<String, Leg>;
 
+/// The notices of an import.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct Report {
+    pub(super) overruled: usize,
+    /// The detail of the warning about moved legs.
+    pub(super) moves: String,
+    /// The detail of the warning about the boundary of the period.
+    pub(super) boundary: String,
+}
+
 pub(super) struct Database {
     pub(super) client: TestClient,
     pub(super) carrier: String,
@@ -46,13 +56,24 @@ impl Database {
 
     /// Imports a file, and returns the number of overruled edits in its notice.
     pub(super) async fn load(&self, file: &str, options: &str) -> usize {
+        self.import(file, options).await.overruled
+    }
+
+    pub(super) async fn import(&self, file: &str, options: &str) -> Report {
         let loaded = self.client.copy(&format!("COPY ssim FROM STDIN {options}"), file).await;
         loaded.unwrap_or_else(|error| panic!("{error:?}\n{file}"));
 
         let notices = self.client.notices();
         let mut clauses = notices.iter().flat_map(|it| it.message().split("; "));
         let count = clauses.find_map(|it| it.strip_suffix(" with planners' edits overruled"));
-        count.map_or(0, |it| it.parse().unwrap())
+        let [moves, boundary] = ["moved to another day", "across the boundary"].map(|topic| {
+            let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
+            warnings
+                .filter(|it| it.message().contains(topic))
+                .filter_map(|it| it.detail())
+                .collect()
+        });
+        Report { overruled: count.map_or(0, |it| it.parse().unwrap()), moves, boundary }
     }
 
     pub(super) async fn export(&self, clauses: &str) -> String {

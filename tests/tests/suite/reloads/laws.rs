@@ -23,12 +23,12 @@ pub(super) struct Airline {
     last_file: Option<(String, &'static str)>,
 }
 
-/// The legs before an import, with the dates of their flights in the file's time mode.
+/// The legs before an import.
 struct Before {
     legs: Legs,
     filed: Vec<(String, Leg)>,
-    /// The current and the filed values of each leg, each with its date.
-    dated: BTreeMap<String, Vec<(Leg, i64)>>,
+    /// The first leg of the flight of each current leg, and of each filed leg.
+    firsts: [BTreeMap<Leg, Leg>; 2],
 }
 
 impl Airline {
@@ -104,7 +104,7 @@ impl Airline {
         self.change_timetable(days);
 
         let mode = self.mode();
-        let before = Before::read(&self.database, mode).await;
+        let before = Before::read(&self.database).await;
         self.check_export(&before.legs, days).await;
 
         let options = *self.random.pick(&["", "(REPLACE)"]);
@@ -116,8 +116,9 @@ impl Airline {
         self.steps.push(format!("load {mode:?} {parts:?} {options}"));
 
         self.database.run("BEGIN").await;
+        let mut warned = String::new();
         for part in parts {
-            self.database.load(&self.file(mode, &[part]), options).await;
+            warned += &self.database.import(&self.file(mode, &[part]), options).await.boundary;
         }
         let mut separately = self.database.values().await;
         self.database.run("ROLLBACK").await;
@@ -126,10 +127,13 @@ impl Airline {
         let file = self.file(mode, &periods);
         let counted = self.database.load(&file, options).await;
         let after = self.database.legs().await;
-        self.check_outside(&before, &after, &periods);
+        self.check_outside(&before, &after, mode, &periods);
         self.check_edits(&before, &after, counted).await;
 
-        let crossing = before.crossing_flights(&self.timetable, mode, split);
+        // The laws conflict if a retiming crosses the boundary. A warning must then name the flight.
+        let mut crossing = before.retimed_across(&self.timetable, mode, split);
+        crossing.retain(|it| warned.contains(&format!("{}{it}/", self.database.carrier)));
+        let crossing = before.with_former_numbers(crossing);
         let mut together = values(&after);
         for legs in [&mut separately, &mut together] {
             legs.retain(|leg| !crossing.contains(&leg.number));
@@ -164,16 +168,19 @@ impl Airline {
     }
 
     /// Law 2.
-    fn check_outside(&mut self, before: &Before, after: &Legs, periods: &[Dates]) {
+    fn check_outside(&mut self, before: &Before, after: &Legs, mode: Mode, periods: &[Dates]) {
         let is_inside = |date: i64| periods.iter().any(|(from, to)| (*from..=*to).contains(&date));
         for (id, leg) in before.legs.iter().filter(|(id, leg)| after.get(*id) != Some(leg)) {
-            // A moved leg belongs to its filed day instead of its current one.
-            let filed = before.filed(id, leg).unwrap_or(leg);
-            let mut dates = before.dated[id].iter().filter(|(it, _)| it.has_day_of(filed));
-            let is_retimed =
-                before.filed(id, leg).is_none_or(|it| !it.moves_like(leg) || it.day != leg.day);
-            let is_agreed = is_retimed && after.get(id).is_some_and(|it| it.moves_like(leg));
-            if !dates.any(|(_, date)| is_inside(*date)) && !is_agreed {
+            // A delay can give a flight a second date, but the day that a moved leg has left never counts.
+            let first = &before.firsts[0][leg];
+            let own = before.filed(id, leg).filter(|it| it.has_day_of(leg));
+            let filed = before.firsts[1]
+                .iter()
+                .filter(|(it, _)| own.map_or(it.has_day_of(leg), |own| own == *it));
+            let mut dates = filed.map(|(_, it)| it).chain([first]).map(|it| mode.date(it));
+            let is_agreed = own.is_none_or(|it| !it.moves_like(leg))
+                && after.get(id).is_some_and(|it| it.moves_like(leg));
+            if !dates.any(is_inside) && !is_agreed {
                 self.violate("law 2: other dates stay", &(leg, after.get(id)));
             }
         }
@@ -277,51 +284,44 @@ impl Airline {
 }
 
 impl Before {
-    async fn read(database: &Database, mode: Mode) -> Self {
+    async fn read(database: &Database) -> Self {
         let legs = database.legs().await;
         let filed = database.filed().await;
 
-        let mut dated: BTreeMap<String, Vec<(Leg, i64)>> = BTreeMap::new();
-        for legs in [&Vec::from_iter(legs.clone()), &filed] {
+        let firsts = [&Vec::from_iter(legs.clone()), &filed].map(|legs| {
             let flights = Timetable::of(legs.iter().map(|(_, leg)| leg.clone())).0;
-            let dates: BTreeMap<&Leg, i64> = flights
+            flights
                 .iter()
-                .flat_map(|it| it.iter().map(|leg| (leg, mode.date(&it[0]))))
-                .collect();
-            for (id, leg) in legs {
-                dated.entry(id.clone()).or_default().push((leg.clone(), dates[leg]));
-            }
-        }
-        Self { legs, filed, dated }
+                .flat_map(|it| it.iter().map(|leg| (leg.clone(), it[0].clone())))
+                .collect()
+        });
+        Self { legs, filed, firsts }
     }
 
     fn filed(&self, id: &str, leg: &Leg) -> Option<&Leg> {
         self.filed.iter().find(|it| it.0 == id && it.1.number == leg.number).map(|it| &it.1)
     }
 
-    /// Returns the numbers of the flights that `timetable` has on the other side of the date `split` than the database.
-    /// Two files show such a move as a cancellation and a new flight.
-    fn crossing_flights(&self, timetable: &Timetable, mode: Mode, split: i64) -> BTreeSet<i64> {
-        let mut numbers = BTreeSet::new();
-        for flight in timetable.0.iter().filter(|it| (it[0].day - split).abs() < 7) {
-            let is_later = mode.date(&flight[0]) > split;
-            for versions in self.dated.values() {
-                let is_stated = |(leg, _): &(Leg, i64)| {
-                    flight.iter().any(|it| it.has_day_of(leg) || it.moves_like(leg))
-                };
-                let is_across = |(_, date): &(Leg, i64)| (*date > split) != is_later;
-                // The first version is the current one, unless the leg is deleted.
-                if versions
-                    .iter()
-                    .any(|it| is_across(it) && (is_stated(it) || is_stated(&versions[0])))
-                {
-                    numbers.extend(versions.iter().map(|(leg, _)| leg.number));
-                }
-            }
+    /// Returns the numbers of the flights of which one day of origin has dates on both sides of the end of `split`, in
+    /// the legs, the filing or `timetable`. A move changes the day of origin too, so it does not count.
+    fn retimed_across(&self, timetable: &Timetable, mode: Mode, split: i64) -> BTreeSet<i64> {
+        let known = self.firsts.iter().flat_map(BTreeMap::values);
+        let mut sides: BTreeMap<_, BTreeSet<bool>> = BTreeMap::new();
+        for first in known.chain(timetable.0.iter().map(|it| &it[0])) {
+            let departure = if mode == Mode::Utc { mode.date(first) } else { first.local_date() };
+            let dates = [mode.date(first), departure];
+            sides.entry((first.number, first.day)).or_default().extend(dates.map(|it| it > split));
         }
+        sides.into_iter().filter(|(_, it)| it.len() > 1).map(|((number, _), _)| number).collect()
+    }
 
-        // Such a flight can take over a leg that a planner has given its number, which frees the leg's former number.
-        let joined = self.dated.values().filter(|versions| numbers.contains(&versions[0].0.number));
-        joined.flatten().map(|(leg, _)| leg.number).chain(numbers.iter().copied()).collect()
+    /// Adds the numbers under which legs of these flights are filed. A file that takes over such a leg frees its number.
+    fn with_former_numbers(&self, mut numbers: BTreeSet<i64>) -> BTreeSet<i64> {
+        let has_joined =
+            |id: &str| self.legs.get(id).is_some_and(|it| numbers.contains(&it.number));
+        let former = self.filed.iter().filter(|(id, _)| has_joined(id));
+        let mut former: BTreeSet<i64> = former.map(|(_, leg)| leg.number).collect();
+        numbers.append(&mut former);
+        numbers
     }
 }

@@ -4,6 +4,7 @@ mod cases;
 mod database;
 mod edit;
 mod laws;
+mod moves;
 mod scenarios;
 mod timetable;
 

@@ -52,8 +52,9 @@ impl SelectedDates {
     }
 }
 
-/// Passes the dates of omitted legs to `writer`, unless `condition` selects whole flights by number. If it refers only to
-/// carriers and times, also passes the dates of former legs.
+/// Passes the dates of omitted legs to `writer`. A `condition` that selects whole flights by number needs no scan for
+/// them, because no day counts as complete. If it refers only to carriers and times, also passes the dates of
+/// former legs.
 pub(super) fn declare_periods(
     exec: &ExecContext,
     relation: &dyn Relation,
@@ -63,6 +64,7 @@ pub(super) fn declare_periods(
     let is_schedule = condition.is_none_or(selects_schedule);
     let used = condition.map(references::columns).unwrap_or_default();
     if !is_schedule && used.iter().all(|it| FLIGHT_COLUMNS.contains(&Target::Legs.columns()[*it])) {
+        writer.omit_other_flights();
         return Ok(SelectedDates::default());
     }
     let condition =

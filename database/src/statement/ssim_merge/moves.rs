@@ -1,0 +1,141 @@
+//! Handles the legs to which a planner has given another day of origin.
+//!
+//! Such a leg belongs to its current day. If another moved leg has left that day, it takes over that leg's filing. A
+//! daily series that has moved by a day thus amounts to one leg that has moved from the first day to the last.
+//! `docs/internals/decisions/0021-three-way-ssim-merge.md` has the reasons.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_engine::sort::SharedSort as _;
+
+use super::counts::differs;
+use super::coverage::dates_of;
+use super::filing::{FileLeg, on_day};
+use super::known::{StoredFlight, movement};
+use super::options::MergeOptions;
+use super::warnings::{LegWarning, LegWarnings};
+
+/// The filed and the current values of a leg whose day of origin has changed.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Move {
+    pub(super) filed: Leg,
+    pub(super) now: Leg,
+}
+
+fn day(leg: &Leg) -> i32 {
+    leg.designator.day_of_origin.0
+}
+
+/// Removes the `moves` that OVERWRITE reverts: the file has the filed day, and no other moved leg stays there.
+pub(super) fn remove_reverted(
+    options: &MergeOptions,
+    file: &[FileLeg],
+    stored: &StoredFlight,
+    moves: &mut Vec<Move>,
+) {
+    if !options.overwrite || stored.is_mirrored || moves.is_empty() {
+        return;
+    }
+    let scope = options.coverage.scope(&dates_of(file));
+    let stated: BTreeSet<LegId> = (stored.filed.iter().zip(dates_of(&stored.filed)))
+        .filter(|(it, date)| scope.includes(*date) && !on_day(file, it.day()).is_empty())
+        .map(|(it, _)| it.leg.id)
+        .collect();
+
+    let mut reverted: BTreeMap<i32, Vec<Move>> = BTreeMap::new();
+    for it in moves.extract_if(.., |it| stated.contains(&it.filed.id)) {
+        reverted.entry(day(&it.filed)).or_default().push(it);
+    }
+
+    let mut next = 0;
+    while let Some(occupied) = moves.get(next).map(|it| day(&it.now)) {
+        moves.extend(reverted.remove(&occupied).unwrap_or_default());
+        next += 1;
+    }
+}
+
+/// Files each moved leg on its current day if another one has left it, and records the remaining legs as moved. The
+/// result does not depend on the file, and changes only the ids in the filing.
+pub(super) fn refile(stored: &mut StoredFlight, moves: &[Move]) {
+    // The filed values of `moves[index]` pass to the leg of `moves[holders[index]]`. `held` is the inverse.
+    let mut holders: Vec<usize> = (0..moves.len()).collect();
+    let mut held = holders.clone();
+    for (arrived, left) in successions(moves) {
+        let displaced = holders[left];
+        holders.swap(left, held[arrived]);
+        held.swap(arrived, displaced);
+    }
+
+    let mut ids = BTreeMap::new();
+    for (Move { filed, .. }, holder) in moves.iter().zip(holders) {
+        let now = moves[holder].now;
+        if now.id != filed.id {
+            ids.insert((day(filed), filed.id), now.id);
+            stored.refiled.insert(filed.id, *filed);
+        }
+        if day(&now) != day(filed) {
+            stored.moved.insert(now.id, now);
+            stored.origins.insert(now.id, Leg { id: now.id, ..*filed });
+        }
+    }
+
+    for FileLeg { leg, .. } in &mut stored.filed {
+        leg.id = ids.get(&(day(leg), leg.id)).copied().unwrap_or(leg.id);
+    }
+}
+
+/// Pairs the index of each move with that of a move which has left its new designator. Equal movements pair first.
+fn successions(moves: &[Move]) -> Vec<(usize, usize)> {
+    let mut arrived: Vec<usize> = (0..moves.len()).collect();
+    arrived.sort_shared_by_key(|index| (moves[*index].now.block.departure(), moves[*index].now.id));
+    let mut left: Vec<usize> = (0..moves.len()).collect();
+
+    let mut pairs = Vec::new();
+    for is_exact in [true, false] {
+        let key = |leg: &Leg| (leg.designator, is_exact.then(|| movement(leg)));
+        let mut vacant: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
+        for index in left {
+            vacant.entry(key(&moves[index].filed)).or_default().push_back(index);
+        }
+
+        arrived.retain(|index| {
+            let taken = vacant.get_mut(&key(&moves[*index].now)).and_then(VecDeque::pop_front);
+            pairs.extend(taken.map(|it| (*index, it)));
+            taken.is_none()
+        });
+        left = vacant.into_values().flatten().collect();
+    }
+    pairs
+}
+
+/// Adds a warning for each moved leg whose two days conflict in the new filing, `filed`.
+pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegWarnings) {
+    if stored.moved.is_empty() && stored.refiled.is_empty() {
+        return;
+    }
+    let mut by_id: BTreeMap<LegId, Vec<&Leg>> = BTreeMap::new();
+    for FileLeg { leg, .. } in filed.iter().filter(|it| it.layer().is_effective()) {
+        by_id.entry(leg.id).or_default().push(leg);
+    }
+
+    for (id, &now) in &stored.moved {
+        let Some(&before) = stored.origins.get(id) else { continue };
+        let filings = by_id.get(id).map_or(&[][..], Vec::as_slice);
+        match *filings {
+            [] => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
+            [&filed] if day(&filed) == day(&before) && differs(&filed, &before) => {
+                warnings.push(&LegWarning::ChangeSkipped { now, filed });
+            }
+            [_] => {}
+            _ => warnings.push(&LegWarning::DayVacant { now, filed: before }),
+        }
+    }
+
+    let unfiled = stored.legs.iter().map(|row| row.leg).filter(|it| !by_id.contains_key(&it.id));
+    for now in unfiled.filter(|it| !stored.moved.contains_key(&it.id)) {
+        if let Some(&filed) = stored.refiled.get(&now.id) {
+            warnings.push(&LegWarning::CancelledOnNewDay { now, filed });
+        }
+    }
+}

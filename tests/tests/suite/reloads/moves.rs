@@ -1,0 +1,275 @@
+//! Reloads of a daily flight that has moved to other days, or across the boundary of a period.
+
+use rotabase_tests::random::SplitMix;
+use rotabase_tests::server::Server;
+
+use super::database::{Database, Legs, Report, values};
+use super::edit::{Action, Edit};
+use super::timetable::{CLOCK_CHANGE, DAY, Dates, Mode, Timetable, UNEDITED, between, flight};
+
+/// 31 October 2026. The days in this file are those of November.
+const ZERO: i64 = CLOCK_CHANGE + 6;
+const NOON: i64 = 720;
+const REPLACE: &str = "(REPLACE)";
+
+/// A database with flight 1.
+struct Series {
+    database: Database,
+    mode: Mode,
+    _server: Server,
+}
+
+/// Returns flight 1 on some UTC dates, and a flight that keeps each period from being empty.
+fn timetable(days: &[i64], time: i64) -> Timetable {
+    let mut timetable = Timetable::daily(UNEDITED, "MUC-FRA", 600, (ZERO - 9, ZERO + 14));
+    timetable.0.extend(days.iter().map(|day| flight(1, "FRA-MUC", (ZERO + day) * DAY + time)));
+    timetable
+}
+
+fn edit((from, to): Dates, action: Action) -> Edit {
+    Edit { number: 1, days: (ZERO + from, ZERO + to), action }
+}
+
+impl Series {
+    async fn new(days: &[i64], time: i64) -> Self {
+        let server = Server::start();
+        let database = Database::new(&server, "RB").await;
+        let series = Self { database, mode: Mode::Utc, _server: server };
+        series.load(&timetable(days, time), (-9, 14), "").await;
+        series
+    }
+
+    /// Files `days`, and moves them by a day.
+    async fn moved(days: &[i64]) -> Self {
+        let series = Self::new(days, NOON).await;
+        series.planner((1, 9), Action::Move(1)).await;
+        series
+    }
+
+    async fn planner(&self, days: Dates, action: Action) {
+        self.database.run(&edit(days, action).sql("RB")).await;
+    }
+
+    async fn load(&self, timetable: &Timetable, (from, to): Dates, options: &str) -> Report {
+        let file = timetable.file("RB", self.mode, &[(ZERO + from, ZERO + to)]);
+        self.database.import(&file, options).await
+    }
+
+    async fn legs(&self) -> Legs {
+        self.database.legs().await.into_iter().filter(|(_, leg)| leg.number == 1).collect()
+    }
+
+    async fn days(&self) -> Vec<i64> {
+        values(&self.legs().await).iter().map(|leg| leg.local_date() - ZERO).collect()
+    }
+
+    /// Loads a period whole and in two parts, in both orders, and rolls each attempt back. Requires the same legs from
+    /// all three, and no change outside a file's period. Returns the legs, and each attempt's warnings about moves.
+    async fn load_split(
+        &self,
+        timetable: &Timetable,
+        [from, split, to]: [i64; 3],
+        options: &str,
+    ) -> (Legs, Vec<String>) {
+        let (first, second) = ((from, split), (split + 1, to));
+        let original = self.legs().await;
+        let (mut results, mut warnings) = (Vec::new(), Vec::new());
+        for periods in [&[(from, to)][..], &[first, second], &[second, first]] {
+            self.database.run("BEGIN").await;
+            let (mut legs, mut warned) = (original.clone(), String::new());
+            for &(from, to) in periods {
+                warned += &self.load(timetable, (from, to), options).await.moves;
+                let before = std::mem::replace(&mut legs, self.legs().await);
+                let [before, after] = [before, legs.clone()].map(|mut legs| {
+                    legs.retain(|_, leg| !(from..=to).contains(&(leg.day - ZERO)));
+                    legs
+                });
+                assert_eq!(before, after, "law 2: {periods:?} {options}");
+            }
+            self.database.run("ROLLBACK").await;
+            results.push(legs);
+            warnings.push(warned);
+        }
+
+        // The id of a new leg depends on the ids that are free.
+        let comparable = |legs: &Legs| {
+            (values(legs), original.keys().map(|id| legs.get(id).cloned()).collect::<Vec<_>>())
+        };
+        for legs in &results[1..] {
+            assert_eq!(comparable(legs), comparable(&results[0]), "law 3: {split} {options}");
+        }
+        (results.swap_remove(0), warnings)
+    }
+}
+
+#[tokio::test]
+async fn an_unchanged_file_keeps_a_moved_series_and_its_filing() {
+    let it = Series::moved(&[1, 2, 3, 4]).await;
+    let before = (it.legs().await, it.database.filed().await);
+
+    let report = it.load(&timetable(&[1, 2, 3, 4], NOON), (1, 5), REPLACE).await;
+    assert_eq!(report, Report::default());
+    assert_eq!((it.legs().await, it.database.filed().await), before);
+}
+
+#[tokio::test]
+async fn a_cancelled_day_of_a_moved_series_loses_its_current_leg() {
+    let it = Series::moved(&[1, 2, 3, 4]).await;
+    let file = timetable(&[1, 3, 4], NOON);
+    for split in 1..5 {
+        it.load_split(&file, [1, split, 5], REPLACE).await;
+    }
+
+    let report = it.load(&file, (1, 5), REPLACE).await;
+    assert_eq!(it.days().await, [3, 4, 5]);
+    assert!(report.moves.contains("after a move from 2026-11-01"), "{report:?}");
+    assert_eq!((report.overruled, it.database.overruled().await.len()), (1, 1));
+}
+
+#[tokio::test]
+async fn a_cancelled_day_of_a_delayed_series_loses_the_leg_with_that_day_of_origin() {
+    let it = Series::new(&[1, 2, 3, 4], NOON).await;
+    it.planner((1, 4), Action::Delay(DAY)).await;
+
+    it.load(&timetable(&[1, 3, 4], NOON), (1, 5), REPLACE).await;
+    assert_eq!(it.days().await, [2, 4, 5]);
+}
+
+#[tokio::test]
+async fn two_files_that_agree_with_a_series_keep_its_other_edits() {
+    for (action, mode) in [
+        (Action::Move(1), Mode::Utc),
+        (Action::Delay(DAY), Mode::Utc),
+        (Action::Delay(DAY), Mode::Local),
+    ] {
+        for periods in [[(1, 2), (3, 5)], [(3, 5), (1, 2)], [(1, 1), (2, 5)], [(5, 5), (1, 4)]] {
+            let it = Series { mode, ..Series::new(&[1, 2, 3, 4], NOON).await };
+            it.planner((1, 4), action.clone()).await;
+            it.planner((1, 5), Action::ChangeType("319")).await;
+            let mut expected = it.legs().await;
+
+            for period in periods {
+                it.load(&timetable(&[2, 3, 4, 5], NOON), period, REPLACE).await;
+            }
+            assert_eq!(it.days().await, [2, 3, 4, 5], "{action:?} {periods:?}");
+            let later = it.load(&timetable(&[2, 3, 4, 5], NOON + 5), (1, 5), REPLACE).await;
+
+            for leg in expected.values_mut() {
+                leg.times = leg.times.map(|time| time + 5);
+                leg.day = leg.local_date();
+            }
+            assert_eq!(it.legs().await, expected, "{action:?} {periods:?}");
+            assert_eq!(later, Report::default());
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_change_to_the_day_that_a_leg_has_left_causes_a_warning() {
+    let it = Series::moved(&[1]).await;
+    let moved = it.legs().await;
+
+    for (days, verb) in [(&[1][..], "changes"), (&[], "cancels")] {
+        let report = it.load(&timetable(days, NOON + 30), (1, 5), REPLACE).await;
+        assert_eq!(it.legs().await, moved);
+        assert!(report.moves.contains(&format!("{verb} the flight of 2026-11-01")), "{report:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_next_period_takes_over_a_moved_leg_with_a_warning() {
+    let it = Series::moved(&[1, 2, 3]).await;
+    let file = timetable(&[1, 2, 3, 4, 5], NOON);
+
+    let report = it.load(&file, (4, 5), "").await;
+    assert_eq!(it.days().await, [2, 3, 4, 5]);
+    assert!(report.moves.contains("flight of 2026-11-01 has no leg"), "{report:?}");
+
+    it.load(&file, (1, 5), "(OVERWRITE)").await;
+    assert_eq!(it.days().await, [1, 2, 3, 4, 5]);
+}
+
+#[tokio::test]
+async fn a_file_that_extends_a_moved_series_doubles_no_day() {
+    let it = Series::moved(&[1, 2, 3, 4]).await;
+    let file = timetable(&[1, 2, 3, 4, 5], NOON);
+
+    for split in 1..5 {
+        let (legs, warnings) = it.load_split(&file, [1, split, 5], REPLACE).await;
+        assert_eq!(legs, it.legs().await);
+        assert!(warnings.iter().all(|it| it.contains("2026-11-01 has no leg")), "{warnings:?}");
+    }
+}
+
+#[tokio::test]
+async fn overwrite_reverts_a_moved_series_in_two_parts() {
+    for periods in [[(1, 2), (3, 5)], [(3, 5), (1, 2)]] {
+        let it = Series::moved(&[1, 2, 3, 4]).await;
+        for period in periods {
+            it.load(&timetable(&[1, 2, 3, 4], NOON), period, "(OVERWRITE)").await;
+        }
+        assert_eq!(it.days().await, [1, 2, 3, 4], "{periods:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_retiming_into_a_utc_period_names_both_legs() {
+    let it = Series::new(&[1], DAY - 10).await;
+    let report = it.load(&timetable(&[2], 10), (2, 5), REPLACE).await;
+
+    assert_eq!(it.days().await, [2, 2]);
+    assert!(it.legs().await.keys().all(|id| report.boundary.contains(id)), "{report:?}");
+}
+
+#[tokio::test]
+async fn a_leg_that_is_delayed_out_of_the_period_is_not_cancelled() {
+    let it = Series::new(&[1], DAY - 10).await;
+    it.planner((2, 2), Action::Delay(20)).await;
+
+    let report = it.load(&timetable(&[], 0), (1, 1), REPLACE).await;
+    assert_eq!(it.days().await, [2]);
+    assert!(report.boundary.contains("is not cancelled"), "{report:?}");
+
+    it.load(&timetable(&[], 0), (1, 2), REPLACE).await;
+    assert!(it.days().await.is_empty());
+}
+
+#[tokio::test]
+async fn random_moves_obey_the_laws_of_periods_without_exception() {
+    let mut it = Series::new(&[], NOON).await;
+    for seed in 0..rotabase_test_size::sized(10, 400) {
+        println!("seed {seed}");
+        let random = SplitMix::new(seed);
+        let some_days = || {
+            let from = between(&random, (0, 5));
+            (from, between(&random, (from, 7)))
+        };
+        let change = || {
+            let changes = [Action::Delay(10), Action::ChangeType("319"), Action::ChangeType("321")];
+            if random.chance(150) { Action::Cancel } else { random.pick(&changes).clone() }
+        };
+        let mut file = timetable(&[1, 2, 3, 4, 5], NOON);
+        it.mode = *random.pick(&[Mode::Local, Mode::Utc]);
+        it.database.run("TRUNCATE legs").await;
+        it.load(&file, (-9, 14), "").await;
+
+        for _ in 0..3 {
+            let (days, action) = (some_days(), Action::Move(*random.pick(&[-1, 1, 1, 2])));
+            it.planner(days, action.clone()).await;
+            it.planner(some_days(), change()).await;
+            if random.chance(400) {
+                edit(days, action).apply(&mut file);
+            }
+            let added = flight(1, "FRA-MUC", (ZERO + between(&random, (0, 7))) * DAY + NOON);
+            edit(days, Action::Add(added)).apply(&mut file);
+            edit(some_days(), change()).apply(&mut file);
+
+            let options = *random.pick(&["", REPLACE]);
+            let (once, _) = it.load_split(&file, [0, between(&random, (0, 6)), 7], options).await;
+            let counted = it.load(&file, (0, 7), options).await.overruled;
+            assert!(counted == 0 || counted == it.database.overruled().await.len());
+            it.load(&file, (0, 7), options).await;
+            assert_eq!(it.legs().await, once);
+        }
+    }
+}
