@@ -10,7 +10,8 @@ use rotabase_queries::projection::LegRow;
 use rotabase_ssim as ssim;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::counts::{ImportCounts, agrees_with_edit, differs};
+use super::boundary::straddling_legs;
+use super::counts::{ImportCounts, agrees_with_edit};
 use super::coverage::{FlightDate, dates_of};
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
@@ -49,7 +50,8 @@ pub(super) fn compare(
     stored: &StoredFlight,
 ) -> FlightMerge {
     let dates = dates_of(file);
-    let mut known = known_legs(options, options.coverage.scope(&dates), file, stored);
+    let scope = options.coverage.scope(&dates);
+    let mut known = known_legs(options, scope, file, stored);
     let ids = known.iter().map(|it| it.leg().id).chain(stored.taken.iter().copied()).collect();
     let mut merger = Merger { options, stored, ids, result: FlightMerge::default() };
     merger.result.filed.reserve(file.len());
@@ -72,6 +74,13 @@ pub(super) fn compare(
     result.filed.sort_by_key(FileLeg::day);
     result.tally.count_designators(&stored.legs, &result.changes);
     result.count_overruled(stored);
+
+    let has_boundary = !options.coverage.periods.is_empty() && !options.coverage.is_export;
+    if has_boundary && result.tally.warnings.is_empty() {
+        for leg in straddling_legs(scope, file, stored, &result) {
+            result.tally.warnings.push(&LegWarning::Straddling(leg));
+        }
+    }
     result
 }
 
@@ -169,10 +178,6 @@ impl Merger<'_> {
                 leg.designator.day_of_origin = file.leg.designator.day_of_origin;
             }
 
-            if known.crossing.is_some() && movement(known.leg()) != movement(&file.leg) {
-                self.result.tally.warnings.push(&LegWarning::MatchedAcross(now.leg));
-            }
-
             let was_filed = known.filed.is_some() || self.origin(id).is_some();
             self.result.tally.merge_matched(&now.leg, &leg, &file.leg, was_filed);
             self.result.tally.files_edits |= self.options.coverage.is_export
@@ -236,8 +241,9 @@ impl Merger<'_> {
 
     /// Cancels a leg. `has_flight` is whether the file has other legs of its flight.
     fn cancel(&mut self, known: &KnownLeg<'_>, has_flight: bool) {
-        let is_planned =
-            |row: &LegRow| row.owner.rotation().is_some() || differs(&row.leg, known.leg());
+        let is_planned = |row: &LegRow| {
+            row.owner.rotation().is_some() || !row.leg.eq_ignoring_revision(known.leg())
+        };
         if known.is_at_boundary && !has_flight && known.now.is_none_or(is_planned) {
             self.result.tally.warnings.push(&LegWarning::CancelledAtBoundary(*known.leg()));
         }

@@ -17,6 +17,7 @@
 
 mod ad_hoc;
 mod attributes;
+mod boundary;
 mod counts;
 mod coverage;
 pub(crate) mod filing;

@@ -24,8 +24,8 @@ pub(super) enum LegWarning {
     CancelledOnNewDay { now: Leg, filed: Leg },
     /// The file omits a leg that a planner has retimed out of its periods.
     KeptOutside(Leg),
-    /// The file changes the filed times of a leg that a planner has retimed into or out of its periods.
-    MatchedAcross(Leg),
+    /// The file changes a flight that has a day of origin with dates inside and outside its periods.
+    Straddling(Leg),
     /// The file adds a leg to a day of origin that is also filed outside its periods.
     Doubled { added: Leg, outside: Leg },
     /// The file cancels a leg with planners' work, although its day of origin continues in the adjacent period.
@@ -46,7 +46,7 @@ impl LegWarning {
             | Self::DayVacant { .. }
             | Self::CancelledOnNewDay { .. } => Topic::Move,
             Self::KeptOutside(_)
-            | Self::MatchedAcross(_)
+            | Self::Straddling(_)
             | Self::Doubled { .. }
             | Self::CancelledAtBoundary(_) => Topic::Boundary,
         }
@@ -70,10 +70,9 @@ impl LegWarning {
             Self::KeptOutside(now) => {
                 (now, "is not cancelled, because it departs outside the period".to_owned())
             }
-            Self::MatchedAcross(now) => (
-                now,
-                "follows the file, although a planner retimed it across the boundary".to_owned(),
-            ),
+            Self::Straddling(leg) => {
+                (leg, "belongs to a flight with dates inside and outside the period".to_owned())
+            }
             Self::Doubled { added, outside } => {
                 (added, format!("is new, and {} stays filed outside the period", describe(outside)))
             }
@@ -114,6 +113,10 @@ impl LegWarnings {
         if lines.len() < LINES_MAX {
             lines.push(warning.line());
         }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(super) fn add(&mut self, other: Self) {

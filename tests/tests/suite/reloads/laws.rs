@@ -133,6 +133,7 @@ impl Airline {
         // The laws conflict if a retiming crosses the boundary. A warning must then name the flight.
         let mut crossing = before.retimed_across(&self.timetable, mode, split);
         crossing.retain(|it| warned.contains(&format!("{}{it}/", self.database.carrier)));
+        self.steps.push(format!("warned: {warned:?}"));
         let crossing = before.with_former_numbers(crossing);
         let mut together = values(&after);
         for legs in [&mut separately, &mut together] {
@@ -178,7 +179,8 @@ impl Airline {
                 .iter()
                 .filter(|(it, _)| own.map_or(it.has_day_of(leg), |own| own == *it));
             let mut dates = filed.map(|(_, it)| it).chain([first]).map(|it| mode.date(it));
-            let is_agreed = own.is_none_or(|it| !it.moves_like(leg))
+            let is_agreed = own
+                .is_none_or(|it| !it.moves_like(leg) || before.firsts[1][it] != *first)
                 && after.get(id).is_some_and(|it| it.moves_like(leg));
             if !dates.any(is_inside) && !is_agreed {
                 self.violate("law 2: other dates stay", &(leg, after.get(id)));
@@ -311,6 +313,16 @@ impl Before {
             let departure = if mode == Mode::Utc { mode.date(first) } else { first.local_date() };
             let dates = [mode.date(first), departure];
             sides.entry((first.number, first.day)).or_default().extend(dates.map(|it| it > split));
+        }
+
+        // A flight also changes its date if it loses or regains its first leg.
+        for flight in timetable.0.iter().filter(|it| (it[0].day - split).abs() < 7) {
+            for leg in self.legs.values().filter(|leg| flight.iter().any(|it| it.moves_like(leg))) {
+                sides
+                    .entry((leg.number, leg.day))
+                    .or_default()
+                    .insert(mode.date(&flight[0]) > split);
+            }
         }
         sides.into_iter().filter(|(_, it)| it.len() > 1).map(|((number, _), _)| number).collect()
     }

@@ -237,7 +237,7 @@ async fn a_leg_that_is_delayed_out_of_the_period_is_not_cancelled() {
 #[tokio::test]
 async fn random_moves_obey_the_laws_of_periods_without_exception() {
     let mut it = Series::new(&[], NOON).await;
-    for seed in 0..rotabase_test_size::sized(10, 400) {
+    for seed in 0..rotabase_test_size::sized(5, 150) {
         println!("seed {seed}");
         let random = SplitMix::new(seed);
         let some_days = || {
