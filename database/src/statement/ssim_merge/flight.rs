@@ -123,8 +123,7 @@ impl Merger<'_> {
             let matched =
                 known.iter().filter(|it| it.is_matched && it.is_imported).map(|it| it.date);
             let stated: BTreeSet<FlightDate> = matched.chain(dates.iter().copied()).collect();
-            let followed: BTreeSet<FlightDate> =
-                known.iter().filter(|it| it.is_matched).filter_map(|it| it.crossing).collect();
+            let departed = departed_flights(known);
             for known in known.iter().filter(|it| it.is_imported && !it.is_matched) {
                 let has_flight =
                     if coverage.utc { stated.contains(&known.date) } else { !file.is_empty() };
@@ -135,7 +134,8 @@ impl Merger<'_> {
                     && (is_left_out || (is_lacking && self.options.replace));
                 // The file of the adjacent period can have the flight.
                 let departs_outside = !self.options.overwrite
-                    && known.crossing.is_some_and(|it| !followed.contains(&it));
+                    && (known.crossing.is_some() || known.now.is_none())
+                    && departed.contains(&known.date);
 
                 if is_cancelled && !departs_outside {
                     self.cancel(known, has_flight);
@@ -319,6 +319,16 @@ impl FlightMerge {
             }
         }
     }
+}
+
+/// Returns the filed dates of the unmatched flights that a planner has retimed across the boundary of the file's dates.
+/// Their deleted legs must stay filed too, because the first leg decides the date.
+fn departed_flights(known: &[KnownLeg<'_>]) -> BTreeSet<FlightDate> {
+    let matched: BTreeSet<FlightDate> =
+        known.iter().filter(|it| it.is_matched).filter_map(|it| it.crossing).collect();
+    let departed =
+        known.iter().filter(|it| it.crossing.is_some_and(|date| !matched.contains(&date)));
+    departed.map(|it| it.date).collect()
 }
 
 /// Returns an id for a new leg: its derived id or, if that is taken, the id of another itinerary variation.

@@ -411,3 +411,18 @@ async fn an_export_by_flight_number_replaces_only_its_itineraries() {
     partner.database.load(&file, "").await;
     assert_eq!(partner.database.legs().await.len(), 5);
 }
+
+#[tokio::test]
+async fn a_flight_that_now_departs_after_the_period_outlasts_the_same_file() {
+    let mut it = Fixture::new(&[("FRA-MUC-LHR", 1290), ("FRA-LHR", 600)]).await;
+    it.planner((FIRST, FIRST), Action::DropFirstLeg).await;
+    let edited = it.database.legs().await;
+
+    it.carrier((FIRST, FIRST), Action::Cancel);
+    for _ in 0..2 {
+        it.database
+            .load(&it.timetable.file("RB", Mode::Local, &[(FIRST, FIRST)]), "(REPLACE)")
+            .await;
+        assert_eq!(it.database.legs().await, edited);
+    }
+}
