@@ -73,7 +73,10 @@ pub(super) fn first_legs<'l>(legs: impl Iterator<Item = &'l Leg>) -> Vec<&'l Leg
                 let latest = previous[..earlier].iter().rev().take(PREDECESSORS_MAX);
 
                 let connecting = ranked.into_iter().chain(latest).find(connects);
-                if let Some(predecessor) = connecting.or(previous.get(earlier.saturating_sub(1))) {
+                // A leg from the same airport belongs to another flight.
+                let unconnected = previous.get(earlier.saturating_sub(1));
+                let unconnected = unconnected.filter(|it| legs[**it].designator != leg.designator);
+                if let Some(predecessor) = connecting.or(unconnected) {
                     firsts[*index] = firsts[*predecessor];
                 }
             }

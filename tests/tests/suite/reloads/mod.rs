@@ -54,6 +54,12 @@ async fn the_laws_hold_for_a_few_seeds() {
     check_seeds(0..5).await;
 }
 
+/// In this seed, a flight loses its first leg, and the remainder shares its day of origin with another flight.
+#[tokio::test]
+async fn a_leg_does_not_continue_another_flight_from_its_own_airport() {
+    check_seeds(400..401).await;
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn the_laws_hold_for_many_seeds() {
