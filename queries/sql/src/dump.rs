@@ -8,8 +8,6 @@ use rotabase_executor::relation::{PUBLIC, RelationKind, RelationSchema};
 use rotabase_values::context::Settings;
 use rotabase_values::error::{SqlError, error};
 
-use crate::catalog::KNOWN_AIRPORTS;
-
 /// The start of the query with which `pg_dump` expands a table pattern, before it lists the relations.
 const LOOKUP: &str = "SELECT c.oid\nFROM pg_catalog.pg_class c\n";
 
@@ -46,13 +44,15 @@ pub(crate) fn is_history(relation: &RelationSchema) -> bool {
 
 /// Returns whether a dump omits a relation that no pattern selects and no view reads.
 pub(crate) fn is_optional(relation: &RelationSchema) -> bool {
-    is_history(relation)
-        || (relation.schema == PUBLIC && [KNOWN_AIRPORTS, "leg_details"].contains(&&*relation.name))
+    is_history(relation) || (relation.schema == PUBLIC && relation.name == "leg_details")
 }
 
-/// Returns whether the session belongs to `pg_dump`.
+/// Returns whether the session belongs to `pg_dump`. `PGAPPNAME` replaces its name, but not the settings with which it
+/// starts.
 pub fn is_dumping(settings: &Settings) -> bool {
     settings.application_name == "pg_dump"
+        || (settings.search_path.iter().all(String::is_empty)
+            && settings.all.get("synchronize_seqscans").is_some_and(|it| it == "off"))
 }
 
 /// Returns whether the session has the settings with which every dump starts, in psql and in `pg_restore`.

@@ -65,19 +65,34 @@ fn a_data_dump_loads_into_an_empty_database() {
     for name in ["schedule_violations", "filed_legs", "scenarios", "changes", "flight_series"] {
         assert!(script.contains(&format!("\nCOPY public.{name} ")), "{name}");
     }
-    assert!(script.lines().count() < 300, "{script}");
+    assert!(
+        script.contains("\nCOPY public.known_airports ") && !script.contains("public.leg_details")
+    );
     assert_eq!(
         warnings.matches("WARNING").count(),
         warnings.matches("skipping the dumped rows").count()
     );
-    reload(&source, &["--inserts"], &[]);
+    reload(&source, &["--inserts", "-Tknown_airports"], &[]);
+}
+
+#[test]
+fn a_dump_loads_under_any_application_name_and_with_the_settings_of_postgresql_18() {
+    let (source, target) = (Server::start(), Server::start());
+    source.run(PLAN);
+    let mut command = Command::new(postgres_program("pg_dump"));
+    command.args(["-a", "--dbname", &source.conninfo()]).env("PGAPPNAME", "nightly");
+
+    let script = run(&mut command, "").expect_success();
+    assert!(script.contains("\nCOPY public.schedule_violations "));
+    target.run(&format!("SET transaction_timeout = 0;\n{script}"));
+    assert_eq!(contents(&target), contents(&source));
 }
 
 #[test]
 fn a_load_skips_the_read_only_relations() {
     let source = Server::start();
     source.run(PLAN);
-    for options in [&[][..], &["--column-inserts", "--rows-per-insert=9"]] {
+    for options in [&[][..], &["--column-inserts", "--rows-per-insert=9", "-Tknown_airports"]] {
         let (_, warnings) = reload(&source, options, &["--single-transaction"]);
         let expected = "WARNING:  skipping the dumped rows of \"unregistered_airports\"";
         assert!(warnings.contains(expected), "{warnings}");

@@ -56,6 +56,9 @@ pub(super) const STORAGE: Support = default_only("Tables have no storage options
 pub(super) const TEXT_SEARCH: Support = default_only("Text search is not supported.");
 pub(super) const TRACKING: Support =
     default_only("Activity is always tracked, and I/O is never timed.");
+pub(super) const TRANSACTION_TIMEOUT: Support = default_only(
+    "Only statement_timeout and idle_in_transaction_session_timeout limit a transaction.",
+);
 
 fn is_c_locale(name: &str) -> bool {
     matches!(name.split('.').next(), Some("" | "C" | "POSIX"))

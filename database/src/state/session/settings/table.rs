@@ -4,6 +4,7 @@
 use super::support::{
     ALWAYS_MET, BACKSLASH_QUOTE, CURRENCY, DEADLOCKS, DURABILITY, ENGLISH, ERRORS, KEEPALIVES,
     MEMORY, NUMERIC_LOCALES, PLANNER, QUOTING, STORAGE, Support, TEXT_SEARCH, TRACKING,
+    TRANSACTION_TIMEOUT,
 };
 
 /// The name of the setting that holds the idempotency key.
@@ -550,6 +551,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         false,
         "Whether the current transaction is read-only.",
     ),
+    accepted("transaction_timeout", "0", SettingKind::Milliseconds(0), TRANSACTION_TIMEOUT),
     accepted("transform_null_equals", "off", SettingKind::Word(&["off"]), ALWAYS_MET),
     setting(
         "unix_socket_directories",
