@@ -70,3 +70,16 @@ fn database_outlives_the_runtime_that_opened_it() {
     let copy = conn.copy_in("COPY ssim FROM STDIN", file.reopen().unwrap());
     assert_eq!(futures::executor::block_on(copy).unwrap(), 17);
 }
+
+#[tokio::test]
+async fn copying_an_open_directory_keeps_it_locked() {
+    let db = Database::temporary().await.unwrap();
+    let log = db.path().join("log");
+    std::fs::read(log.join("LOCK")).unwrap();
+
+    // Another descriptor conflicts with an `flock` just as another process does.
+    let other = std::fs::File::open(&log).unwrap();
+    assert!(matches!(other.try_lock(), Err(std::fs::TryLockError::WouldBlock)));
+    db.close().await;
+    other.try_lock().unwrap();
+}

@@ -3,6 +3,9 @@
 //! RocksDB takes its own lock only when it opens the directory. That POSIX lock belongs to the process, and is released
 //! when the process closes any descriptor of the lock file. This module therefore tracks the directories that this
 //! process has open, and never touches their lock files.
+//!
+//! An embedding program can still release that lock, for example by copying its directory. A claim therefore also holds
+//! an `flock` on the directory, which belongs to one descriptor.
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
@@ -10,7 +13,8 @@ use std::io::{Error, ErrorKind};
 use std::path::Path;
 
 use parking_lot::Mutex;
-use rustix::fs::{FlockOperation, fcntl_lock};
+use rustix::fs::{FlockOperation, fcntl_lock, flock};
+use rustix::io::Errno;
 
 use crate::db::directory::{FileId, OpenDirectory};
 use crate::db::{Db, StoreError};
@@ -49,6 +53,13 @@ impl DirectoryClaim {
             return Err(locked());
         }
         let mut claim = Self { directory, lock_file: None };
+
+        // Some network file systems cannot lock a directory. They still have the POSIX lock.
+        let taken = flock(claim.directory.descriptor(), FlockOperation::NonBlockingLockExclusive);
+        if taken == Err(Errno::WOULDBLOCK) {
+            return Err(locked());
+        }
+
         let lock_path = claim.stable_path().join(LOCK_FILE);
         let file = OpenOptions::new().append(true).create(true).open(&lock_path).map_err(failed)?;
         fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| locked())?;
@@ -80,6 +91,8 @@ impl DirectoryClaim {
 
 impl Drop for DirectoryClaim {
     fn drop(&mut self) {
+        // Closing is not enough while a forked child process shares the descriptor.
+        let _ = flock(self.directory.descriptor(), FlockOperation::Unlock);
         CLAIMED.lock().remove(&self.directory.id());
     }
 }

@@ -71,6 +71,10 @@ impl OpenDirectory {
         &self.opened_at
     }
 
+    pub(crate) fn descriptor(&self) -> &File {
+        &self.descriptor
+    }
+
     pub(crate) fn id(&self) -> FileId {
         self.id
     }

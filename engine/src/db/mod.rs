@@ -28,6 +28,7 @@ mod corruption;
 mod directory;
 mod disk_usage;
 mod ingest;
+mod manifest;
 mod memory;
 mod memory_rows;
 mod options;
@@ -37,6 +38,7 @@ mod scan_guard;
 mod snapshot;
 mod wal;
 mod walk;
+mod working_copy;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
@@ -68,6 +70,7 @@ pub use self::reserve::{Disk, DiskReserve, DiskSpace, RESERVE_BYTES_DEFAULT};
 pub use self::snapshot::{Cursor, DbSnapshot, RowBuffer};
 pub use self::wal::TornTail;
 pub use self::walk::{PrefixVisitor, ScanVisitor, WalkVisitor};
+pub use self::working_copy::WorkingCopy;
 
 /// A failure of this node's storage, or stored data that cannot be used.
 #[derive(Clone, Debug, thiserror::Error)]
@@ -249,6 +252,7 @@ impl Db {
             return Ok(Arc::new(Self { reserve: options.reserve.clone(), ..opened }));
         }
         let claim = DirectoryClaim::new(path)?;
+        manifest::check_length(path)?;
         let torn_tail = wal::recover(path)?;
         let shared = shared_resources(options);
         let mut stored = stored_families(path)?;
@@ -292,6 +296,10 @@ impl Db {
             opened.corruption = format!("corrupt file {}", path.join(&file.name).display()).into();
         }
         let (reserve, format) = (options.reserve.clone(), wal::format(path)?);
+        if format > 0 {
+            // The open has moved the records of the write-ahead log to table files.
+            manifest::record_length(path);
+        }
         let opened = Arc::new(Self {
             format: AtomicU8::new(format),
             recorded_format: AtomicU8::new(format),

@@ -118,6 +118,7 @@ impl Db {
         let Backend::Directory(raw) = &self.backend else { return Ok(()) };
         self.check_in_place()?;
         let mut noted = self.noted.lock();
+        super::manifest::record_length(raw.path());
         // Measure before the sync, which may not cover concurrent writes.
         let mut lengths = lengths(raw.path())?;
         let has_lost_records = lengths.is_empty()

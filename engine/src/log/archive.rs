@@ -166,6 +166,14 @@ impl LogStore {
                 if row.index != next {
                     return Err(missing(next));
                 }
+                // The archive of a predecessor continues with other entries after the point of a restore or recovery.
+                if self.leader_at(shard, next).is_some_and(|leader| leader != row.leader) {
+                    return Err(unavailable(StoreError::Io(format!(
+                        "its entry {} of shard {shard} belongs to another history; check that \
+                         log_archive names the location with the folder {}",
+                        next.0, self.identity.cluster
+                    ))));
+                }
                 bytes += row.bytes();
                 next.0 += 1;
                 rows.push(row);

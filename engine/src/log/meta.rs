@@ -16,8 +16,9 @@ use std::ops::ControlFlow;
 use bytes::Bytes;
 use uuid::Uuid;
 
-use crate::db::{Db, Direction, Family, KeyRange, StoreError};
+use crate::db::{Db, Direction, Durability, Family, KeyRange, StoreError};
 use crate::domain::DecodeError;
+use crate::log::LogStore;
 use crate::log::row::Leader;
 use crate::position::{LogIndex, SHARDS_MAX, ShardId};
 use crate::record;
@@ -118,6 +119,16 @@ pub(crate) fn read(db: &Db, family: Family, key: &[u8]) -> Result<Option<Bytes>,
     let Some(value) = db.get(family, key)? else { return Ok(None) };
     let content = record::unseal_or_corrupted("a store metadata record", key, &value)?;
     Ok(Some(value.slice_ref(content)))
+}
+
+/// Stores a metadata record of shard 0 without the log writer. It becomes durable with the next sync of the log.
+pub fn write_meta(log: &LogStore, name: &str, value: &[u8]) -> Result<(), StoreError> {
+    let (key, mut value) = (key(ShardId(0), name.as_bytes()), value.to_vec());
+    record::seal(&key, &mut value);
+
+    let mut batch = log.db.batch();
+    batch.put(log.families.meta, &key, &value);
+    log.db.write(batch, Durability::Wal)
 }
 
 /// Reads a shard's leaders in log order, each with the index of its first entry.

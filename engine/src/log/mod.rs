@@ -39,7 +39,7 @@ use crate::record;
 use crate::threshold::Threshold;
 
 pub use self::archive::{LogArchive, ORIGIN};
-pub use self::meta::{ARCHIVED_FORMAT, Committed, Identity, STORE_FORMAT};
+pub use self::meta::{ARCHIVED_FORMAT, Committed, Identity, STORE_FORMAT, write_meta};
 pub(crate) use self::open::families;
 pub use self::row::{Leader, LogRow, RowKind};
 
