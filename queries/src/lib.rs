@@ -49,7 +49,7 @@ pub mod projection {
         Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot, Stepped, TimeZones,
         TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
         charging_growth, check_continuity, check_ground_time, child_part, delete_projections,
-        key_lock_aggregate, packed, part_of, past_directory, recompute, recompute_with, verify,
-        verify_rows,
+        entry_missing_from_log, key_lock_aggregate, packed, part_of, past_directory, recompute,
+        recompute_with, verify, verify_rows,
     };
 }

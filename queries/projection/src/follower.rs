@@ -33,6 +33,7 @@ use super::finding::Finding;
 use super::fold::Fold;
 use super::history::{HistoryWriter, Retention};
 use super::key::Key;
+use super::log_check::LastEntry;
 use super::new_violations::{NEW_VIOLATIONS_MAX, NewViolations};
 use super::partial_transactions::PartialTransactions;
 use super::resumed_transactions::ResumedTransactions;
@@ -104,6 +105,7 @@ pub(crate) struct Follower {
     // `read_to` is the position read in each shard. `positions` is the position up to which every entry is applied.
     read_to: Positions,
     positions: Positions,
+    last_entries: Vec<Option<LastEntry>>,
     newest: Timestamp,
     clock: Option<Arc<dyn Clock>>,
     /// Retries reads during an outage of the log archive. If `None`, such an outage fails the step.
@@ -154,6 +156,8 @@ impl Follower {
         let newest = read_newest(&store)?;
         let (open, held) = (PartialTransactions::read(&store)?, WaitingEntries::read(&store)?);
         let resumed = ResumedTransactions::read(&store, &open, &positions)?;
+        let last_entries = (0..feed.shards()).map(|shard| LastEntry::read(&store, ShardId(shard)));
+        let last_entries = last_entries.collect::<Result<_>>()?;
         let scale = store.scale();
         let spill = Spill {
             store: store.clone(),
@@ -170,6 +174,7 @@ impl Follower {
             retention,
             read_to: positions.clone(),
             positions,
+            last_entries,
             newest,
             clock: None,
             archive_wait: None,
@@ -580,10 +585,26 @@ impl Follower {
         }
     }
 
+    /// Returns the new last entry of each shard that the batch advances.
+    fn advance_last_entries(&mut self) -> BTreeMap<ShardId, LastEntry> {
+        let mut advanced = BTreeMap::new();
+        for entry in self.gathered.iter().rev() {
+            let known = &mut self.last_entries[usize::from(entry.shard.0)];
+            if *known < Some(LastEntry::of(entry)) {
+                advanced.insert(entry.shard, *known.insert(LastEntry::of(entry)));
+            }
+        }
+        advanced
+    }
+
     /// Computes all row changes of the batch. It writes only those that spill.
     fn fold_batch(&mut self) -> Result<()> {
+        let last_entries = self.advance_last_entries();
         self.fold_gathered()?;
         self.note_positions();
+        for (shard, last) in last_entries {
+            self.fold.rows.put(LastEntry::key(shard), last.encode().as_flattened());
+        }
         self.fold.settle()?;
         let now = self.clock.as_ref().map(|clock| clock.now_microseconds());
         let now = now.map_or(self.newest, |now| self.newest.min(Timestamp::from_microseconds(now)));

@@ -152,6 +152,8 @@ struct ProjectionState {
     options: ProjectionOptions,
     // Whether the node keeps no projections.
     is_absent: bool,
+    // The positions that were committed when the projections were opened.
+    opened_at: Positions,
     feed: Arc<dyn Feed>,
     current: RwLock<Published>,
     past: Past,
@@ -259,6 +261,7 @@ impl Projections {
             root: root.to_owned(),
             options,
             is_absent: false,
+            opened_at: feed.committed_positions(),
             feed,
             current: RwLock::new(current),
             past,
@@ -329,6 +332,12 @@ impl Projections {
         planted::has(Bug::ReadOlder)
             || self.shared.is_absent
             || self.shared.waiters.reached(positions)
+    }
+
+    /// Returns false while the projections are being built from the log, and still lack entries that it had at the start.
+    #[doc(hidden)]
+    pub fn is_built(&self) -> bool {
+        self.shared.waiters.reached(&self.shared.opened_at) || self.shared.current.read().complete
     }
 
     /// Like [`Self::reached`], for positions that other threads advance. If only a few events are missing, first

@@ -50,6 +50,7 @@ mod meta {
     pub(super) const SHARDS: u8 = 0x03;
     // 0x04 is the newest timestamp (`Key::newest`), and 0x05 the retention boundary (`super::history`).
     pub(super) const PARTIAL_BATCH: u8 = 0x06;
+    // 0x07 and a shard number are the last applied entry (`super::log_check`).
 }
 
 /// A cloneable handle to an open projection store.

@@ -6,6 +6,7 @@ use std::sync::atomic::AtomicBool;
 
 use parking_lot::{Mutex, RwLock};
 use rotabase_engine::feed::Feed;
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
 use rotabase_engine::supervision::Supervisor;
 
@@ -35,6 +36,7 @@ impl Projections {
             root: PathBuf::from(root),
             options: ProjectionOptions::default(),
             is_absent: true,
+            opened_at: Positions::default(),
             current: RwLock::new(current),
             past: Past::open(past_directory(root), 0, Arc::clone(&feed))?,
             feed,
