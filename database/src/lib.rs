@@ -112,7 +112,15 @@ pub use uuid::Uuid;
 /// Items that only the server needs. Any release may change or remove them, so other programs must not use them.
 ///
 /// Export each new item of this kind here, and from no other public module.
-pub mod unstable {}
+pub mod unstable {
+    pub use rotabase_backup::Reread;
+
+    pub use crate::api::backup::archive::check_whole_archive;
+    pub use crate::api::backup::error::backup_error;
+    pub use crate::api::backup::restore::restore_with_revision;
+    pub use crate::api::backup::run::take_and_reread;
+    pub use crate::state::node::files::unopened_log;
+}
 
 /// Runs the README's Rust example as a documentation test.
 #[cfg(doctest)]

@@ -44,6 +44,8 @@ pub enum Treatment {
     Reject,
     /// Executes it, but returns 503.
     LoseResponse,
+    /// Executes it without `If-Match` and `If-None-Match`.
+    IgnoreConditions,
 }
 
 type Hook = Arc<dyn Fn(&Request) -> Treatment + Send + Sync>;
@@ -148,13 +150,16 @@ impl Drop for FaultyS3 {
 
 impl Shared {
     fn serve(&self, mut socket: &TcpStream) -> io::Result<()> {
-        let request = read_request(socket)?;
+        let mut request = read_request(socket)?;
         let hook = self.hook.lock().expect("not poisoned").clone();
         let treatment = hook.map_or(Treatment::Serve, |hook| hook(&request));
+        if treatment == Treatment::IgnoreConditions {
+            request.headers.retain(|name, _| !name.starts_with("if-"));
+        }
         let executed = (treatment != Treatment::Reject)
             .then(|| self.bucket.lock().expect("not poisoned").execute(&request));
         let (status, headers, body) =
-            executed.filter(|_| treatment == Treatment::Serve).unwrap_or_else(|| empty(503));
+            executed.filter(|_| treatment != Treatment::LoseResponse).unwrap_or_else(|| empty(503));
         let length = body.len();
         let head = format!(
             "HTTP/1.1 {status} S3\r\nConnection: close\r\nContent-Length: {length}\r\n{headers}\r\n"

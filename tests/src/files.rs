@@ -1,5 +1,6 @@
 //! Locates the files of the repository that tests read.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -29,4 +30,26 @@ pub fn with_extension(directory: &Path, extension: &str) -> Vec<PathBuf> {
 pub fn unpack(archive: &str, to: &Path) {
     let archive = in_repository("tests/data/released").join(archive);
     tool::run(Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(to), "").expect_success();
+}
+
+/// Returns the content of every file below a directory, by relative path.
+pub fn contents(directory: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut files = BTreeMap::new();
+    for entry in std::fs::read_dir(directory).expect("a directory").flatten() {
+        let (path, name) = (entry.path(), PathBuf::from(entry.file_name()));
+        if path.is_dir() {
+            files.extend(
+                contents(&path).into_iter().map(|(below, bytes)| (name.join(below), bytes)),
+            );
+        } else {
+            files.insert(name, std::fs::read(path).expect("a file"));
+        }
+    }
+    files
+}
+
+/// Replaces the directory `to` with a copy of `from`.
+pub fn copy_directory(from: &Path, to: &Path) {
+    let _ = std::fs::remove_dir_all(to);
+    tool::run(Command::new("cp").arg("-a").args([from, to]), "").expect_success();
 }

@@ -13,6 +13,7 @@ pub mod disruption;
 pub mod faulty_s3;
 pub mod files;
 pub mod http;
+pub mod interruption;
 pub mod isolation;
 pub mod load;
 pub mod model;

@@ -13,8 +13,10 @@ use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::supervision::{Supervisor, supervised};
 use tokio::runtime::Runtime;
 
-use crate::error::BackupError;
+use crate::chain::Manifest;
+use crate::error::{BackupError, unless_damaged};
 use crate::file::{FileName, Frame};
+use crate::folder::Folder;
 use crate::location::Location;
 
 /// The capacity of the cache of decoded archive entries, in bytes.
@@ -28,6 +30,9 @@ const BYTES_PER_SECOND_MIN: u64 = 128 << 10;
 
 /// Pause between checks of whether an outage has ended.
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+
+/// The remedy for a missing or corrupt file.
+const REMEDY: &str = "put the file back from a copy of the archive, or restore a backup";
 
 /// A reader for a database's log archive. It also reads the archives of the databases that this one was restored or
 /// recovered from.
@@ -60,6 +65,10 @@ struct State {
     scale: MemoryScale,
     /// The cause of the current outage. While it is set, uncached reads fail at once and a task probes the storage.
     outage: Option<String>,
+    /// A missing or corrupt file that the last refresh found.
+    damage: Option<String>,
+    /// The last entry that could not be read because of such a file, and the error message.
+    unreadable: Option<((ShardId, LogIndex), String)>,
 }
 
 #[derive(Clone, Debug)]
@@ -88,16 +97,60 @@ impl Archive {
             Arc::new(Self { location, databases, runtime: Some(runtime), supervisor, state });
         match archive.refresh() {
             // The database opens during an outage. Reads of archived entries report the error.
-            Ok(_) | Err(BackupError::Storage { .. }) => Ok(archive),
+            Ok(_) | Err(BackupError::Storage { .. } | BackupError::Busy(_)) => Ok(archive),
+            Err(error) if error.is_damage() => {
+                tracing::error!(%error, "a part of the log archive is unreadable; {REMEDY}");
+                Ok(archive)
+            }
             Err(error) => Err(error),
         }
     }
 
-    /// Reloads the list of files, and returns the end of the database's own archive.
+    /// Reloads the list of files, and returns the end of the database's own archive. Fails if that archive has a
+    /// missing or corrupt file, but its other files stay readable.
     pub fn refresh(&self) -> Result<Positions, BackupError> {
         let (location, databases) = (self.location.clone(), self.databases.clone());
         let state = Arc::clone(&self.state);
         self.wait_for(async move { load(&location, &databases, &state).await })
+    }
+
+    /// Reads the frame that contains `index` from the storage, even if it is cached. The result is empty if there is none.
+    #[doc(hidden)]
+    pub fn read_back(
+        &self,
+        shard: ShardId,
+        index: LogIndex,
+    ) -> Result<Arc<Vec<LogRow>>, BackupError> {
+        {
+            let mut state = self.state.lock();
+            state.cached.retain(|it| it.place.1 != shard.0 || it.place.3 <= index.0);
+            state.cached_bytes = state.cached.iter().map(|it| it.bytes).sum();
+        }
+        Ok(self.current_frame(shard, index)?.unwrap_or_default())
+    }
+
+    /// Returns the error of the last read that met a missing or corrupt file, unless a retry has succeeded.
+    #[doc(hidden)]
+    pub fn unreadable_file(&self) -> Option<String> {
+        self.state.lock().unreadable.as_ref().map(|(_, message)| message.clone())
+    }
+
+    /// Like [`Self::frame`], but reloads the list of files if necessary, because files are added and merged.
+    fn current_frame(
+        &self,
+        shard: ShardId,
+        index: LogIndex,
+    ) -> Result<Option<Arc<Vec<LogRow>>>, BackupError> {
+        if let Ok(Some(rows)) = self.frame(shard, index) {
+            return Ok(Some(rows));
+        }
+
+        unless_damaged(self.refresh())?;
+        let rows = self.frame(shard, index)?;
+        match &self.state.lock().damage {
+            Some(damage) if rows.is_none() => Err(BackupError::Corrupt(damage.clone())),
+            _ => Ok(rows),
+        }
     }
 
     /// Returns the total size of the archive's files as of the last refresh.
@@ -183,26 +236,35 @@ async fn load(
     databases: &[String],
     state: &Mutex<State>,
 ) -> Result<Positions, BackupError> {
-    let (mut own, mut all, mut bytes) = (Positions::default(), Vec::new(), 0);
+    let (mut own, mut all, mut bytes, mut damage) = (Ok(Positions::default()), Vec::new(), 0, None);
     for database in databases {
+        // The inspection takes longer for more files, so only this request can have a time limit.
+        within(REQUEST_TIMEOUT, location, location.download_manifest(database)).await?;
+        let mut folder = Folder::inspect(location, database).await?;
+        let end = folder.manifest.as_ref().map(Manifest::positions).unwrap_or_default();
+        folder.roll_forward().await?;
+
+        if let Some(found) = &folder.damage {
+            damage.get_or_insert(found.to_string());
+            folder.chain = folder.surviving_files().await?;
+        }
+        if all.is_empty() {
+            own = folder.damage.map_or(Ok(end), Err);
+        }
+
         let mut frames = Frames::new();
-        let newest = within(REQUEST_TIMEOUT, location, location.read_manifest(database)).await?;
-        if let Some((newest, _)) = newest {
-            if all.is_empty() {
-                own = newest.positions();
-            }
-            for (file, contents) in location.chain(&newest).await? {
-                bytes += file.bytes;
-                let file = Arc::new(file);
-                let place = |frame: Frame| ((frame.shard, frame.first), (Arc::clone(&file), frame));
-                frames.extend(contents.frames.into_iter().map(place));
-            }
+        for (file, contents) in folder.chain {
+            bytes += file.bytes;
+            let file = Arc::new(file);
+            let place = |frame: Frame| ((frame.shard, frame.first), (Arc::clone(&file), frame));
+            frames.extend(contents.frames.into_iter().map(place));
         }
         all.push(frames);
     }
+
     let mut state = state.lock();
-    (state.frames, state.bytes) = (all, bytes);
-    Ok(own)
+    (state.frames, state.bytes, state.damage) = (all, bytes, damage);
+    own
 }
 
 /// Polls the storage during an outage, and clears the outage once the storage responds again.
@@ -221,8 +283,10 @@ impl State {
     fn find(&self, shard: ShardId, index: LogIndex) -> Option<(usize, Arc<FileName>, Frame)> {
         self.frames.iter().enumerate().find_map(|(database, frames)| {
             let range = (shard.0, 0)..=(shard.0, index.0);
-            let (_, (file, frame)) = frames.range(range).next_back()?;
-            (frame.end() > index.0).then(|| (database, Arc::clone(file), *frame))
+            // The surviving files of a damaged archive can overlap.
+            let (_, (file, frame)) =
+                frames.range(range).rfind(|(_, (_, frame))| frame.end() > index.0)?;
+            Some((database, Arc::clone(file), *frame))
         })
     }
 
@@ -252,18 +316,23 @@ impl LogArchive for Archive {
         range: Range<LogIndex>,
         bytes_max: usize,
     ) -> Result<Vec<LogRow>, StoreError> {
-        let failed = |error: BackupError| StoreError::Io(error.to_string());
-        let mut rows = self.frame(shard, range.start);
-        if !matches!(rows, Ok(Some(_))) {
-            // Files may have been added or merged since the last refresh.
-            self.refresh().map_err(failed)?;
-            rows = self.frame(shard, range.start);
-        }
-        let rows = rows.map_err(failed)?.ok_or_else(|| {
-            let place = self.location.name();
+        let (place, entry) = (self.location.name(), (shard, range.start));
+        let rows = self.current_frame(shard, range.start).map_err(|error| {
+            if !error.is_damage() {
+                return StoreError::Io(error.to_string());
+            }
+            let message = format!("\"{place}\": {error}; {REMEDY}");
+            self.state.lock().unreadable = Some((entry, message.clone()));
+            StoreError::Io(message)
+        })?;
+        self.state.lock().unreadable.take_if(|(unreadable, _)| *unreadable == entry);
+
+        let rows = rows.ok_or_else(|| {
             StoreError::Io(format!(
-                "log entry {} of shard {shard} is not in the archive \"{place}\"",
-                range.start.0
+                "log entry {} of shard {shard} is not in the archive \"{place}\"; \
+                 check that log_archive names the location with the folder {}",
+                range.start.0,
+                self.databases.join(" or ")
             ))
         })?;
         let mut bytes = 0;

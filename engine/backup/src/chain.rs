@@ -13,17 +13,15 @@ use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore as _, ObjectStoreExt as _};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
-use rotabase_engine::sort::SharedSort as _;
 use rotabase_engine::threshold::Threshold;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
 
 use crate::error::BackupError;
-use crate::file::{END_BYTES, FileName, Frame, TableOfContents};
+use crate::file::{END_BYTES, FileName, Frame, TableOfContents, hash_of};
 use crate::location::Location;
 use crate::progress::ShardProgress;
 
-const MANIFEST_FILE: &str = "newest.json";
+pub(crate) const MANIFEST_FILE: &str = "newest.json";
 
 /// The maximum number of read attempts when a writer concurrently merges the files being read.
 pub(crate) const READ_ATTEMPTS_MAX: u32 = 10;
@@ -48,6 +46,12 @@ pub(crate) struct Manifest {
     /// archive. Earlier releases create no marker, and drop this field when they rewrite the manifest.
     #[serde(default)]
     pub(crate) marks_archives: bool,
+    /// The number of the file that was last reread.
+    #[serde(default)]
+    pub(crate) last_reread: u64,
+    /// Whether the store lacks conditional writes, so that this manifest may have replaced a later one.
+    #[serde(default)]
+    pub(crate) is_unconditional: bool,
 }
 
 const MANIFEST_FORMAT: u32 = 1;
@@ -80,13 +84,7 @@ impl Manifest {
 
     /// Returns the position after the last entry of each shard.
     pub(crate) fn positions(&self) -> Positions {
-        let mut positions = Positions::default();
-        for (shard, progress) in (0..).map(ShardId).zip(&self.progress) {
-            if let Some(last) = progress.next.checked_sub(1) {
-                positions.advance(shard, Position::end_of(LogIndex(last)));
-            }
-        }
-        positions
+        positions_before(self.progress.iter().map(|shard| shard.next))
     }
 
     fn encode(&self) -> Result<Vec<u8>, BackupError> {
@@ -96,9 +94,10 @@ impl Manifest {
         Ok(format!("{text}\n{hash}\n").into_bytes())
     }
 
-    fn decode(bytes: &[u8]) -> Result<Self, BackupError> {
-        let corrupt =
-            |what: &str| BackupError::Corrupt(format!("could not read {MANIFEST_FILE}: {what}"));
+    pub(crate) fn decode(database: &str, bytes: &[u8]) -> Result<Self, BackupError> {
+        let corrupt = |what: &str| {
+            BackupError::Corrupt(what.to_owned()).in_file(&format!("{database}/{MANIFEST_FILE}"))
+        };
         let text = std::str::from_utf8(bytes).map_err(|error| corrupt(&error.to_string()))?;
         let (text, hash) =
             text.trim_end().rsplit_once('\n').ok_or_else(|| corrupt("file is too short"))?;
@@ -110,17 +109,22 @@ impl Manifest {
         if newest.format != MANIFEST_FORMAT {
             return Err(BackupError::Newer(newest.format));
         }
+        if newest.database != database {
+            return Err(corrupt("it belongs to another backup"));
+        }
         Ok(newest)
     }
 }
 
-/// Returns the SHA-256 of `bytes` in hexadecimal.
-pub(crate) fn hash_of(bytes: &[u8]) -> String {
-    use std::fmt::Write as _;
-    Sha256::digest(bytes).iter().fold(String::new(), |mut text, byte| {
-        let _ = write!(text, "{byte:02x}");
-        text
-    })
+/// Converts the index of each shard's next entry into the position after its last one.
+pub(crate) fn positions_before(ends: impl IntoIterator<Item = u64>) -> Positions {
+    let mut positions = Positions::default();
+    for (shard, end) in (0..).map(ShardId).zip(ends) {
+        if let Some(last) = end.checked_sub(1) {
+            positions.advance(shard, Position::end_of(LogIndex(last)));
+        }
+    }
+    positions
 }
 
 /// The object store's version of a manifest, used to replace the manifest conditionally.
@@ -148,6 +152,17 @@ impl Location {
         &self,
         database: &str,
     ) -> Result<Option<(Manifest, ManifestVersion)>, BackupError> {
+        let Some((text, version)) = self.download_manifest(database).await? else {
+            return Ok(None);
+        };
+        Ok(Some((Manifest::decode(database, &text)?, version)))
+    }
+
+    /// Like [`Self::read_manifest`], but without decoding it.
+    pub(crate) async fn download_manifest(
+        &self,
+        database: &str,
+    ) -> Result<Option<(Bytes, ManifestVersion)>, BackupError> {
         let got = match self.store().get(&path(database, MANIFEST_FILE)).await {
             Ok(got) => got,
             Err(object_store::Error::NotFound { .. }) => return Ok(None),
@@ -156,7 +171,7 @@ impl Location {
         let (e_tag, version) = (got.meta.e_tag.clone(), got.meta.version.clone());
         let bytes = got.bytes().await.map_err(|error| self.failed(&error))?;
         let version = ManifestVersion(object_store::UpdateVersion { e_tag, version });
-        Ok(Some((Manifest::decode(&bytes)?, version)))
+        Ok(Some((bytes, version)))
     }
 
     /// Replaces the manifest, unless another writer has replaced it since `before` was read.
@@ -170,7 +185,7 @@ impl Location {
         let note = path(&newest.database, MANIFEST_FILE);
         // A directory is protected by a lock file instead of conditional writes.
         let mode = match before {
-            _ if self.is_directory() => PutMode::Overwrite,
+            _ if self.is_directory() || newest.is_unconditional => PutMode::Overwrite,
             Some(ManifestVersion(version)) => PutMode::Update(version.clone()),
             None => PutMode::Create,
         };
@@ -189,20 +204,6 @@ impl Location {
         }
     }
 
-    /// Reads the manifests of all backups in this location, ordered by their end time.
-    pub(crate) async fn all_manifests(&self) -> Result<Vec<Manifest>, BackupError> {
-        let listed = self.store().list_with_delimiter(None).await;
-        let listed = listed.map_err(|error| self.failed(&error))?;
-        let mut all = Vec::new();
-        for folder in listed.common_prefixes {
-            if let Some((newest, _)) = self.read_manifest(folder.as_ref()).await? {
-                all.push(newest);
-            }
-        }
-        all.sort_shared_by_key(|newest| newest.at);
-        Ok(all)
-    }
-
     /// Reads a whole file and verifies its hash.
     pub(crate) async fn read_file(
         &self,
@@ -210,7 +211,7 @@ impl Location {
         file: &FileName,
     ) -> Result<(TableOfContents, Bytes), BackupError> {
         let bytes = self.download(&path(database, &file.name), file.bytes).await?;
-        if hash_of(&bytes) != file.hash {
+        if !hash_of(&bytes).starts_with(&file.hash) {
             let name = &file.name;
             return Err(BackupError::Corrupt(format!("file \"{name}\" is corrupt: hash mismatch")));
         }
@@ -224,6 +225,11 @@ impl Location {
         database: &str,
         file: &FileName,
     ) -> Result<TableOfContents, BackupError> {
+        let corrupt = |reason: &str| BackupError::Corrupt(reason.to_owned()).in_file(&file.name);
+        if file.bytes == 0 {
+            return Err(corrupt("it is empty"));
+        }
+
         let mut tail = self.read_tail(database, file, TAIL_BYTES.get()).await?;
         let end = tail.len().saturating_sub(END_BYTES);
         let wanted =
@@ -232,7 +238,13 @@ impl Location {
         if wanted > TAIL_BYTES.get() {
             tail = self.read_tail(database, file, wanted).await?;
         }
-        TableOfContents::read(&tail).map_err(|error| error.in_file(&file.name))
+
+        let contents = TableOfContents::read(&tail).map_err(|error| error.in_file(&file.name))?;
+        let is_later = |previous: &FileName| previous.number() >= file.number();
+        if contents.database != database || contents.previous.as_ref().is_some_and(is_later) {
+            return Err(corrupt("it has the content of another file"));
+        }
+        Ok(contents)
     }
 
     async fn read_tail(
@@ -255,47 +267,6 @@ impl Location {
     ) -> Result<Bytes, BackupError> {
         let read = self.store().get_range(&path(database, &file.name), frame.place()).await;
         read.map_err(|error| self.failed(&error))
-    }
-
-    /// Files that hold at least the entries of `newest`, oldest first. If a writer merges files meanwhile, returns the
-    /// files of a later manifest.
-    pub(crate) async fn chain(
-        &self,
-        newest: &Manifest,
-    ) -> Result<Vec<(FileName, TableOfContents)>, BackupError> {
-        let mut chain = self.exact_chain(newest).await;
-        for _ in 1..READ_ATTEMPTS_MAX {
-            let Err(BackupError::Missing(_)) = chain else { break };
-            match self.read_manifest(&newest.database).await? {
-                Some((later, _)) if later != *newest && !later.is_deleted() => {
-                    chain = self.exact_chain(&later).await;
-                }
-                _ => break,
-            }
-        }
-        chain
-    }
-
-    /// The files that a manifest references, oldest first, with their contents.
-    pub(crate) async fn exact_chain(
-        &self,
-        newest: &Manifest,
-    ) -> Result<Vec<(FileName, TableOfContents)>, BackupError> {
-        let mut chain = Vec::new();
-        let mut next = newest.file.clone();
-        while let Some(file) = next.take() {
-            let contents = self.read_contents(&newest.database, &file).await?;
-            if contents.database != newest.database {
-                return Err(BackupError::Corrupt(format!(
-                    "file \"{}\" belongs to another backup",
-                    file.name
-                )));
-            }
-            next.clone_from(&contents.previous);
-            chain.push((file, contents));
-        }
-        chain.reverse();
-        Ok(chain)
     }
 }
 

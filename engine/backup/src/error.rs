@@ -59,11 +59,24 @@ pub enum BackupError {
 }
 
 impl BackupError {
+    /// Returns whether a file is missing or corrupt.
+    pub(crate) fn is_damage(&self) -> bool {
+        matches!(self, Self::Missing(_) | Self::Corrupt(_))
+    }
+
     /// Adds the file name to a corruption error.
     pub(crate) fn in_file(self, name: &str) -> Self {
         match self {
             Self::Corrupt(what) => Self::Corrupt(format!("file \"{name}\" is corrupt: {what}")),
             error => error,
         }
+    }
+}
+
+/// Converts an error about a missing or corrupt file into `None`.
+pub(crate) fn unless_damaged<T>(read: Result<T, BackupError>) -> Result<Option<T>, BackupError> {
+    match read {
+        Err(error) if error.is_damage() => Ok(None),
+        read => read.map(Some),
     }
 }

@@ -18,7 +18,9 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::threshold::Threshold;
 use rotabase_engine::varint::{Reader, write_bytes, write_unsigned};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest as _, Sha256};
 
+use crate::catalog::Catalog;
 use crate::error::BackupError;
 
 /// The version of the file format.
@@ -28,6 +30,9 @@ const MAGIC: [u8; 8] = *b"rotabase";
 
 /// The size of the footer after the table of contents: length, checksum and magic bytes.
 pub(crate) const END_BYTES: usize = 4 + 4 + MAGIC.len();
+
+/// The size at which a new file is started.
+pub(crate) const FILE_BYTES: Threshold = Threshold::new(64 << 20, 2048);
 
 /// The target uncompressed size of a frame. Reading one entry decodes its whole frame.
 const FRAME_BYTES: Threshold = Threshold::new(1 << 20, 256);
@@ -45,8 +50,51 @@ const COMPRESSION_LEVEL: i32 = 3;
 pub(crate) struct FileName {
     pub(crate) name: String,
     pub(crate) bytes: u64,
-    /// The SHA-256 of the file, in hexadecimal.
+    /// The SHA-256 of the file, in hexadecimal. It is only a prefix if it comes from the name.
     pub(crate) hash: String,
+}
+
+impl FileName {
+    /// Returns the reference to a file with this number and content.
+    pub(crate) fn of(number: u64, content: &[u8]) -> Self {
+        let hash = hash_of(content);
+        let bytes = u64::try_from(content.len()).expect("the value fits 64 bits");
+        Self { name: format!("{number:010}-{}.rows", &hash[..16]), bytes, hash }
+    }
+
+    /// Returns the reference to a file of which only the name and the size are known.
+    pub(crate) fn listed(name: &str, bytes: u64) -> Self {
+        let hash = name.split(['-', '.']).nth(1).unwrap_or(name).to_owned();
+        Self { name: name.to_owned(), bytes, hash }
+    }
+
+    pub(crate) fn number(&self) -> u64 {
+        file_number(&self.name).unwrap_or(0)
+    }
+}
+
+/// Returns the number in the name of a data file, or `None` for any other file.
+pub(crate) fn file_number(name: &str) -> Option<u64> {
+    let (number, hash) = name.strip_suffix(".rows")?.split_once('-')?;
+    number.parse().ok().filter(|_| number.len() == 10 && hash.len() == 16)
+}
+
+/// Returns the SHA-256 of `bytes` in hexadecimal.
+pub(crate) fn hash_of(bytes: &[u8]) -> String {
+    use std::fmt::Write as _;
+    Sha256::digest(bytes).iter().fold(String::new(), |mut text, byte| {
+        let _ = write!(text, "{byte:02x}");
+        text
+    })
+}
+
+/// The state of a backup that ends with a certain file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct FileEnd {
+    /// The time up to which it is complete, in microseconds since 2000-01-01 UTC.
+    pub(crate) at: Option<i64>,
+    /// Whether the file was written in the middle of a run, when some shards can be far ahead of others.
+    pub(crate) is_partial: bool,
 }
 
 /// The table of contents of a data file.
@@ -62,6 +110,9 @@ pub(crate) struct TableOfContents {
     pub(crate) frames: Vec<Frame>,
     /// The versions of the roles and views, oldest first.
     pub(crate) catalogs: Vec<Catalog>,
+    /// `None` in the files of earlier releases.
+    #[serde(default)]
+    pub(crate) end: Option<FileEnd>,
 }
 
 /// The location of a compressed run of consecutive log entries of one shard.
@@ -74,15 +125,6 @@ pub(crate) struct Frame {
     offset: u64,
     pub(crate) bytes: u32,
     checksum: u32,
-}
-
-/// One version of the roles and views.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Catalog {
-    /// The time from which it is valid, in microseconds since 2000-01-01 UTC.
-    pub(crate) at: i64,
-    /// The roles and views in their stored format.
-    pub(crate) text: String,
 }
 
 impl Frame {
@@ -200,7 +242,7 @@ impl FileBuilder {
     }
 
     pub(crate) fn push_catalog(&mut self, catalog: Catalog) {
-        self.catalogs.push(catalog);
+        catalog.append_to(&mut self.catalogs);
     }
 
     /// Appends the contents of another file. Copies its frames unchanged, except for small ones.
@@ -220,7 +262,9 @@ impl FileBuilder {
                 self.place(*frame, bytes);
             }
         }
-        self.catalogs.extend(contents.catalogs.iter().cloned());
+        for catalog in &contents.catalogs {
+            self.push_catalog(catalog.clone());
+        }
         Ok(())
     }
 
@@ -257,6 +301,7 @@ impl FileBuilder {
         database: &str,
         shards: u16,
         previous: Option<FileName>,
+        end: FileEnd,
     ) -> Result<(TableOfContents, Vec<u8>), BackupError> {
         self.close_frames()?;
         let Self { mut bytes, frames, catalogs, .. } = self;
@@ -264,8 +309,15 @@ impl FileBuilder {
             bytes.extend_from_slice(&MAGIC);
         }
         let database = database.to_owned();
-        let contents =
-            TableOfContents { format: FORMAT, database, shards, previous, frames, catalogs };
+        let contents = TableOfContents {
+            format: FORMAT,
+            database,
+            shards,
+            previous,
+            frames,
+            catalogs,
+            end: Some(end),
+        };
         let text = serde_json::to_vec(&contents)
             .map_err(|error| BackupError::Corrupt(error.to_string()))?;
         let length = u32::try_from(text.len()).expect("the table of contents has a bounded length");
@@ -285,6 +337,11 @@ pub(crate) fn slice(file: &[u8], place: std::ops::Range<u64>) -> Result<&[u8], B
 }
 
 impl TableOfContents {
+    /// Returns whether the file was written in the middle of a run.
+    pub(crate) fn is_partial(&self) -> bool {
+        self.end.is_some_and(|end| end.is_partial)
+    }
+
     /// Returns the length of the table of contents, given the last [`END_BYTES`] of a file.
     pub(crate) fn length(end: &[u8]) -> Result<usize, BackupError> {
         let corrupt = || BackupError::Corrupt("invalid backup file trailer".to_owned());
@@ -343,13 +400,13 @@ mod tests {
         let long = vec![7; 3 << 20];
         older.push(ShardId(2), &row(0, b"a")).unwrap();
         older.push(ShardId(0), &row(5, &long)).unwrap();
-        older.push_catalog(Catalog { at: 1, text: "{}".to_owned() });
-        let (contents, file) = older.finish("d", 3, None).unwrap();
+        older.push_catalog(Catalog::new(1, 1, "{}"));
+        let (contents, file) = older.finish("d", 3, None, FileEnd::default()).unwrap();
         assert_eq!(TableOfContents::read(&file).unwrap(), contents);
         let mut merged = FileBuilder::default();
         merged.append(&contents, &file).unwrap();
         merged.push(ShardId(2), &row(1, b"b")).unwrap();
-        let (contents, file) = merged.finish("d", 3, None).unwrap();
+        let (contents, file) = merged.finish("d", 3, None, FileEnd::default()).unwrap();
         let mut rows = rows_of(&contents, &file);
         rows.sort_by_key(|(shard, row)| (*shard, row.index));
         assert_eq!(rows, [(0, row(5, &long)), (2, row(0, b"a")), (2, row(1, b"b"))]);
@@ -360,7 +417,7 @@ mod tests {
     fn corruption_is_detected_at_every_offset() {
         let mut builder = FileBuilder::default();
         builder.push(ShardId(0), &row(0, b"some events")).unwrap();
-        let (_, file) = builder.finish("d", 1, None).unwrap();
+        let (_, file) = builder.finish("d", 1, None, FileEnd::default()).unwrap();
         for at in MAGIC.len()..file.len() {
             let mut changed = file.clone();
             changed[at] ^= 1;

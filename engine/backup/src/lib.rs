@@ -13,26 +13,34 @@
 //! such as `Location`. That crate's documentation states the promise for them.
 
 mod archive;
+mod catalog;
 mod chain;
 #[cfg(feature = "cloud")]
 mod cloud;
+mod conditional;
 mod error;
 mod file;
+mod folder;
 mod location;
 mod progress;
 mod reader;
+mod repair;
 mod restore;
 mod retention;
+mod salvage;
 mod selection;
 mod tail;
 mod transfer;
 mod writer;
 
 pub use archive::{ARCHIVE_CACHE_BYTES, Archive};
+pub use catalog::SelectedCatalog;
+pub use conditional::has_conditional_writes;
 pub use error::BackupError;
 pub use location::{Location, LocationError};
 pub use reader::{Backup, BackupSummary, VerifySummary};
-pub use restore::{RestoreSummary, RestoreTarget};
+pub use repair::Reread;
+pub use restore::{RestoreSummary, RestoreTarget, select_catalog};
 pub use retention::Removed;
 pub use selection::RecoveryTarget;
 pub use writer::{BackupState, BackupWriter};

@@ -1,9 +1,12 @@
 //! Backup locations: a local directory or the URL of an object store.
 
-use std::fs::{DirBuilder, File, TryLockError};
-use std::os::unix::fs::DirBuilderExt as _;
+use std::collections::BTreeSet;
+use std::fs::{DirBuilder, File, Permissions, TryLockError};
+use std::io::ErrorKind;
+use std::os::unix::fs::{DirBuilderExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use object_store::ObjectStore;
 use object_store::local::LocalFileSystem;
@@ -25,6 +28,8 @@ pub struct Location {
     store: Arc<dyn ObjectStore>,
     /// The path, if the location is a local directory.
     directory: Option<PathBuf>,
+    /// Whether the store is known to enforce conditional writes.
+    pub(crate) has_passed_test: Arc<AtomicBool>,
 }
 
 /// An error while opening a location.
@@ -57,6 +62,15 @@ impl Location {
             if path.as_os_str().is_empty() {
                 return Err(LocationError::Unknown(name.to_owned()));
             }
+            if let Some(mistake) = probable_mistake(name) {
+                if !Self::is_used_directory(path) {
+                    return Err(refused(format!(
+                        "{mistake}. For a directory with this name, write ./{name}"
+                    )));
+                }
+                tracing::warn!("\"{name}\" is below the working directory: {mistake}");
+            }
+
             // Backups contain password verifiers, so only the owner gets access.
             let made = DirBuilder::new().recursive(true).mode(0o700).create(path);
             made.map_err(|error| refused(error.to_string()))?;
@@ -85,7 +99,7 @@ impl Location {
 
     /// Wraps an existing object store.
     pub fn new(name: &str, store: Arc<dyn ObjectStore>) -> Self {
-        Self { name: name.to_owned(), store, directory: None }
+        Self { name: name.to_owned(), store, directory: None, has_passed_test: Arc::default() }
     }
 
     /// Returns the path or URL, as the user specified it.
@@ -102,14 +116,56 @@ impl Location {
     /// which uses conditional writes instead.
     pub(crate) fn lock(&self) -> Result<Option<File>, BackupError> {
         let Some(directory) = &self.directory else { return Ok(None) };
-        let failed = |reason: String| BackupError::Storage { place: self.name.clone(), reason };
         let file =
-            File::create(directory.join(LOCK_FILE)).map_err(|error| failed(error.to_string()))?;
+            File::create(directory.join(LOCK_FILE)).map_err(|error| self.io_error(&error))?;
         match file.try_lock() {
             Ok(()) => Ok(Some(file)),
             Err(TryLockError::WouldBlock) => Err(BackupError::Busy(self.name.clone())),
-            Err(TryLockError::Error(error)) => Err(failed(error.to_string())),
+            Err(TryLockError::Error(error)) => Err(self.io_error(&error)),
         }
+    }
+
+    /// Creates a database's folder in a directory, and closes it to other users, because it holds password verifiers.
+    pub(crate) fn prepare_folder(&self, database: &str) -> Result<(), BackupError> {
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let folder = directory.join(database);
+        match DirBuilder::new().mode(0o700).create(&folder) {
+            Err(error) if error.kind() != ErrorKind::AlreadyExists => {
+                return Err(self.io_error(&error));
+            }
+            _ => {}
+        }
+
+        // The operator may have given a group access on purpose.
+        let mode = folder.metadata().map_err(|error| self.io_error(&error))?.permissions().mode();
+        if mode & 0o007 != 0
+            && let Err(error) =
+                std::fs::set_permissions(&folder, Permissions::from_mode(mode & !0o007))
+        {
+            tracing::warn!(%error, "all users can read the password verifiers in \"{}\"", folder.display());
+        }
+        Ok(())
+    }
+
+    /// Lists the folders that may hold a backup.
+    pub(crate) async fn folders(&self) -> Result<BTreeSet<String>, BackupError> {
+        let Some(directory) = &self.directory else {
+            let listed = self.store.list_with_delimiter(None).await;
+            let folders = listed.map_err(|error| self.failed(&error))?.common_prefixes;
+            return Ok(folders.into_iter().map(String::from).collect());
+        };
+
+        // Other subdirectories, such as `lost+found`, may be unreadable.
+        let mut folders = BTreeSet::new();
+        for entry in directory.read_dir().map_err(|error| self.io_error(&error))? {
+            let name = entry.map_err(|error| self.io_error(&error))?.file_name();
+            folders.extend(name.into_string().ok().filter(|name| is_cluster_id(name)));
+        }
+        Ok(folders)
+    }
+
+    fn io_error(&self, error: &std::io::Error) -> BackupError {
+        BackupError::Storage { place: self.name.clone(), reason: error.to_string() }
     }
 
     pub(crate) fn store(&self) -> &Arc<dyn ObjectStore> {
@@ -142,6 +198,26 @@ fn open_cloud(
 pub(crate) fn is_storage_variable(name: &str) -> bool {
     let name = name.to_ascii_uppercase();
     STORAGE_VARIABLES.iter().any(|prefix| name.starts_with(prefix))
+}
+
+fn is_cluster_id(name: &str) -> bool {
+    name.len() == 36 && name.bytes().all(|byte| byte.is_ascii_hexdigit() || byte == b'-')
+}
+
+/// Explains why a relative path was probably meant as another location.
+fn probable_mistake(name: &str) -> Option<&'static str> {
+    let start = name.split('/').next()?.to_ascii_lowercase();
+    let has_scheme = ["s3", "gs", "az"].iter().any(|scheme| {
+        start.starts_with(&format!("{scheme}:")) || name.starts_with(&format!("{scheme}//"))
+    });
+
+    if start.starts_with('~') {
+        Some("the shell did not expand \"~\", so use an absolute path")
+    } else if has_scheme || (start.ends_with(':') && !name.starts_with("file://")) {
+        Some("a URL has the form s3://bucket/folder")
+    } else {
+        None
+    }
 }
 
 /// Returns the directory that `name` denotes, or `None` for a URL with a scheme other than `file`.

@@ -8,6 +8,7 @@ use rotabase_engine::log::{LogRow, RowKind};
 use serde::{Deserialize, Serialize};
 
 use crate::error::BackupError;
+use crate::file::{TableOfContents, slice};
 
 /// The progress of a backup in one shard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -70,4 +71,25 @@ impl ShardProgress {
         }
         Ok(EntryClass::Entry(entry.timestamp(), entry.step().clone()))
     }
+}
+
+/// Advances each shard past the entries of a file that it does not cover yet. Fails if entries before them are missing.
+pub(crate) fn advance(
+    shards: &mut [ShardProgress],
+    contents: &TableOfContents,
+    file: &[u8],
+) -> Result<(), BackupError> {
+    for frame in &contents.frames {
+        let shard = shards.get_mut(usize::from(frame.shard)).filter(|it| it.next >= frame.first);
+        let shard = shard.ok_or_else(|| {
+            BackupError::Corrupt(format!("log entries of shard {} are missing", frame.shard))
+        })?;
+
+        for row in frame.read(slice(file, frame.place())?)? {
+            if row.index.0 == shard.next {
+                shard.take(&row)?;
+            }
+        }
+    }
+    Ok(())
 }

@@ -6,14 +6,18 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_engine::threshold::Threshold;
 
-use crate::chain::{Manifest, READ_ATTEMPTS_MAX};
-use crate::error::BackupError;
-use crate::file::{Catalog, FileName, TableOfContents, slice};
+use crate::catalog::Catalog;
+use crate::chain::{Manifest, READ_ATTEMPTS_MAX, positions_before};
+use crate::error::{BackupError, unless_damaged};
+use crate::file::{FILE_BYTES, FileName, TableOfContents, slice};
+use crate::folder::{Chain, Folder, ends};
 use crate::location::Location;
 use crate::progress::ShardProgress;
-use crate::writer::FILE_BYTES;
+use crate::repair::Reread;
+use crate::selection::RecoveryTarget;
 
 /// The number of files that are downloaded concurrently.
 const READ_AHEAD: Threshold = Threshold::new(2, 1);
@@ -24,7 +28,11 @@ pub struct Backup {
     location: Location,
     newest: Manifest,
     /// The data files, oldest first.
-    files: Vec<(FileName, TableOfContents)>,
+    files: Chain,
+    /// The number of files that a restore reads. The later ones are from a run that has not finished.
+    restored_files: usize,
+    /// The recovery target that restores the newest consistent state.
+    pub(crate) end: RecoveryTarget,
     /// The newest files, kept in memory because a writer may merge and delete them during the read.
     held: BTreeMap<String, Bytes>,
 }
@@ -56,12 +64,32 @@ pub struct BackupSummary {
 }
 
 impl Location {
-    /// Lists the backups, ordered by their end.
+    /// Lists the backups, ordered by their end. One without a readable manifest has no end and no events.
     pub async fn backups(&self) -> Result<Vec<BackupSummary>, BackupError> {
-        let manifests = self.all_manifests().await?.into_iter().filter(|it| !it.is_deleted());
-        let summary =
-            |it: Manifest| BackupSummary { events: it.events(), at: it.at, database: it.database };
-        Ok(manifests.map(summary).collect())
+        let mut backups = Vec::new();
+        for database in self.folders().await? {
+            let (events, at) = match unless_damaged(self.read_manifest(&database).await)? {
+                Some(Some((manifest, _))) if manifest.is_deleted() => continue,
+                Some(Some((manifest, _))) => (manifest.events(), manifest.at),
+                Some(None) if self.list_files(&database).await?.0.is_empty() => continue,
+                _ => (0, None),
+            };
+            backups.push(BackupSummary { database, events, at });
+        }
+
+        backups.sort_shared_by_key(|backup| backup.at);
+        Ok(backups)
+    }
+
+    /// Inspects the folder of `database`, or that of the only backup.
+    async fn select_folder(&self, database: Option<&str>) -> Result<Folder, BackupError> {
+        let mut all = self.backups().await?;
+        all.retain(|it| database.is_none_or(|name| it.database == name));
+        match all.as_slice() {
+            [] => Err(BackupError::Empty(self.name().to_owned())),
+            [only] => Folder::inspect(self, &only.database).await,
+            _ => Err(BackupError::Ambiguous(self.name().to_owned())),
+        }
     }
 }
 
@@ -71,21 +99,45 @@ impl Backup {
         let mut attempts = 0;
         loop {
             attempts += 1;
-            match Self::look(&location, database).await {
+            let mut folder = location.select_folder(database).await?;
+            folder.roll_forward().await?;
+            if let Some(damage) = folder.damage {
+                return Err(damage);
+            }
+
+            let empty = || BackupError::Empty(location.name().to_owned());
+            match Self::of(&location, folder.manifest.ok_or_else(empty)?, folder.chain).await {
                 Err(BackupError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
                 found => return found,
             }
         }
     }
 
-    async fn look(location: &Location, database: Option<&str>) -> Result<Self, BackupError> {
-        let mut all = location.all_manifests().await?;
-        all.retain(|it| !it.is_deleted() && database.is_none_or(|name| it.database == name));
-        if all.len() > 1 {
-            return Err(BackupError::Ambiguous(location.name().to_owned()));
+    /// Like [`Self::open`], but opens only the part of a backup that precedes its first missing or corrupt file. This
+    /// also works for a backup whose first run did not finish. [`Self::at`] returns the end of that part.
+    pub async fn salvage(location: Location, database: Option<&str>) -> Result<Self, BackupError> {
+        let mut folder = location.select_folder(database).await?;
+        let prefix = folder.intact_prefix(&folder.surviving_files().await?).await?;
+        let Some((at, prefix)) = prefix.and_then(|prefix| Some((prefix.end.at?, prefix))) else {
+            folder.reread(Reread::All).await?;
+            let cause = folder
+                .damage
+                .map_or("its first run did not finish".to_owned(), |it| it.to_string());
+            return Err(BackupError::Corrupt(format!(
+                "the backup has no intact restore point: {cause}"
+            )));
+        };
+
+        let mut newest = Manifest::of_new(&folder.database, prefix.chain[0].1.shards);
+        (newest.at, newest.progress) = (Some(at), prefix.progress);
+        let mut backup = Self::of(&location, newest, prefix.chain).await?;
+        if prefix.end.is_partial {
+            (backup.restored_files, backup.end) = (backup.files.len(), RecoveryTarget::Instant(at));
         }
-        let newest = all.pop().ok_or_else(|| BackupError::Empty(location.name().to_owned()))?;
-        let files = location.exact_chain(&newest).await?;
+        Ok(backup)
+    }
+
+    async fn of(location: &Location, newest: Manifest, files: Chain) -> Result<Self, BackupError> {
         let (mut held, mut bytes) = (BTreeMap::new(), 0);
         for (file, _) in files.iter().rev() {
             bytes += file.bytes;
@@ -95,7 +147,11 @@ impl Backup {
             let (_, read) = location.read_file(&newest.database, file).await?;
             held.insert(file.name.clone(), read);
         }
-        Ok(Self { location: location.clone(), newest, files, held })
+
+        let finished = files.iter().rposition(|(_, contents)| !contents.is_partial());
+        let (restored_files, end) =
+            (finished.map_or(files.len(), |last| last + 1), RecoveryTarget::End);
+        Ok(Self { location: location.clone(), newest, files, restored_files, end, held })
     }
 
     /// Returns the cluster ID of the backed-up database.
@@ -115,17 +171,29 @@ impl Backup {
 
     /// Returns the position after the last entry of each shard.
     pub fn positions(&self) -> Positions {
-        self.newest.positions()
+        positions_before(ends(&self.files[..self.restored_files], self.shards()))
     }
 
     /// Returns the stored versions of the roles and views, oldest first.
-    pub(crate) fn catalogs(&self) -> impl DoubleEndedIterator<Item = &Catalog> {
-        self.files.iter().flat_map(|(_, contents)| &contents.catalogs)
+    pub(crate) fn catalogs(&self) -> Vec<&Catalog> {
+        self.files[..self.restored_files]
+            .iter()
+            .flat_map(|(_, contents)| &contents.catalogs)
+            .collect()
     }
 
-    /// Passes all log entries to `take`, in order within each shard. Verifies every file and frame.
+    /// Passes the log entries of the finished runs to `take`, in order within each shard. Verifies their files and
+    /// frames.
     pub async fn each(
         &self,
+        take: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), BackupError>,
+    ) -> Result<(), BackupError> {
+        self.read_files(self.restored_files, take).await
+    }
+
+    async fn read_files(
+        &self,
+        count: usize,
         mut take: impl FnMut(ShardId, Vec<LogRow>) -> Result<(), BackupError>,
     ) -> Result<(), BackupError> {
         let read = |(file, _): &'_ (FileName, TableOfContents)| {
@@ -142,7 +210,7 @@ impl Backup {
                 (file, bytes)
             }
         };
-        let reading: Vec<_> = self.files.iter().map(read).collect();
+        let reading: Vec<_> = self.files[..count].iter().map(read).collect();
         let mut files = futures::stream::iter(reading).buffered(READ_AHEAD.get());
         let mut contents = self.files.iter().map(|(_, contents)| contents);
         while let Some((file, bytes)) = files.next().await {
@@ -160,7 +228,7 @@ impl Backup {
     /// and end where the manifest specifies.
     pub async fn verify(&self) -> Result<VerifySummary, BackupError> {
         let mut found = vec![ShardProgress::default(); usize::from(self.shards())];
-        self.each(|shard, rows| {
+        self.read_files(self.files.len(), |shard, rows| {
             let shard = found.get_mut(usize::from(shard.0));
             let shard =
                 shard.ok_or_else(|| BackupError::Corrupt("unexpected extra shard".to_owned()))?;

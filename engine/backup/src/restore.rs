@@ -8,6 +8,7 @@ use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::timeline::{NEW_ENTRY_EVENTS_MAX, Timeline};
 
+use crate::catalog::{self, SelectedCatalog};
 use crate::error::BackupError;
 use crate::progress::{EntryClass, ShardProgress};
 use crate::reader::Backup;
@@ -96,7 +97,8 @@ impl Backup {
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
-        Ok(RestoreSummary { events, last, catalog: self.catalog_at(&wanted.until, last) })
+        let catalog = select_catalog(self, &wanted.until, last, None)?.map(|it| it.text);
+        Ok(RestoreSummary { events, last, catalog })
     }
 
     fn refuse_beyond_end(&self, until: &RecoveryTarget) -> Result<(), BackupError> {
@@ -123,7 +125,8 @@ impl Backup {
     }
 
     async fn survey(&self, wanted: &RestoreTarget) -> Result<Survey, BackupError> {
-        let mut survey = Survey::new(wanted.until.clone(), wanted.latest_time);
+        let until = if wanted.until == RecoveryTarget::End { &self.end } else { &wanted.until };
+        let mut survey = Survey::new(until.clone(), wanted.latest_time);
         let mut shards = vec![ShardProgress::default(); usize::from(self.shards())];
         self.each(|shard, rows| {
             for row in rows {
@@ -141,17 +144,17 @@ impl Backup {
         .await?;
         Ok(survey)
     }
+}
 
-    /// Returns the roles and views at the recovery target, or the oldest stored version if all are later.
-    fn catalog_at(&self, until: &RecoveryTarget, last: Option<i64>) -> Option<String> {
-        let at = match until {
-            RecoveryTarget::End => i64::MAX,
-            RecoveryTarget::Instant(at) => *at,
-            RecoveryTarget::Position(_) => last.unwrap_or(i64::MAX),
-        };
-        let known = self.catalogs().rev().find(|catalog| catalog.at <= at);
-        known.or_else(|| self.catalogs().next()).map(|catalog| catalog.text.clone())
-    }
+/// Returns the roles and views for a recovery target, or `None` if the backup has none. `last` is the time of the last
+/// restored event, and `revision` is the revision of the roles and views in a position token.
+pub fn select_catalog(
+    backup: &Backup,
+    until: &RecoveryTarget,
+    last: Option<i64>,
+    revision: Option<u64>,
+) -> Result<Option<SelectedCatalog>, BackupError> {
+    catalog::select(&backup.catalogs(), until, last, revision)
 }
 
 /// Fails if `position` is at the entry `row`, but was issued in another history.

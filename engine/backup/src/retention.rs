@@ -7,15 +7,12 @@
 //! marker before it reads the manifest, and pruning reads the marker after it reads the empty manifest. Therefore either
 //! the node sees the empty manifest and keeps its entries, or pruning sees the marker and keeps the files.
 
-use std::collections::BTreeSet;
+use object_store::ObjectStoreExt as _;
 
-use futures::TryStreamExt as _;
-use object_store::path::Path;
-use object_store::{ObjectStore as _, ObjectStoreExt as _};
-
-use crate::chain::{Manifest, READ_ATTEMPTS_MAX, path};
+use crate::chain::{Manifest, path};
+use crate::conditional::has_conditional_writes;
 use crate::error::BackupError;
-use crate::file::FileName;
+use crate::folder::Folder;
 use crate::location::Location;
 
 /// The name of the marker in the folder of a database that uses the location as its log archive.
@@ -33,19 +30,14 @@ pub struct Removed {
 }
 
 impl Location {
-    /// Deletes the files that were merged into the newest file: `before` and its predecessors, up to but excluding the
-    /// first file that is still referenced. After a failure, [`Location::keep_since`] deletes the rest.
-    pub(crate) async fn remove_merged(&self, newest: &Manifest, before: Option<FileName>) {
-        let Some(file) = &newest.file else { return };
-        let Ok(contents) = self.read_contents(&newest.database, file).await else { return };
-        let mut next = before;
-        while let Some(old) = next.filter(|old| Some(old) != contents.previous.as_ref()) {
-            let Ok(of_old) = self.read_contents(&newest.database, &old).await else { return };
-            if let Err(error) = self.store().delete(&path(&newest.database, &old.name)).await {
-                tracing::info!(file = old.name, %error, "could not delete a backup file after merging it");
+    /// Deletes the files that a merge or a repair has replaced. After a failure, [`Location::keep_since`] deletes the
+    /// rest.
+    pub(crate) async fn remove_replaced(&self, database: &str, files: &[String]) {
+        for file in files {
+            if let Err(error) = self.store().delete(&path(database, file)).await {
+                tracing::info!(file, %error, "could not delete a replaced backup file");
                 return;
             }
-            next = of_old.previous;
         }
     }
 
@@ -55,6 +47,7 @@ impl Location {
         if self.is_archive(database).await? {
             return Ok(());
         }
+        self.prepare_folder(database)?;
         let text = "The database needs this folder: it holds archived log entries.\n";
         self.upload(&path(database, ARCHIVE_MARKER), text.into()).await
     }
@@ -71,8 +64,13 @@ impl Location {
     /// does not show that its database is retired, so only [`Location::delete_backup`] deletes entire backups.
     pub async fn keep_since(&self, _since: i64) -> Result<Removed, BackupError> {
         let mut removed = Removed::default();
-        for manifest in self.all_manifests().await? {
-            self.remove_unreferenced(&manifest.database, &mut removed).await?;
+        if !has_conditional_writes(self).await? {
+            tracing::warn!("\"{}\" lacks conditional writes, so no file is deleted", self.name());
+            return Ok(removed);
+        }
+
+        for database in self.folders().await? {
+            self.remove_unreferenced(&database, &mut removed).await?;
         }
         Ok(removed)
     }
@@ -107,7 +105,9 @@ impl Location {
         manifest: &Manifest,
         since: i64,
     ) -> Result<Option<&'static str>, BackupError> {
-        Ok(if self.is_archive(&manifest.database).await? {
+        Ok(if !has_conditional_writes(self).await? {
+            Some("the store lacks conditional writes")
+        } else if self.is_archive(&manifest.database).await? {
             Some("it is a log archive")
         } else if !manifest.marks_archives {
             Some("an earlier release wrote it, so it may be a log archive")
@@ -125,22 +125,27 @@ impl Location {
         database: &str,
         removed: &mut Removed,
     ) -> Result<(), BackupError> {
-        let Some((manifest, referenced)) = self.referenced_files(database).await? else {
+        let mut folder = Folder::inspect(self, database).await?;
+        // A first run uploads a file before it writes a manifest.
+        if let Some(damage) = folder.damage.take().filter(|_| folder.version.is_some()) {
+            return Err(damage);
+        }
+        // After an unconditional write, an unreferenced file can hold the latest run.
+        let Some(manifest) = folder.manifest.as_ref().filter(|it| !it.is_unconditional) else {
             return Ok(());
         };
         if manifest.is_deleted() && self.is_archive(database).await? {
             return Ok(());
         }
-        let listed = self.store().list(Some(&Path::from(database))).try_collect::<Vec<_>>().await;
-        for file in listed.map_err(|error| self.failed(&error))? {
-            let is_final = file_number(&file.location).is_some_and(|it| it < manifest.next_number);
-            if !is_final || referenced.contains(&file.location) {
+
+        for file in folder.listing.files() {
+            if file.number() >= manifest.next_number || folder.references(&file.name) {
                 continue;
             }
-            match self.store().delete(&file.location).await {
+            match self.store().delete(&path(database, &file.name)).await {
                 Ok(()) => {
                     removed.files += 1;
-                    removed.bytes += file.size;
+                    removed.bytes += file.bytes;
                 }
                 // The writer that merged the file has deleted it.
                 Err(object_store::Error::NotFound { .. }) => {}
@@ -149,28 +154,4 @@ impl Location {
         }
         Ok(())
     }
-
-    /// The current manifest of a database, and the files that it references.
-    async fn referenced_files(
-        &self,
-        database: &str,
-    ) -> Result<Option<(Manifest, BTreeSet<Path>)>, BackupError> {
-        let mut attempts = 0;
-        loop {
-            attempts += 1;
-            let Some((manifest, _)) = self.read_manifest(database).await? else { return Ok(None) };
-            match self.exact_chain(&manifest).await {
-                Err(BackupError::Missing(_)) if attempts < READ_ATTEMPTS_MAX => {}
-                chain => {
-                    let files = chain?.into_iter().map(|(file, _)| path(database, &file.name));
-                    return Ok(Some((manifest, files.collect())));
-                }
-            }
-        }
-    }
-}
-
-/// The number in the name of a file with log entries, or `None` for any other file.
-fn file_number(file: &Path) -> Option<u64> {
-    file.filename()?.strip_suffix(".rows")?.split_once('-')?.0.parse().ok()
 }

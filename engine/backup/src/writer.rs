@@ -8,16 +8,16 @@ use std::fs::File;
 
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
-use rotabase_engine::threshold::Threshold;
 
-use crate::chain::{Manifest, ManifestVersion, hash_of, path};
+use crate::catalog::Catalog;
+use crate::chain::{Manifest, ManifestVersion, path};
+use crate::conditional::has_conditional_writes;
 use crate::error::BackupError;
-use crate::file::{Catalog, FileBuilder, FileName, TableOfContents};
+use crate::file::{FILE_BYTES, FileBuilder, FileEnd, FileName, TableOfContents};
+use crate::folder::Folder;
 use crate::location::Location;
+use crate::repair::{Repair, Reread};
 use crate::tail::Tail;
-
-/// The size at which a new file is started.
-pub(crate) const FILE_BYTES: Threshold = Threshold::new(64 << 20, 2048);
 
 /// Appends log entries to a backup.
 #[derive(Debug)]
@@ -29,6 +29,14 @@ pub struct BackupWriter {
     pending: FileBuilder,
     /// The manifest as it will be once `pending` is written.
     ahead: Manifest,
+    /// The files that `ahead` references, oldest first.
+    files: Vec<FileName>,
+    /// Whether the newest file was written in the middle of a run.
+    is_partial: bool,
+    /// The names of the files to delete once `ahead` is stored.
+    replaced: Vec<String>,
+    /// The repair that the next save completes.
+    repair: Option<Repair>,
     /// The newest pushed entries of each shard.
     tails: Vec<Tail>,
     /// The latest version of the roles and views.
@@ -58,45 +66,93 @@ impl BackupWriter {
         shards: u16,
         origins: &[String],
     ) -> Result<Self, BackupError> {
+        Self::open_and_reread(location, database, shards, origins, Reread::Nothing).await
+    }
+
+    /// Like [`Self::open`], and also verifies the content of files. If a file is missing or corrupt, the writer
+    /// resumes before it.
+    pub async fn open_and_reread(
+        location: Location,
+        database: &str,
+        shards: u16,
+        origins: &[String],
+        reread: Reread,
+    ) -> Result<Self, BackupError> {
         let lock = location.lock()?;
-        let found = location.read_manifest(database).await?;
-        let (newest, version) = match found {
-            Some((newest, version)) => (newest, Some(version)),
-            None => {
-                let others = location.all_manifests().await?;
-                let is_related = others.iter().any(|other| origins.contains(&other.database));
-                if let Some(other) = others.iter().find(|other| !is_related && !other.is_deleted())
-                {
-                    let (place, database) = (location.name().to_owned(), other.database.clone());
-                    return Err(BackupError::Foreign { place, database });
-                }
-                (Manifest::of_new(database, shards), None)
-            }
-        };
+        let mut folder = Folder::inspect(&location, database).await?;
+        if folder.manifest.is_none() && folder.damage.is_none() {
+            reject_foreign(&location, database, origins).await?;
+        }
+        let newest = folder.manifest.clone().unwrap_or_else(|| Manifest::of_new(database, shards));
         if newest.shards != shards {
             let stored = newest.shards;
             return Err(BackupError::OtherHistory(format!(
                 "the backup has {stored} shards, not {shards}"
             )));
         }
-        let catalog = match &newest.file {
-            Some(file) => newest_catalog(&location, database, file.clone()).await?,
-            None => None,
-        };
-        let tails = Tail::read_all(&location, &newest).await?;
-        let (pending, ahead) = (FileBuilder::default(), newest.clone());
-        let written_bytes = 0;
+        location.prepare_folder(database)?;
+
+        let mut replaced: Vec<_> = folder.chain.iter().map(|(file, _)| file.name.clone()).collect();
+        folder.roll_forward().await?;
+        folder.reread(reread).await?;
+        let (repair, rescued) = folder.begin_repair(shards).await?.unzip();
+        if let Some(repair) = &repair {
+            tracing::warn!(
+                "{}; repairing \"{}\" from the database",
+                repair.damage,
+                location.name()
+            );
+            replaced = folder.listing.0.keys().cloned().collect();
+        }
+        replaced.retain(|name| !folder.references(name));
+
+        let stored = folder.chain.iter().rev().find_map(|(_, contents)| contents.catalogs.last());
+        let (mut catalog, mut pending) = (stored.map(|it| it.text.clone()), FileBuilder::default());
+        for version in rescued.unwrap_or_default() {
+            catalog = Some(version.text.clone());
+            pending.push_catalog(version);
+        }
+
+        let mut ahead = folder.manifest.unwrap_or_else(|| newest.clone());
+        ahead.is_unconditional = !has_conditional_writes(&location).await?;
+        let tails = Tail::read_all(&location, &ahead).await?;
         Ok(Self {
             location,
             newest,
-            version,
+            version: folder.version,
             pending,
             ahead,
+            is_partial: folder.chain.last().is_some_and(|(_, contents)| contents.is_partial()),
+            files: folder.chain.into_iter().map(|(file, _)| file).collect(),
+            replaced,
+            repair,
             tails,
             catalog,
-            written_bytes,
+            written_bytes: 0,
             _lock: lock,
         })
+    }
+
+    /// Returns whether the store lacks conditional writes. The writer then neither merges nor deletes files.
+    pub fn is_unconditional(&self) -> bool {
+        self.ahead.is_unconditional
+    }
+
+    /// Returns the missing or corrupt file that the writer has yet to replace.
+    pub fn damage(&self) -> Option<&BackupError> {
+        self.repair.as_ref().map(|repair| &repair.damage)
+    }
+
+    /// Returns the index before which a repair needs all entries of a shard, or 0 without a repair.
+    pub fn repair_end(&self, shard: ShardId) -> LogIndex {
+        LogIndex(self.repair.as_ref().map_or(0, |repair| repair.ends[usize::from(shard.0)]))
+    }
+
+    /// Checks the names and sizes of all files again.
+    pub async fn check_files(&self) -> Result<(), BackupError> {
+        let database = &self.ahead.database;
+        let listing = self.location.list_files(database).await?;
+        self.files.iter().try_for_each(|file| listing.check(database, file))
     }
 
     /// Returns the position after the last pushed entry of each shard.
@@ -126,13 +182,21 @@ impl BackupWriter {
         self.tails.get(usize::from(shard.0)).map_or(LogIndex(0), Tail::start)
     }
 
-    /// Fails unless the pushed entries of every shard have reached [`Self::overlap_start`].
+    /// Fails unless the pushed entries of every shard have reached [`Self::overlap_start`] and [`Self::repair_end`].
     pub fn check_overlap(&self) -> Result<(), BackupError> {
-        let Some(shard) = self.tails.iter().position(Tail::is_unconfirmed) else { return Ok(()) };
-        let index = self.tails[shard].start().0;
-        Err(BackupError::OtherHistory(format!(
-            "the backup has log entry {index} of shard {shard}, an entry that the database lacks"
-        )))
+        match self.tails.iter().position(Tail::is_unconfirmed) {
+            Some(shard) => Err(lacks_entry(shard, self.tails[shard].start().0)),
+            None => self.check_repaired(),
+        }
+    }
+
+    /// Fails unless the pushed entries can replace all those of a damaged backup.
+    fn check_repaired(&self) -> Result<(), BackupError> {
+        let ends = self.repair.iter().flat_map(|repair| &repair.ends);
+        match ends.zip(&self.ahead.progress).position(|(end, progress)| progress.next < *end) {
+            Some(shard) => Err(lacks_entry(shard, self.ahead.progress[shard].next)),
+            None => Ok(()),
+        }
     }
 
     /// Appends consecutive entries of a shard. Skips entries that the backup already has.
@@ -144,10 +208,7 @@ impl BackupWriter {
             })?;
             let tail = &mut self.tails[usize::from(shard.0)];
             if !tail.agrees_with(row) {
-                return Err(BackupError::OtherHistory(format!(
-                    "log entry {} of shard {shard} differs between the database and the backup",
-                    row.index.0
-                )));
+                return Err(differs(shard, row.index));
             }
             if row.index.0 < progress.next {
                 continue;
@@ -159,34 +220,58 @@ impl BackupWriter {
                 )));
             }
             progress.take(row)?;
+            if self.repair.as_ref().is_some_and(|repair| !repair.agrees_with(shard, progress)) {
+                return Err(differs(shard, row.index));
+            }
             tail.push(row);
             self.pending.push(shard, row)?;
         }
         if self.pending.bytes() >= FILE_BYTES.get() {
             // The backup's end time stays unchanged, because other shards may lag behind.
-            self.write_pending().await?;
+            self.write_pending(true).await?;
+            if self.repair.is_none() {
+                self.publish().await?;
+            }
         }
         Ok(())
     }
 
-    /// Records the roles and views that are valid from `at`, if they have changed.
+    /// Returns the latest version of the roles and views.
+    pub fn catalog(&self) -> Option<&str> {
+        self.catalog.as_deref()
+    }
+
+    /// Records the roles and views that are valid at `at`, if they have changed since the end of the backup.
     pub fn push_catalog(&mut self, at: i64, text: &str) {
-        if self.catalog.as_deref() != Some(text) {
+        self.push_version(self.ahead.at.unwrap_or(at).min(at), at, text);
+    }
+
+    /// Like [`Self::push_catalog`], for a change that is known to have happened at `at`.
+    pub fn push_catalog_change(&mut self, at: i64, text: &str) {
+        self.push_version(at, at, text);
+    }
+
+    fn push_version(&mut self, after: i64, at: i64, text: &str) {
+        if self.catalog() != Some(text) {
             self.catalog = Some(text.to_owned());
-            self.pending.push_catalog(Catalog { at, text: text.to_owned() });
+            self.pending.push_catalog(Catalog::new(after, at, text));
         }
     }
 
     /// Writes all pending data and marks the backup as complete up to `at`.
     pub async fn save(&mut self, at: i64) -> Result<BackupState, BackupError> {
+        self.check_repaired()?;
+
         // Overwrite the backup's end time instead of taking the maximum, because the stored time may come from a clock
         // that was ahead.
         self.ahead.at = Some(at);
-        if !self.pending.is_empty() {
-            self.write_pending().await?;
-        } else if self.newest.at != self.ahead.at {
-            self.note().await?;
+        if !self.pending.is_empty() || self.is_partial {
+            self.write_pending(false).await?;
         }
+        if self.newest != self.ahead {
+            self.publish().await?;
+        }
+        self.repair = None;
         Ok(self.saved())
     }
 
@@ -199,87 +284,103 @@ impl BackupWriter {
         }
     }
 
-    async fn write_pending(&mut self) -> Result<(), BackupError> {
+    /// Uploads the pending data as a file, and verifies it by reading it back.
+    async fn write_pending(&mut self, is_partial: bool) -> Result<(), BackupError> {
+        let (database, shards) = (self.ahead.database.clone(), self.ahead.shards);
+        let end = FileEnd { at: self.ahead.at, is_partial };
         let pending = std::mem::take(&mut self.pending);
-        let (database, shards) = (self.newest.database.clone(), self.newest.shards);
-        let (previous, merged) = self.files_to_merge(pending.bytes()).await?;
-        let builder = if merged.is_empty() {
-            pending
-        } else {
-            let (contents, bytes) = pending.finish(&database, shards, None)?;
-            let mut builder = FileBuilder::default();
-            for (older, file) in merged.iter().rev() {
-                builder.append(older, file)?;
-            }
-            builder.append(&contents, &bytes)?;
-            builder
-        };
-        let (_, bytes) = builder.finish(&database, shards, previous)?;
-        let file = self.put(bytes).await?;
-        self.ahead.file = Some(file);
-        self.note().await
-    }
+        let (contents, mut bytes) =
+            pending.finish(&database, shards, self.files.last().cloned(), end)?;
 
-    /// Selects the files to merge with `bytes` of new data. Returns the newest file that is kept, and the files to
-    /// merge, newest first.
-    async fn files_to_merge(
-        &self,
-        mut bytes: usize,
-    ) -> Result<(Option<FileName>, Vec<(TableOfContents, bytes::Bytes)>), BackupError> {
-        let (mut previous, mut merged) = (self.newest.file.clone(), Vec::new());
-        while let Some(file) = &previous {
-            let length = usize::try_from(file.bytes).unwrap_or(usize::MAX);
-            if length > bytes.saturating_mul(2) || length.saturating_add(bytes) > FILE_BYTES.get() {
-                break;
-            }
-            let (contents, read) = self.location.read_file(&self.newest.database, file).await?;
-            bytes += length;
-            previous.clone_from(&contents.previous);
-            merged.push((contents, read));
+        // A restore ignores the partial files at the end, so they must not absorb the files of a finished run.
+        let may_merge = !is_partial && !self.is_unconditional();
+        let kept = if may_merge { self.files_to_keep(bytes.len()) } else { self.files.len() };
+        if kept < self.files.len() {
+            let merged = self.merge(kept, &contents, &bytes).await?;
+            self.replaced.extend(self.files.drain(kept..).map(|file| file.name));
+            (_, bytes) = merged.finish(&database, shards, self.files.last().cloned(), end)?;
         }
-        Ok((previous, merged))
-    }
 
-    /// Uploads a file and verifies it by reading it back, before a manifest references it.
-    async fn put(&mut self, bytes: Vec<u8>) -> Result<FileName, BackupError> {
-        let hash = hash_of(&bytes);
-        let number = self.ahead.next_number;
+        let file = FileName::of(self.ahead.next_number, &bytes);
         self.ahead.next_number += 1;
-        let length = u64::try_from(bytes.len()).expect("the value fits 64 bits");
-        let file =
-            FileName { name: format!("{number:010}-{}.rows", &hash[..16]), bytes: length, hash };
-        let database = &self.newest.database;
-        self.location.upload(&path(database, &file.name), bytes.into()).await?;
-        self.location.read_file(database, &file).await?;
-        self.written_bytes += length;
-        Ok(file)
+        self.location.upload(&path(&database, &file.name), bytes.into()).await?;
+        self.location.read_file(&database, &file).await?;
+
+        self.written_bytes += file.bytes;
+        self.is_partial = is_partial;
+        self.ahead.file = Some(file.clone());
+        self.files.push(file);
+        Ok(())
     }
 
-    /// Writes the manifest and removes the files that it no longer references.
-    async fn note(&mut self) -> Result<(), BackupError> {
+    /// Returns the number of files that are not merged with a new file of `bytes`.
+    fn files_to_keep(&self, mut bytes: usize) -> usize {
+        let is_too_large = |file: &FileName| {
+            let length = usize::try_from(file.bytes).unwrap_or(usize::MAX);
+            let is_much_larger = length > bytes.saturating_mul(2);
+            bytes = bytes.saturating_add(length);
+            is_much_larger || bytes > FILE_BYTES.get()
+        };
+        self.files.iter().rposition(is_too_large).map_or(0, |last| last + 1)
+    }
+
+    /// Combines the files after the first `kept` ones with a new file.
+    async fn merge(
+        &self,
+        kept: usize,
+        contents: &TableOfContents,
+        bytes: &[u8],
+    ) -> Result<FileBuilder, BackupError> {
+        let mut builder = FileBuilder::default();
+        for file in &self.files[kept..] {
+            let (contents, bytes) = self.location.read_file(&self.ahead.database, file).await?;
+            builder.append(&contents, &bytes)?;
+        }
+        builder.append(contents, bytes)?;
+        Ok(builder)
+    }
+
+    /// Writes the manifest and deletes the files that it no longer references.
+    async fn publish(&mut self) -> Result<(), BackupError> {
         self.version =
             Some(self.location.write_manifest(&self.ahead, self.version.as_ref()).await?);
-        let before = std::mem::replace(&mut self.newest, self.ahead.clone());
-        if before.file != self.newest.file {
-            self.location.remove_merged(&self.newest, before.file).await;
+        self.newest = self.ahead.clone();
+
+        let replaced = std::mem::take(&mut self.replaced);
+        if !self.is_unconditional() {
+            self.location.remove_replaced(&self.newest.database, &replaced).await;
         }
         Ok(())
     }
 }
 
-/// Returns the latest stored version of the roles and views.
-async fn newest_catalog(
+/// Fails if a location holds backups, but none of `database` or of its `origins`.
+async fn reject_foreign(
     location: &Location,
     database: &str,
-    newest: FileName,
-) -> Result<Option<String>, BackupError> {
-    let mut next = Some(newest);
-    while let Some(file) = next {
-        let contents = location.read_contents(database, &file).await?;
-        if let Some(catalog) = contents.catalogs.last() {
-            return Ok(Some(catalog.text.clone()));
-        }
-        next = contents.previous;
+    origins: &[String],
+) -> Result<(), BackupError> {
+    if location.folders().await?.iter().any(|folder| origins.contains(folder)) {
+        return Ok(());
     }
-    Ok(None)
+    match location.backups().await?.into_iter().find(|other| other.database != database) {
+        Some(other) => Err(BackupError::Foreign {
+            place: location.name().to_owned(),
+            database: other.database,
+        }),
+        None => Ok(()),
+    }
+}
+
+fn lacks_entry(shard: usize, index: u64) -> BackupError {
+    BackupError::OtherHistory(format!(
+        "the backup has log entry {index} of shard {shard}, an entry that the database lacks"
+    ))
+}
+
+fn differs(shard: ShardId, index: LogIndex) -> BackupError {
+    BackupError::OtherHistory(format!(
+        "log entry {} of shard {shard} differs between the database and the backup",
+        index.0
+    ))
 }

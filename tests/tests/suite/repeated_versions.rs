@@ -144,6 +144,31 @@ async fn restore_repairs_a_backup_with_repeated_versions() {
     assert_eq!(history.iter().filter(|event| event.contains("LegAdded")).count(), 1376);
 }
 
+#[test]
+fn every_command_reports_repeated_versions() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("e659bd12/doubled.tar.gz", directory.path());
+    let path = |name| directory.path().join("doubled").join(name);
+
+    let verified = command::rotabase(&["backup", "--verify", "--to", text(&path("backup"))]);
+    assert!(verified.expect_success().contains("restorable with repairs"));
+    let recovered = command::offline(&["recover", "--yes"], &path("node1")).expect_success();
+    assert!(recovered.contains("repeated or skipped versions"), "{recovered}");
+    let saved = command::back_up(&Server::start_on(&path("node1"), &[]), &path("rescue"));
+    assert!(saved.success && saved.err.contains("repeated or skipped versions"), "{saved:?}");
+
+    // A target before the repair needs the same corrections again.
+    command::restore(&path("rescue"), &path("repaired"), &[]).expect_success();
+    let server = Server::start_on(&path("repaired"), &[]);
+    let before = server.run(
+        "SELECT min(changed_at) - interval '1 microsecond' FROM changes WHERE note LIKE 'Repair%'",
+    );
+    command::back_up(&server, &path("second")).expect_success();
+    let printed = command::restore(&path("second"), &path("earlier"), &["--until", before.trim()]);
+    assert_eq!(printed.expect_success().matches("now open").count(), 2);
+    assert_eq!(Server::start_on(&path("earlier"), &[]).run(OVERLAPPING), "");
+}
+
 #[tokio::test]
 async fn damaged_cluster_serves_its_other_aggregates_and_can_be_repaired() {
     let directory = tempfile::tempdir().unwrap();

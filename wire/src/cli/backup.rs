@@ -5,17 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use rotabase_database::unstable::{Reread, backup_error, restore_with_revision, take_and_reread};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::catalog_revision;
 
+use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::signals::stop_signal;
 use super::{directory, logging, maintain, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
-    RestoreOptions, RestoreTarget, Source, describe_effect, take_offline,
+    RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect, take_offline,
 };
-use crate::config::Config;
 use crate::env::{SystemClock, SystemRandom};
 use crate::environment;
 use crate::units::{self, count, size};
@@ -35,7 +36,8 @@ pub(super) struct BackupArguments {
     /// Back up continuously, a few seconds behind the database, until stopped.
     #[arg(long, requires = "from")]
     follow: bool,
-    /// Read and verify the whole backup without restoring it.
+    /// Verify the whole backup with a trial restore in the temporary directory (TMPDIR). With --from, first repair every
+    /// corrupt file.
     #[arg(long)]
     verify: bool,
     /// Retention period, such as '90 days'. Deletes unreferenced files, and lists the backups that ended before the period.
@@ -54,7 +56,7 @@ pub(super) struct RestoreArguments {
     /// The data directory to create. It must be empty or not exist.
     #[arg(long, value_name = "DIRECTORY")]
     data: PathBuf,
-    /// Restore up to this timestamp, such as '2026-12-20 14:00Z', or up to this position from SHOW rotabase.position.
+    /// Restore up to this timestamp, such as '2026-12-20 14:00Z', or up to this position from SHOW rotabase.barrier.
     #[arg(long, value_name = "TIMESTAMP|POSITION")]
     until: Option<String>,
     /// Clamp later event timestamps to this one, keeping their order. Repairs a log written while a clock was ahead.
@@ -63,6 +65,9 @@ pub(super) struct RestoreArguments {
     /// Cluster ID of the database to restore. Required if the location holds several databases.
     #[arg(long, value_name = "ID")]
     database: Option<String>,
+    /// Restore the newest intact point of a damaged or unfinished backup. Later changes are lost.
+    #[arg(long)]
+    salvage: bool,
 }
 
 fn open(place: &str) -> Result<Location, CliError> {
@@ -79,15 +84,18 @@ pub(super) fn open_existing(place: &str) -> Result<Location, CliError> {
 
 /// Runs `rotabase backup`: takes a backup, verifies it and applies retention, each if requested and in this order.
 pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
+    logging::start_for_warnings()?;
     let data = arguments.data.as_deref().map(maintain::existing).transpose()?;
     let has_source = arguments.from.is_some() || data.is_some();
     let place = if has_source { open(&arguments.to) } else { open_existing(&arguments.to) }?;
     // Validate the arguments before starting work that can take hours.
     let keep = arguments.keep.as_deref().map(units::duration).transpose()?;
     let source = arguments.from.as_deref().map(environment::source).transpose()?;
-    runtime::new()?.block_on(async {
-        if let Some(source) = &source {
-            take(source, &place, arguments.follow).await?;
+
+    let reread = if arguments.verify { Reread::All } else { Reread::Share };
+    let single_run = async {
+        if let Some(source) = source.as_ref().filter(|_| !arguments.follow) {
+            take(source, &place, false, reread).await?;
         }
         if let Some(data) = data {
             let saved = take_offline(data, maintain::archive_of(data)?.as_ref(), &place).await?;
@@ -100,30 +108,48 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
             Some(keep) => delete_old(&place, keep, arguments.retire.as_deref()).await,
             None => Ok(()),
         }
+    };
+
+    runtime::new()?.block_on(async {
+        if let Some(source) = source.as_ref().filter(|_| arguments.follow) {
+            tokio::select! {
+                taken = take(source, &place, true, reread) => taken?,
+                // A signal is the normal end of a continuous backup.
+                _ = stop_signal()? => {}
+            }
+        }
+        tokio::select! {
+            finished = Box::pin(single_run) => finished,
+            signal = stop_signal()? => Err(interrupted(signal, &place)),
+        }
     })
 }
 
-async fn take(source: &Source, place: &Location, follows: bool) -> Result<(), CliError> {
-    if follows {
-        // The log is the only place where retries are reported.
-        logging::start(&Config::default())?;
-    }
-    let asked = stop_signal()?;
+fn interrupted(signal: &str, place: &Location) -> CliError {
+    CliError::Directory(format!(
+        "{signal} interrupted the run on \"{}\" before it finished\n\
+         hint: Run the command again.",
+        place.name()
+    ))
+}
+
+async fn take(
+    source: &Source,
+    place: &Location,
+    follows: bool,
+    reread: Reread,
+) -> Result<(), CliError> {
     let report = |saved: &BackupState| {
         // Standard output may have been closed.
         let _ = print(&format!("backup: {}", described(saved)));
     };
-    tokio::select! {
-        taken = crate::backup::take(source, place, follows, report) => Ok(taken?),
-        // Saved progress is kept, and the next run resumes from it.
-        _ = asked => Ok(()),
-    }
+    Ok(take_and_reread(source, place, follows, reread, report).await?)
 }
 
 fn described(saved: &BackupState) -> String {
     let BackupState { events, at, new_bytes } = saved;
     let at = at.map_or_else(|| "the beginning".to_owned(), units::show);
-    format!("{} events up to {at}, {} new, verified", count(*events), size(*new_bytes))
+    format!("{} events up to {at}, {} new, checksums verified", count(*events), size(*new_bytes))
 }
 
 /// Verifies every backup in a location.
@@ -142,12 +168,21 @@ async fn verify(place: &Location) -> Result<(), CliError> {
 }
 
 async fn verify_database(place: &Location, database: &str) -> Result<(), CliError> {
-    let found = Backup::open(place.clone(), Some(database)).await?.verify().await?;
+    let backup = Backup::open(place.clone(), Some(database)).await?;
+    let found = backup.verify().await?;
+
+    let scratch = TemporaryDirectory::new("verify", &SystemRandom::new())?;
+    let options = restore_options(RestoreTarget::default(), scratch.path());
+    let done = restore_with_revision(&backup, &options, None).await?;
+    print_changes(&done, "a restore reports: ")?;
+    check_whole(&done)?;
+
     let at = found.at.map_or_else(|| "the beginning".to_owned(), units::show);
     let (events, rows) = (count(found.events), count(found.rows));
     let (files, bytes) = (found.files, size(found.bytes));
+    let state = if done.repairs.is_empty() { "all intact" } else { "restorable with repairs" };
     print(&format!(
-        "backup: {events} events in {rows} log entries up to {at}, {files} files of {bytes}, all intact"
+        "backup: {events} events in {rows} log entries up to {at}, {files} files of {bytes}, {state}"
     ))
 }
 
@@ -182,9 +217,21 @@ fn summary(backup: &BackupSummary) -> String {
     format!("{} ({} events up to {at})", backup.database, count(backup.events))
 }
 
-/// Opens the backup to restore. If `database` does not select exactly one, the error lists the candidates.
-async fn select_backup(place: &Location, database: Option<&str>) -> Result<Backup, CliError> {
-    let problem = match (Backup::open(place.clone(), database).await, database) {
+/// Opens the backup to restore. If `--database` does not select exactly one, the error lists the candidates.
+async fn select_backup(place: &Location, arguments: &RestoreArguments) -> Result<Backup, CliError> {
+    let database = arguments.database.as_deref();
+    let opened = if arguments.salvage {
+        Backup::salvage(place.clone(), database).await
+    } else {
+        Backup::open(place.clone(), database).await
+    };
+
+    let problem = match (opened, database) {
+        (Err(error @ BackupError::Corrupt(_)), _) if arguments.salvage => {
+            return Err(backup_error(error)
+                .with_hint("Put the file back, or restore another backup.")
+                .into());
+        }
         (Err(error @ BackupError::Ambiguous(_)), _) => error.to_string(),
         (Err(BackupError::Empty(name)), Some(database)) => {
             format!("there is no backup of database {database} in \"{name}\"")
@@ -199,36 +246,58 @@ async fn select_backup(place: &Location, database: Option<&str>) -> Result<Backu
 
 /// Runs `rotabase restore`, which creates a data directory from a backup.
 pub(super) fn restore(arguments: &RestoreArguments) -> Result<(), CliError> {
+    logging::start_for_warnings()?;
     let latest_time = arguments.latest_time.as_deref().map(units::instant).transpose()?;
     let until = arguments.until.as_deref().map(until).transpose()?.unwrap_or_default();
     let place = open_existing(&arguments.from)?;
-    let options = RestoreOptions {
-        wanted: RestoreTarget { until, latest_time },
-        data: arguments.data.clone(),
-        clock: Arc::new(SystemClock),
-        random: Arc::new(SystemRandom::new()),
-    };
+    let revision = arguments.until.as_deref().and_then(catalog_revision);
+    let options = restore_options(RestoreTarget { until, latest_time }, &arguments.data);
+
     runtime::new()?.block_on(async {
-        let copy = select_backup(&place, arguments.database.as_deref()).await?;
+        let copy = select_backup(&place, arguments).await?;
         refuse_beyond_end(&copy, &options.wanted.until)?;
-        let done = crate::backup::restore(&copy, &options).await?;
+        let done = restore_with_revision(&copy, &options, revision).await?;
         directory::prepare(&arguments.data, None)?;
         let at = done.restored.last.map_or_else(|| "the beginning".to_owned(), units::show);
         let events = count(done.restored.events);
         print(&format!(
             "restored {events} events up to {at}; all checksums and aggregate versions verified"
         ))?;
-        done.repairs.iter().try_for_each(|it| print(it))?;
-        done.losses.iter().try_for_each(|it| print(&describe_effect(it)))?;
-        print(&format!("start it with: rotabase start --data {}", arguments.data.display()))?;
-        match done.losses.len() {
-            0 => Ok(()),
-            losses => Err(CliError::Directory(format!(
-                "the backup lacks log entries, so {losses} transactions were not restored whole; \
-                 all others were"
-            ))),
+        if let Some(end) = copy.at().filter(|_| arguments.salvage) {
+            print(&format!(
+                "the backup is intact up to {}; any later changes are lost",
+                units::show(end)
+            ))?;
         }
+        if done.restored.events == 0 && arguments.until.is_some() {
+            tracing::warn!("the restored database is empty, because no change precedes --until");
+        }
+        print_changes(&done, "")?;
+        print(&format!("start it with: rotabase start --data {}", arguments.data.display()))?;
+        check_whole(&done)
     })
+}
+
+fn restore_options(wanted: RestoreTarget, data: &Path) -> RestoreOptions {
+    let (clock, random) = (Arc::new(SystemClock), Arc::new(SystemRandom::new()));
+    RestoreOptions { wanted, data: data.to_owned(), clock, random }
+}
+
+/// Prints each repair and each dropped transaction of a restore.
+fn print_changes(done: &RestoredDatabase, prefix: &str) -> Result<(), CliError> {
+    let mut lines = done.repairs.iter().cloned().chain(done.losses.iter().map(describe_effect));
+    lines.try_for_each(|line| print(&format!("{prefix}{line}")))
+}
+
+/// Fails if a restore has dropped transactions.
+fn check_whole(done: &RestoredDatabase) -> Result<(), CliError> {
+    match done.losses.len() {
+        0 => Ok(()),
+        losses => Err(CliError::Directory(format!(
+            "the backup lacks log entries, so {losses} transactions were not restored whole; \
+             all others were"
+        ))),
+    }
 }
 
 /// Fails, naming the backup's end, if a time target is beyond it.
@@ -247,13 +316,15 @@ fn until(text: &str) -> Result<RecoveryTarget, CliError> {
         let numbers = pair.trim().split_once(':');
         let is_number =
             |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-        // A bare time of day also matches, but it is not a valid timestamp anyway.
         numbers.is_some_and(|(shard, position)| is_number(shard) && is_number(position))
     });
     // The token of a session that has changed only roles or views names no log position.
     let has_shard = text.split(',').any(|pair| catalog_revision(pair).is_none());
+    let is_time_of_day = text.trim().len() <= "14:00".len();
     match text.parse() {
-        Ok(positions) if is_position && has_shard => Ok(RecoveryTarget::Position(positions)),
+        Ok(positions) if is_position && has_shard && !is_time_of_day => {
+            Ok(RecoveryTarget::Position(positions))
+        }
         _ => {
             let hint = "--until takes a timestamp such as '2026-12-20 14:00Z', or the result of SHOW rotabase.barrier.";
             Ok(RecoveryTarget::Instant(units::instant(text).map_err(|it| it.with_hint(hint))?))
@@ -273,6 +344,7 @@ mod tests {
         assert!(matches!(until("0:1048575,3:77").unwrap(), RecoveryTarget::Position(_)));
         assert_eq!(until("2000-01-02 00:00Z").unwrap(), RecoveryTarget::Instant(86_400_000_000));
         assert!(until("yesterday evening").is_err());
+        assert!(until("14:00").is_err() && until("0:30").is_err());
         assert!(until("65535:3").is_err() && until("0:77,65535:3").is_ok());
         let position_of_new_session = until("0").unwrap_err().to_string();
         assert!(position_of_new_session.contains("rotabase.barrier"), "{position_of_new_session}");

@@ -1,7 +1,8 @@
 //! The error type of the subcommands.
 
+use rotabase_database::unstable::backup_error;
 use rotabase_engine::db::StoreError;
-use rotabase_queries::error::SqlError;
+use rotabase_queries::error::{SqlError, SqlState};
 
 use crate::backup::{BackupError, LocationError};
 use crate::config::ConfigError;
@@ -17,7 +18,7 @@ pub enum CliError {
     #[error(transparent)]
     Tls(#[from] TlsError),
     /// The store failed, or is in use by another process.
-    #[error(transparent)]
+    #[error("{0}{hint}", hint = corruption_hint(matches!(.0, StoreError::Corrupted(_))))]
     Store(#[from] StoreError),
     /// The database could not be opened or used.
     #[error("{}", with_detail(.0))]
@@ -30,9 +31,6 @@ pub enum CliError {
         /// The underlying error.
         error: std::io::Error,
     },
-    /// A backup cannot be written or read.
-    #[error(transparent)]
-    Backup(#[from] BackupError),
     /// The backup location is invalid or inaccessible.
     #[error(transparent)]
     Location(#[from] LocationError),
@@ -46,7 +44,7 @@ pub enum CliError {
     #[error("{0}")]
     Directory(String),
     /// Verification found this number of problems.
-    #[error("{0} problems found")]
+    #[error("{0} problems found{hint}", hint = corruption_hint(true))]
     Unsound(u64),
     /// The server stopped after a fatal error.
     #[error("server stopped: {0}")]
@@ -60,9 +58,24 @@ impl CliError {
     }
 }
 
+impl From<BackupError> for CliError {
+    fn from(error: BackupError) -> Self {
+        Self::Database(backup_error(error))
+    }
+}
+
 fn with_detail(error: &SqlError) -> String {
     let mut text = error.to_string();
     text.extend(error.detail.iter().map(|detail| format!(": {detail}")));
     text.extend(error.hint.iter().map(|hint| format!("\nhint: {hint}")));
-    text
+    text + corruption_hint(error.hint.is_none() && error.state == SqlState::DATA_CORRUPTED)
+}
+
+/// Returns the line with the remedies for a corrupt data directory, or nothing.
+fn corruption_hint(is_corrupt: bool) -> &'static str {
+    if !is_corrupt {
+        return "";
+    }
+    "\nhint: `rotabase rebuild` repairs the index, the snapshots and the projections. \
+     For the log, restore a backup or replace the node."
 }

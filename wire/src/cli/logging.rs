@@ -44,6 +44,11 @@ pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
     Ok(())
 }
 
+/// Like [`start`], for a command that logs only its warnings and errors.
+pub(crate) fn start_for_warnings() -> Result<(), ConfigError> {
+    start(&Config { log_level: "warn".to_owned(), ..Config::default() })
+}
+
 /// Applies the `log_level` of a reloaded configuration.
 pub(crate) fn follow(config: &Config) {
     let filter = filter_of(config);

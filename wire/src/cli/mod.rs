@@ -24,6 +24,7 @@ mod runtime;
 mod serve;
 mod signals;
 mod start;
+mod verify;
 mod workload;
 
 use std::io::Write as _;
@@ -271,7 +272,7 @@ pub fn run(arguments: Arguments) -> Result<(), CliError> {
         Command::Promote(arguments) => promote::promote(&arguments),
         Command::Recover(arguments) => promote::recover(&arguments),
         Command::Cluster(arguments) => cluster::run(&arguments),
-        Command::Verify(arguments) => maintain::verify(&arguments.data),
+        Command::Verify(arguments) => verify::run(&arguments.data),
         Command::Completions { shell } => manual::print_completions(shell),
         Command::Manual => manual::print_manual(),
         Command::Version => print(&format!(

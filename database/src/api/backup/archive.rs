@@ -1,22 +1,24 @@
 //! Log archiving. Moves entries older than `log_keep` to the archive, from which they are then read on demand.
 //!
 //! In a cluster, the connected full node with the lowest number writes the archive. Every full node deletes its local
-//! entries once the archive has them. Write nodes keep their whole shards.
+//! entries once it has read them back from the archive. Write nodes keep their whole shards.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_backup::{Archive, BackupError, BackupWriter};
+use rotabase_backup::{Archive, BackupError, BackupWriter, Reread, has_conditional_writes};
 use rotabase_engine::entry::EntryReader;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::log::{LogArchive as _, LogStore, RowKind};
+use rotabase_engine::log::{LogStore, RowKind};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::sync::watch;
 
 use super::error::backup_error;
 use crate::state::node::Database;
 use crate::state::node::archive_options::ArchiveOptions;
+use crate::state::replica::seeding;
+use crate::state::roles::{self, Objects};
 
 /// The interval between archiving runs.
 const INTERVAL: Duration = Duration::from_secs(600);
@@ -30,6 +32,9 @@ const FIRST: Duration = Duration::from_secs(5);
 /// The number of bytes to read from the log at a time.
 pub(super) const READ_BYTES: usize = 4 << 20;
 
+/// The name of the log's metadata record with the cluster ID of the backup from which the log was restored.
+pub(super) const RESTORED_FROM: &str = "restored";
+
 /// Attaches the configured archive to a log. Fails if the log has archived entries and no archive is configured.
 pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option<Arc<Archive>>> {
     let Some(options) = options else {
@@ -40,9 +45,13 @@ pub fn attach(log: &LogStore, options: Option<&ArchiveOptions>) -> Result<Option
         }
         return Ok(None);
     };
-    let origins = rotabase_raft::origins(log)?;
-    let databases = std::iter::once(log.identity().cluster).chain(origins);
-    let databases = databases.map(|database| database.to_string()).collect();
+
+    // A restore copies the whole log, so only the databases since then can have archived a part of this one.
+    let restored_from = log.meta(ShardId(0), RESTORED_FROM)?.unwrap_or_default();
+    let databases = std::iter::once(log.identity().cluster).chain(rotabase_raft::origins(log)?);
+    let databases =
+        databases.map(|it| it.to_string()).take_while(|it| *it != restored_from).collect();
+
     let archive = Archive::open(options.place.clone(), databases).map_err(backup_error)?;
     log.attach_archive(Arc::<Archive>::clone(&archive));
     Ok(Some(archive))
@@ -56,16 +65,27 @@ pub(crate) async fn run(
     options: ArchiveOptions,
     mut stop: watch::Receiver<bool>,
 ) {
-    let mut pause = FIRST;
+    if options.keep == Duration::MAX {
+        // The archive is attached only for reading.
+        return;
+    }
+
+    let (mut pause, mut archived_revision) = (FIRST, None);
     loop {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
             _ = stop.wait_for(|stop| *stop) => return,
         }
         pause = INTERVAL;
-        if let Err(error) = archive_once(&database, &log, &archive, &options).await {
-            tracing::error!(error = error.message, "could not archive the log");
-            pause = RETRY;
+
+        let revision = Some(database.catalog_revision()).filter(|_| database.writes_archive());
+        match archive_once(&database, &log, &archive, &options, revision != archived_revision).await
+        {
+            Ok(()) => archived_revision = revision,
+            Err(error) => {
+                tracing::error!(error = error.message, "could not archive the log");
+                pause = RETRY;
+            }
         }
     }
 }
@@ -75,54 +95,105 @@ async fn archive_once(
     log: &Arc<LogStore>,
     archive: &Arc<Archive>,
     options: &ArchiveOptions,
+    has_new_catalog: bool,
 ) -> Result<()> {
     let until = old_enough(database, options);
     let searched = Arc::clone(log);
     let folded = database.projections().positions();
     let old = blocking(move || old_rows(&searched, until, &folded)).await??;
-    if old.iter().all(|(shard, first)| *first <= log.first(*shard)) {
+    let has_old = old.iter().any(|(shard, first)| *first > log.first(*shard));
+    if !(has_old || (has_new_catalog && has_own_archive(log, archive).await?)) {
         return Ok(());
     }
-    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(backup_error)?;
-    if database.writes_archive() {
-        write(database, log, options, &old, until).await?;
+
+    if !has_conditional_writes(&options.place).await.map_err(backup_error)? {
+        return Err(error!(
+            FEATURE_NOT_SUPPORTED,
+            "\"{}\" lacks conditional writes, so the node keeps its log entries; move the archive \
+             to a store that enforces If-Match",
+            options.place.name()
+        ));
     }
-    let (log, archive) = (Arc::clone(log), Arc::clone(archive));
-    blocking(move || {
-        let archived = archive.refresh().map_err(backup_error)?;
-        let mut entries = 0;
-        for (shard, first) in old {
-            let end = match archived.get(shard) {
-                Position::START => LogIndex(0),
-                position => LogIndex(position.index().0 + 1),
-            };
-            let before = log.first(shard);
-            check_archived(&log, &archive, shard, first.min(end))?;
-            log.purge_archived(shard, first.min(end))?;
-            entries += log.first(shard).0 - before.0;
+    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(backup_error)?;
+
+    let move_entries = |reread| {
+        let (log, archive, old) = (Arc::clone(log), Arc::clone(archive), old.clone());
+        async move {
+            if database.writes_archive() {
+                write(database, &log, options, &old, until, reread).await?;
+            }
+            blocking(move || purge(&log, &archive, &old)).await?
         }
-        if entries > 0 {
-            tracing::info!(entries, "moved log entries to the archive");
+    };
+    match move_entries(Reread::Nothing).await {
+        // The writer finds the corrupt file, and replaces it with the local entries.
+        Err(error) if error.state == SqlState::DATA_CORRUPTED && database.writes_archive() => {
+            move_entries(Reread::All).await
         }
-        Ok(())
-    })
-    .await?
+        moved => moved,
+    }
 }
 
-/// Checks that the archive holds the local entries before `end`, and not those of another history. Comparing the last
-/// event entry is enough, because its timestamp identifies the history and a writer never joins two histories.
+/// Returns whether the log has moved entries to the archive under its current cluster ID.
+async fn has_own_archive(log: &LogStore, archive: &Arc<Archive>) -> Result<bool> {
+    if !log.has_archived() {
+        return Ok(false);
+    }
+    let archive = Arc::clone(archive);
+    Ok(blocking(move || archive.refresh()).await?.map_err(backup_error)? != Positions::default())
+}
+
+/// Deletes the local entries before the indexes in `old`, as far as the archive has them.
+fn purge(log: &LogStore, archive: &Archive, old: &[(ShardId, LogIndex)]) -> Result<()> {
+    let archived = archive.refresh().map_err(backup_error)?;
+    let ends = old.iter().map(|&(shard, first)| match archived.get(shard) {
+        Position::START => (shard, LogIndex(0)),
+        position => (shard, first.min(LogIndex(position.index().0 + 1))),
+    });
+
+    // The shards share files, and a repair needs the entries of all of them.
+    ends.clone().try_for_each(|(shard, end)| check_archived(log, archive, shard, end))?;
+
+    let mut entries = 0;
+    for (shard, end) in ends {
+        let before = log.first(shard);
+        log.purge_archived(shard, end)?;
+        entries += log.first(shard).0 - before.0;
+    }
+    if entries > 0 {
+        tracing::info!(entries, "moved log entries to the archive");
+    }
+    Ok(())
+}
+
+/// Reads the local entries before `end` back from the archive, and compares them.
 fn check_archived(log: &LogStore, archive: &Archive, shard: ShardId, end: LogIndex) -> Result<()> {
-    for index in (log.first(shard).0..end.0).rev() {
-        let range = LogIndex(index)..LogIndex(index + 1);
-        let local = log.read(shard, range.clone(), 1)?;
-        if local != archive.read(shard, range, 1)? {
+    let mut next = log.first(shard);
+    while next < end {
+        let archived = archive.read_back(shard, next).map_err(backup_error)?;
+        let archived = archived.iter().filter(|row| (next..end).contains(&row.index));
+        let after = LogIndex(archived.clone().next_back().map_or(next, |row| row.index).0 + 1);
+
+        if !log.read(shard, next..after, usize::MAX)?.iter().eq(archived) {
             let message = format!(
-                "log entry {index} of shard {shard} differs between the database and the archive"
+                "one of the log entries {} to {} of shard {shard} differs between the database and the archive",
+                next.0,
+                after.0 - 1
             );
             return Err(backup_error(BackupError::OtherHistory(message)));
         }
-        if local.iter().any(|entry| entry.kind == RowKind::Events) {
-            break;
+        next = after;
+    }
+    Ok(())
+}
+
+/// Reads every entry that a log has moved to its archive.
+pub fn check_whole_archive(log: &LogStore) -> Result<()> {
+    for shard in log.shards() {
+        let (mut next, end) = (LogIndex(0), log.first(shard));
+        while next < end {
+            let rows = log.read(shard, next..end, READ_BYTES)?;
+            next = rows.last().map_or(end, |last| LogIndex(last.index.0 + 1));
         }
     }
     Ok(())
@@ -189,28 +260,32 @@ fn time_from(
     Ok(None)
 }
 
-/// Appends each shard's entries before the index in `old` to the archive.
+/// Appends the roles and views, and each shard's entries before the index in `old`, to the archive.
 async fn write(
     database: &Database,
     log: &Arc<LogStore>,
     options: &ArchiveOptions,
     old: &[(ShardId, LogIndex)],
     until: Timestamp,
+    reread: Reread,
 ) -> Result<()> {
     let (name, origins) = (database.cluster().to_string(), database.origins());
     let shards = database.node().shards();
-    let opened = BackupWriter::open(options.place.clone(), &name, shards, &origins).await;
+    let opened =
+        BackupWriter::open_and_reread(options.place.clone(), &name, shards, &origins, reread).await;
     let mut writer = match opened {
         // A continuous backup is writing to this location, and will store the same entries.
         Err(BackupError::Busy(_)) => return Ok(()),
         opened => opened.map_err(backup_error)?,
     };
+    push_catalog(database, &mut writer)?;
+
     let mut complete = until.microseconds();
     for (shard, first) in old.iter().copied() {
         // Also archive the first kept entry if it is applied. The newest entry never leaves the local log, but a
         // restore from the archive needs it too.
-        let is_applied = log.index().applied(shard).is_some_and(|applied| applied.index >= first);
-        let end = LogIndex(first.0 + u64::from(is_applied));
+        let applied_end = log.index().applied(shard).map_or(0, |applied| applied.index.0 + 1);
+        let end = LogIndex((first.0 + 1).max(writer.repair_end(shard).0).min(applied_end));
         let mut next = writer.overlap_start(shard).max(log.first(shard)).min(writer.next(shard));
         while next < end {
             let log = Arc::clone(log);
@@ -228,6 +303,29 @@ async fn write(
         Ok(_) | Err(BackupError::Busy(_)) => Ok(()),
         Err(error) => Err(backup_error(error)),
     }
+}
+
+/// Adds the node's roles and views, unless another node or a backup has stored later ones.
+fn push_catalog(database: &Database, writer: &mut BackupWriter) -> Result<()> {
+    if database.awaits_catalog()
+        || (database.replica().is_some() && seeding::is_incomplete(database.path()))
+    {
+        return Err(error!(
+            CANNOT_CONNECT_NOW,
+            "the node has not received the current roles and views yet"
+        ));
+    }
+
+    rotabase_raft::offload::run(|| {
+        let own = database.shared().objects.current();
+        let stored = writer.catalog().map(|text| roles::parse::<Objects>(text.as_bytes()));
+        if stored.transpose()?.is_none_or(|stored| stored.revision <= own.revision) {
+            let text = serde_json::to_string(&*own);
+            let text = text.map_err(|error| SqlError::internal(error.to_string()))?;
+            writer.push_catalog(database.node().now_microseconds(), &text);
+        }
+        Ok(())
+    })
 }
 
 /// Returns the time up to which entries may be archived.

@@ -3,10 +3,16 @@
 use rotabase_backup::BackupError;
 use rotabase_queries::error::{SqlError, SqlState};
 
-pub(crate) fn backup_error(error: BackupError) -> SqlError {
-    let state = match &error {
-        BackupError::Corrupt(_) | BackupError::Missing(_) => SqlState::DATA_CORRUPTED,
-        _ => SqlState::IO_ERROR,
-    };
-    SqlError::new(state, error.to_string())
+/// The remedy for a backup that is damaged or unfinished.
+pub(super) const REPAIR_HINT: &str = "Run `rotabase backup --from CONNECTION --verify` to repair the backup \
+    from the database. If the database is lost, `rotabase restore --salvage` restores the newest intact point.";
+
+/// Converts a backup error, and adds the remedy for a missing or corrupt file.
+pub fn backup_error(error: BackupError) -> SqlError {
+    match &error {
+        BackupError::Corrupt(_) | BackupError::Missing(_) => {
+            SqlError::new(SqlState::DATA_CORRUPTED, error.to_string()).with_hint(REPAIR_HINT)
+        }
+        _ => SqlError::new(SqlState::IO_ERROR, error.to_string()),
+    }
 }

@@ -13,12 +13,12 @@ mod client;
 mod conninfo;
 mod conversion;
 mod deprecated;
-mod error;
+pub(crate) mod error;
 mod offline;
 pub(crate) mod promotion;
 mod repeated_versions;
-mod restore;
-mod run;
+pub(crate) mod restore;
+pub(crate) mod run;
 mod source;
 mod tls;
 

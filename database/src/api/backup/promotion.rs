@@ -4,6 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
+use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -13,10 +14,12 @@ use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
 
 use super::archive::{attach, check_readable};
 use super::conversion::{describe_effect, drop_torn, take_over};
-use super::restore::io_error;
+use super::repeated_versions::damage_warning_of;
+use super::restore::{io_error, sync_directory};
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::state::node::archive_options::ArchiveOptions;
 use crate::state::node::completeness::CompletenessRecord;
+use crate::state::node::files::{PROMOTION_MARKER, RECOVERY_MARKER, check_projections};
 use crate::state::node::{FailurePolicy, LOG_DIRECTORY};
 use crate::state::replica::seeding;
 use crate::state::roles::CATALOG_FILE;
@@ -51,18 +54,24 @@ pub struct Survivor {
 pub fn inspect_directory(data: &Path) -> Result<Survivor> {
     let store = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default())?;
     reject_write_node(&store, data)?;
-    let kind = if rotabase_raft::is_read_replica(&store)? {
-        SurvivorKind::Replica
-    } else if is_member(data) || names_other_nodes(&store, BOOTSTRAP_NODE).unwrap_or(false) {
-        // The log identifies a member that has lost its cluster state.
-        SurvivorKind::Member
-    } else {
-        SurvivorKind::SingleNode
-    };
+    let kind = kind_of(&store, data)?;
     let newest = store.newest_event_time()?.map(rotabase_engine::env::Timestamp::microseconds);
     let complete = CompletenessRecord::read(data).filter(|_| !seeding::is_incomplete(data));
     let database = store.identity().cluster.to_string();
     Ok(Survivor { kind, database, complete, newest, has_archived: store.has_archived() })
+}
+
+/// Returns the kind of a directory. An interrupted conversion does not change it.
+fn kind_of(log: &LogStore, data: &Path) -> Result<SurvivorKind> {
+    if data.join(PROMOTION_MARKER).exists() || rotabase_raft::is_read_replica(log)? {
+        return Ok(SurvivorKind::Replica);
+    }
+
+    // The log identifies a member that has lost its cluster state.
+    let was_member = data.join(RECOVERY_MARKER).exists()
+        || is_member(data)
+        || names_other_nodes(log, BOOTSTRAP_NODE).unwrap_or(false);
+    Ok(if was_member { SurvivorKind::Member } else { SurvivorKind::SingleNode })
 }
 
 /// Returns a warning for each kind of data that a surviving directory may lack, besides the latest writes.
@@ -81,6 +90,10 @@ pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
         let warning = "the node has no roles or views, so the database will have only the default superuser, without a password";
         warnings.push(warning.to_owned());
     }
+
+    // The conversion reports a log that does not open.
+    let log = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default());
+    warnings.extend(log.ok().and_then(|log| damage_warning_of(&log)));
     warnings
 }
 
@@ -157,20 +170,43 @@ pub async fn convert_with_archive(
     };
     let cluster = random.uuid_v7(clock.now_microseconds());
     let store = open()?;
-    if is_member(data) {
-        newest_catalog(data)?.save()?;
+    let marker = match kind_of(store.log_store(), data)? {
+        SurvivorKind::SingleNode => None,
+        SurvivorKind::Replica => Some(data.join(PROMOTION_MARKER)),
+        SurvivorKind::Member => Some(data.join(RECOVERY_MARKER)),
+    };
+
+    let catalog = newest_catalog(data)?;
+    catalog.check_current(store.log_store())?;
+    catalog.save()?;
+    check_projections(data, store.log_store(), &DbOptions::default(), false)?;
+    if let Some(marker) = &marker {
+        let created = std::fs::write(marker, "").and_then(|()| sync_directory(data));
+        created.map_err(|error| io_error("begin the conversion", &error))?;
     }
+
     for transaction in drop_torn(data, store, cluster)? {
         tracing::warn!("{}", describe_effect(&transaction));
     }
     take_over(open()?, cluster, clock).await?;
     failures.check()?;
-    // Remove the cluster state last, so that an interrupted conversion can be repeated.
-    let cluster = data.join(CLUSTER_DIRECTORY);
-    if cluster.exists() {
-        std::fs::remove_dir_all(&cluster)
-            .map_err(|error| io_error("remove the state of the old cluster", &error))?;
-    }
+
+    remove_cluster_state(data)
+        .map_err(|error| io_error("remove the state of the old cluster", &error))?;
     CompletenessRecord::forget(data);
+    let finished = marker.map_or(Ok(()), std::fs::remove_file).and_then(|()| sync_directory(data));
+    finished.map_err(|error| io_error("finish the conversion", &error))
+}
+
+/// Deletes the system shard. It is renamed first, so that a repeated conversion never reads a part of it.
+fn remove_cluster_state(data: &Path) -> std::io::Result<()> {
+    let (cluster, removed) = (data.join(CLUSTER_DIRECTORY), data.join("cluster.removed"));
+    if cluster.exists() {
+        std::fs::rename(&cluster, &removed)?;
+        sync_directory(data)?;
+    }
+    if removed.exists() {
+        std::fs::remove_dir_all(&removed)?;
+    }
     Ok(())
 }

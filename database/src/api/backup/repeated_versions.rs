@@ -5,9 +5,12 @@
 
 use std::sync::Arc;
 
+use rotabase_backup::Backup;
+use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
-use rotabase_engine::entry::Metadata;
-use rotabase_engine::log::LogStore;
+use rotabase_engine::entry::{Entry, Metadata};
+use rotabase_engine::index::DAMAGE_HINT;
+use rotabase_engine::log::{LogStore, RowKind};
 use rotabase_engine::schedule::{
     AggregateId, Command, Event, Refusal, RotationId, Schedule, event_name, resolve_conflict,
 };
@@ -18,6 +21,7 @@ use rotabase_queries::tables::legs::{change_leg, remove_leg};
 use rotabase_raft::Request;
 use rotabase_raft::torn::{Renumbering, ReplacedEvent};
 
+use super::error::backup_error;
 use crate::state::node::leg_ids::wait_for_projections;
 use crate::state::node::{COMMAND_DEADLINE, Database, DatabaseConfig};
 use crate::state::sqlstate::write_error;
@@ -50,6 +54,41 @@ pub(super) fn renumber(log: &Arc<LogStore>, random: u64) -> Result<Repair> {
         .map(|id| format!("renumbered the events of {}, which had a repeated version", name(*id)));
     let report = renumbered.chain(plan.replaced().iter().map(describe_replacement)).collect();
     Ok(Repair { aggregates, report })
+}
+
+/// Returns the warning for a log with `count` damaged aggregates.
+pub(super) fn damage_warning(count: usize) -> Option<String> {
+    (count > 0)
+        .then(|| format!("{count} aggregates have repeated or skipped versions. {DAMAGE_HINT}"))
+}
+
+/// Returns the warning for a stopped node's log, if it has damaged aggregates.
+pub(super) fn damage_warning_of(log: &LogStore) -> Option<String> {
+    // The index lacks the entries before a crash, and that of an earlier release records no damage. The plan fails
+    // if it needs an archive that is not attached.
+    let indexed: usize = log.shards().map(|shard| log.index().damaged(shard).len()).sum();
+    let plan = Renumbering::<Schedule>::plan(log, resolve_conflict);
+    damage_warning(indexed.max(plan.map_or(0, |plan| plan.aggregates().len())))
+}
+
+/// Adds the aggregates that an earlier restore has corrected. A recovery target before those corrections omits them.
+pub(super) async fn add_corrected(backup: &Backup, repair: &mut Repair) -> Result<()> {
+    let note = memchr::memmem::Finder::new(NOTE);
+    let read = backup.each(|_, rows| {
+        for row in rows
+            .into_iter()
+            .filter(|row| row.kind == RowKind::Events && note.find(&row.payload).is_some())
+        {
+            for event in Entry::decode(row.payload).map_err(StoreError::from)?.events.iter() {
+                let id = Schedule::decode_id(event.aggregate).map_err(StoreError::from)?;
+                if !repair.aggregates.contains(&id) {
+                    repair.aggregates.push(id);
+                }
+            }
+        }
+        Ok(())
+    });
+    read.await.map_err(backup_error)
 }
 
 /// Opens the renumbered database, and leaves each leg with one owner and without an overlap.

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use rotabase_backup::{Backup, RestoreSummary, RestoreTarget};
+use rotabase_backup::{Backup, RecoveryTarget, RestoreSummary, RestoreTarget, select_catalog};
 use rotabase_engine::db::{DbOptions, StoreError};
 use rotabase_engine::env::{Clock, Random};
-use rotabase_engine::log::{Identity, LogOptions, LogStore};
+use rotabase_engine::log::{Identity, LogOptions, LogStore, write_meta};
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_engine::writer::WriteTask;
@@ -18,11 +18,13 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::torn::AffectedTransaction;
 
+use super::archive::RESTORED_FROM;
 use super::conversion::{drop_torn, take_over};
-use super::error::backup_error;
-use super::repeated_versions::{Repair, enforce_rules, renumber};
+use super::error::{REPAIR_HINT, backup_error};
+use super::repeated_versions::{Repair, add_corrected, enforce_rules, renumber};
 use crate::state::node::{DatabaseConfig, LOG_DIRECTORY, make_directory};
-use crate::state::roles::CATALOG_FILE;
+use crate::state::roles::{self, CATALOG_FILE, ObjectStore, Objects};
+use crate::state::sqlstate::utc;
 
 /// The subdirectory that holds the log until the restore is complete.
 const UNFINISHED_DIRECTORY: &str = "restoring";
@@ -58,17 +60,41 @@ pub struct RestoredDatabase {
 
 /// Restores a backup into a new data directory.
 pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<RestoredDatabase> {
+    restore_with_revision(copy, options, None).await
+}
+
+/// Like [`restore`], with the revision of the roles and views that the target's position token contains.
+pub async fn restore_with_revision(
+    copy: &Backup,
+    options: &RestoreOptions,
+    revision: Option<u64>,
+) -> Result<RestoredDatabase> {
+    if copy.at().is_none() {
+        return Err(error!(
+            DATA_CORRUPTED,
+            "the backup of database {} is unfinished",
+            copy.database()
+        )
+        .with_detail("Its first run was interrupted, or is still in progress.")
+        .with_hint(REPAIR_HINT));
+    }
+
     let data = &options.data;
     refuse_used(data)?;
     make_directory(data)?;
     let unfinished = data.join(UNFINISHED_DIRECTORY);
     if unfinished.exists() {
-        std::fs::remove_dir_all(&unfinished).map_err(failed("remove an unfinished restore"))?;
+        remove_unfinished(data).map_err(failed("remove an unfinished restore"))?;
     }
     std::fs::create_dir_all(&unfinished).map_err(failed("create the directory"))?;
     let log = unfinished.join(LOG_DIRECTORY);
 
     let (mut restored, mut losses, mut repair) = write_log(copy, options, &log).await?;
+    let objects = choose_catalog(copy, &options.wanted.until, revision, &mut restored)?;
+    let has_origin = objects.as_ref().is_some_and(|it| !it.origins.is_empty());
+    if has_origin && options.wanted.until != RecoveryTarget::End {
+        add_corrected(copy, &mut repair).await?;
+    }
     if !repair.aggregates.is_empty() {
         let config = DatabaseConfig {
             clock: Arc::clone(&options.clock),
@@ -85,17 +111,61 @@ pub async fn restore(copy: &Backup, options: &RestoreOptions) -> Result<Restored
         losses.clear();
     }
 
-    let report = verify_log(&log)?;
+    let store = LogStore::open(&log, &LogOptions::default())?;
+    let report = verify_log(&store)?;
     restored.events = report.events;
-    if let Some(catalog) = &restored.catalog {
-        write_durably(&data.join(CATALOG_FILE), catalog.as_bytes())
+
+    write_meta(&store, RESTORED_FROM, copy.database().as_bytes())?;
+    if let Some(objects) = objects {
+        let catalog = ObjectStore::open(&unfinished)?.recorded_in(&store);
+        catalog.install(Arc::new(objects));
+        catalog.save()?;
+        std::fs::rename(unfinished.join(CATALOG_FILE), data.join(CATALOG_FILE))
+            .and_then(|()| sync_directory(data))
             .map_err(failed("write roles and views"))?;
     }
+    store.flush()?;
+    drop(store);
+
     std::fs::rename(&log, data.join(LOG_DIRECTORY)).map_err(failed("move the log into place"))?;
     std::fs::remove_dir_all(&unfinished)
         .map_err(failed("remove the restore's working directory"))?;
     sync_directory(data).map_err(failed("sync the directory"))?;
     Ok(RestoredDatabase { restored, report, losses, repairs: repair.report })
+}
+
+/// Selects the roles and views of the restored database. Logs a warning if they may not be those of the target.
+fn choose_catalog(
+    backup: &Backup,
+    until: &RecoveryTarget,
+    revision: Option<u64>,
+    restored: &mut RestoreSummary,
+) -> Result<Option<Objects>> {
+    let selected = select_catalog(backup, until, restored.last, revision).map_err(backup_error)?;
+    let Some(selected) = selected else {
+        tracing::warn!(
+            "the backup has no roles or views, so the database has only the default superuser, \
+             without a password; set one before clients can reach the database"
+        );
+        return Ok(None);
+    };
+
+    if !selected.is_exact {
+        tracing::warn!(
+            "the roles, passwords and views are those of {}, and may have been different at the \
+             recovery target; check them before clients can reach the database",
+            utc(selected.at)
+        );
+    }
+    roles::parse(restored.catalog.insert(selected.text).as_bytes()).map(Some)
+}
+
+/// Removes the remainder of an interrupted restore. The subdirectory goes last, because it marks the catalog as such.
+fn remove_unfinished(data: &Path) -> std::io::Result<()> {
+    if data.join(CATALOG_FILE).exists() {
+        std::fs::remove_file(data.join(CATALOG_FILE))?;
+    }
+    std::fs::remove_dir_all(data.join(UNFINISHED_DIRECTORY))
 }
 
 async fn write_log(
@@ -142,16 +212,16 @@ async fn write_log(
 }
 
 /// Verifies every checksum in the restored log, and that each aggregate's versions are consecutive.
-fn verify_log(log: &Path) -> Result<verify::VerifyReport> {
-    let store = LogStore::open(log, &LogOptions::default())?;
-    let report = verify::verify::<Schedule>(&store, 1)?;
+fn verify_log(store: &Arc<LogStore>) -> Result<verify::VerifyReport> {
+    let report = verify::verify::<Schedule>(store, 1)?;
     if report.is_sound() {
         return Ok(report);
     }
     let problems = report.problems;
     let first = report.first_problems.first().cloned().unwrap_or_default();
     Err(error!(DATA_CORRUPTED, "restored database failed verification: {problems} problems")
-        .with_detail(first))
+        .with_detail(first)
+        .with_hint("Restore an earlier point with --until."))
 }
 
 /// Rejects a directory that is not empty. Ignores `lost+found` and the remainder of an interrupted restore.
@@ -162,7 +232,9 @@ fn refuse_used(data: &Path) -> Result<()> {
     };
     for entry in entries {
         let name = entry.map_err(|error| io_error("read the directory", &error))?.file_name();
-        if ![UNFINISHED_DIRECTORY, "lost+found"].iter().any(|ours| name == *ours) {
+        let is_remainder =
+            name == CATALOG_FILE && data.join(UNFINISHED_DIRECTORY).join(LOG_DIRECTORY).exists();
+        if !is_remainder && ![UNFINISHED_DIRECTORY, "lost+found"].iter().any(|ours| name == *ours) {
             let message = format!("directory \"{}\" is not empty", data.display());
             return Err(SqlError::new(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE, message)
                 .with_hint("Restore into a new directory, and start the server with --data."));
@@ -179,13 +251,6 @@ pub(super) fn io_error(what: &str, error: &std::io::Error) -> SqlError {
     error!(IO_ERROR, "could not {what}: {error}")
 }
 
-fn write_durably(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    use std::io::Write as _;
-    let mut file = std::fs::File::create(path)?;
-    file.write_all(bytes)?;
-    file.sync_all()
-}
-
-fn sync_directory(path: &Path) -> std::io::Result<()> {
+pub(super) fn sync_directory(path: &Path) -> std::io::Result<()> {
     std::fs::File::open(path)?.sync_all()
 }

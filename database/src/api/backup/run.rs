@@ -2,15 +2,18 @@
 
 use std::time::Duration;
 
-use rotabase_backup::{BackupError, BackupState, BackupWriter, Location};
+use rotabase_backup::{BackupError, BackupState, BackupWriter, Location, Reread};
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::time::Instant;
+use tokio_postgres::SimpleQueryMessage;
 
 use super::error::backup_error;
+use super::repeated_versions::damage_warning;
 use super::source::Source;
 use crate::state::node::freshness::Proof;
-use crate::state::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, UpstreamError};
+use crate::state::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, Upstream, UpstreamError};
+use crate::statement::utility::settings::DAMAGED_AGGREGATES;
 
 /// The interval at which a continuous backup saves new entries.
 pub const FOLLOW_INTERVAL: Duration = Duration::from_secs(2);
@@ -21,8 +24,17 @@ const REPORT_INTERVAL: Duration = Duration::from_secs(600);
 /// The timeout after which a silent connection is dropped. An idle node still sends heartbeats.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Between two heartbeats, a backup keeps one version of the roles and views for each period of this length.
+/// The interval at which a continuous backup checks the names and sizes of its files.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The interval at which a continuous backup rereads a share of its files.
+const REREAD_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Between two heartbeats, a backup keeps one version of large roles and views for each period of this length.
 const CATALOG_MICROSECONDS: i64 = 100_000;
+
+/// The size up to which every version of the roles and views is kept.
+const SMALL_CATALOG_BYTES: usize = 64 << 10;
 
 /// How long an up-to-date node may take to send the newest entries of the backup. A node that does not send them has
 /// lost them.
@@ -34,8 +46,8 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(250);
 /// The longest delay between retries.
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(15);
 
-/// The maximum number of consecutive retries after a replaced manifest or a missing file. These failures are temporary
-/// only if a concurrent writer caused them.
+/// The maximum number of consecutive retries after a replaced manifest or a damaged file. A retry continues after a
+/// concurrent writer, or repairs the file.
 const CONFLICT_RETRIES_MAX: u32 = 4;
 
 /// The state of a backup run that outlasts a connection.
@@ -44,6 +56,13 @@ struct Run {
     /// The cluster ID of the first node that responded.
     cluster: Option<String>,
     writer: Option<BackupWriter>,
+    /// The files that the next writer rereads.
+    reread: Reread,
+    /// The time at which a writer last reread files.
+    reread_at: Option<Instant>,
+    /// The times of the last check of all files, and of the last report.
+    checked_at: Option<Instant>,
+    reported_at: Option<Instant>,
     /// The failures since the last save.
     failures: u32,
     /// The part of `failures` that another writer may have caused.
@@ -96,38 +115,110 @@ impl From<StreamError> for SqlError {
     }
 }
 
-/// Appends the entries that the backup lacks. With `follows`, runs continuously and retries for as long as the node or
-/// the storage is unavailable.
+/// Appends the entries that the backup lacks, and replaces its damaged files. With `follows`, runs continuously and
+/// retries for as long as the node or the storage is unavailable.
 pub async fn take(
     source: &Source,
     place: &Location,
     follows: bool,
+    report: impl FnMut(&BackupState),
+) -> Result<()> {
+    take_and_reread(source, place, follows, Reread::Share, report).await
+}
+
+/// Like [`take`], with a choice of the files that are verified first.
+pub async fn take_and_reread(
+    source: &Source,
+    place: &Location,
+    follows: bool,
+    reread: Reread,
     mut report: impl FnMut(&BackupState),
 ) -> Result<()> {
-    let mut run = Run::default();
+    let mut run = Run { reread, ..Run::default() };
     loop {
-        let Err(ended) = follow_any_host(source, place, &mut run, follows, &mut report).await
-        else {
-            return Ok(());
+        let ended = match follow_any_host(source, place, &mut run, follows, &mut report).await {
+            Ok(()) if follows => {
+                (run.writer, run.reread) = (None, Reread::Share);
+                continue;
+            }
+            Ok(()) => return Ok(()),
+            Err(ended) => ended,
         };
-        if !run.prepare_retry(&ended, follows) {
-            return Err(ended.into());
+
+        let damage = run.writer.as_ref().and_then(BackupWriter::damage).map(ToString::to_string);
+        let is_retried = run.prepare_retry(&ended, follows);
+        let error = damage.into_iter().fold(ended.into(), unrepaired);
+        if !is_retried {
+            return Err(error);
         }
+
         let factor = 2_u32.saturating_pow(run.failures);
         let delay = RETRY_DELAY_MIN.saturating_mul(factor).min(RETRY_DELAY_MAX);
         run.failures = run.failures.saturating_add(1);
-        tracing::warn!(error = SqlError::from(ended).message, ?delay, "backup failed; retrying");
+        tracing::warn!(
+            error = error.message,
+            detail = error.detail,
+            ?delay,
+            "backup failed; retrying"
+        );
         tokio::time::sleep(delay).await;
     }
 }
 
+/// Describes a failure during the repair of the file that `damage` names.
+fn unrepaired(cause: SqlError, damage: String) -> SqlError {
+    error!(DATA_CORRUPTED, "could not repair the backup, whose {damage}")
+        .with_detail(cause.message)
+        .with_hint(
+            "Retry, put the file back, or back up to a new location. `rotabase restore --salvage` \
+         restores the newest intact point.",
+        )
+}
+
 impl Run {
+    /// Opens a writer unless there is one.
+    async fn open_writer(
+        &mut self,
+        place: &Location,
+        hello: &Hello,
+        follows: bool,
+    ) -> std::result::Result<(), StreamError> {
+        if self.writer.is_some() {
+            return Ok(());
+        }
+
+        let Hello { cluster, shards, origins, .. } = hello;
+        let writer =
+            BackupWriter::open_and_reread(place.clone(), cluster, *shards, origins, self.reread)
+                .await?;
+        if self.reread != Reread::Nothing {
+            self.reread_at = Some(Instant::now());
+        }
+
+        if writer.is_unconditional() {
+            let problem = format!("\"{}\" lacks conditional writes", place.name());
+            if follows {
+                let error = error!(FEATURE_NOT_SUPPORTED, "cannot back up continuously: {problem}")
+                    .with_detail("Merging files is unsafe without them.")
+                    .with_hint("Schedule single runs, or use a store that enforces If-Match.");
+                return Err(StreamError::Other(error));
+            }
+            tracing::warn!("{problem}, so no file is merged or deleted; avoid overlapping runs");
+        }
+        self.writer = Some(writer);
+        Ok(())
+    }
+
     /// Returns whether to retry after a failure.
     fn prepare_retry(&mut self, ended: &StreamError, follows: bool) -> bool {
         if matches!(ended, StreamError::Backup(_)) {
             // Discard the writer. After a failed write, only the stored manifest shows which data was saved.
             self.writer = None;
         }
+        if matches!(ended, StreamError::Backup(BackupError::Corrupt(_))) {
+            self.reread = Reread::All;
+        }
+
         match ended {
             StreamError::Source(error) => {
                 follows && (self.cluster.is_some() || !is_misconfigured(error))
@@ -135,8 +226,9 @@ impl Run {
             StreamError::Backup(BackupError::Storage { .. } | BackupError::Busy(_)) if follows => {
                 true
             }
-            // Another writer has replaced the manifest, or has merged a file.
-            StreamError::Backup(BackupError::Busy(_) | BackupError::Missing(_)) => {
+            StreamError::Backup(
+                BackupError::Busy(_) | BackupError::Missing(_) | BackupError::Corrupt(_),
+            ) => {
                 self.conflicts += 1;
                 self.conflicts <= CONFLICT_RETRIES_MAX
             }
@@ -200,6 +292,12 @@ fn catalog_interval(at: i64) -> i64 {
     at / CATALOG_MICROSECONDS
 }
 
+/// Returns whether `interval` has passed since `last`, or `last` is unset.
+fn is_due(last: Option<Instant>, interval: Duration) -> bool {
+    last.is_none_or(|last| last.elapsed() >= interval)
+}
+
+/// Streams until a single run has finished, or a continuous one is due to reread files.
 async fn follow(
     source: &Source,
     place: &Location,
@@ -211,15 +309,12 @@ async fn follow(
     if *run.cluster.get_or_insert_with(|| hello.cluster.clone()) != hello.cluster {
         return Err(database_changed());
     }
-    let writer = match &mut run.writer {
-        Some(writer) => writer,
-        none => none.insert(
-            BackupWriter::open(place.clone(), &hello.cluster, hello.shards, &hello.origins).await?,
-        ),
-    };
+    run.open_writer(place, &hello, follows).await?;
+    let writer = run.writer.as_mut().expect("the writer was just opened");
+
     let (upstream, asking) = (source.connect().await?, source.connect().await?);
     let mut messages = upstream.entries(&writer.resume()).await?;
-    let (mut saved_at, mut reported_at) = (None::<Instant>, None::<Instant>);
+    let (mut saved_at, mut has_catalog) = (None, false);
     let (mut catalog, connected_at) = (None, Instant::now());
     // A time and the positions committed by then. The backup is complete up to that time once it covers the positions.
     let mut wanted: Option<(i64, Positions)> = None;
@@ -227,11 +322,17 @@ async fn follow(
         for message in messages.next(IDLE_TIMEOUT).await? {
             match message {
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
+                // The first version goes into the first file, so that an unfinished backup has it too.
+                Message::Catalog(text, Some(at)) if !has_catalog => {
+                    has_catalog = true;
+                    writer.push_catalog(at, &String::from_utf8_lossy(&text));
+                }
                 Message::Catalog(text, at) => {
                     if let Some((earlier, Some(since))) = catalog.replace((text, at))
-                        && at.is_some_and(|at| catalog_interval(at) != catalog_interval(since))
+                        && (earlier.len() <= SMALL_CATALOG_BYTES
+                            || at.map(catalog_interval) != Some(catalog_interval(since)))
                     {
-                        writer.push_catalog(since, &String::from_utf8_lossy(&earlier));
+                        writer.push_catalog_change(since, &String::from_utf8_lossy(&earlier));
                     }
                 }
                 Message::Hello(now) if now.cluster != hello.cluster => {
@@ -240,9 +341,12 @@ async fn follow(
                 Message::Hello(_) => {}
                 Message::Heartbeat(Proof { at, positions: sent, .. }) => {
                     if let Some((text, since)) = catalog.take() {
-                        writer.push_catalog(since.unwrap_or(at), &String::from_utf8_lossy(&text));
+                        writer.push_catalog_change(
+                            since.unwrap_or(at),
+                            &String::from_utf8_lossy(&text),
+                        );
                     }
-                    if saved_at.is_some_and(|saved| saved.elapsed() < FOLLOW_INTERVAL) {
+                    if !is_due(saved_at, FOLLOW_INTERVAL) {
                         continue;
                     }
                     let (at, positions) = match wanted.take() {
@@ -261,19 +365,37 @@ async fn follow(
                         continue;
                     }
                     let saved = writer.save(at).await?;
-                    (run.failures, run.conflicts) = (0, 0);
+                    if is_due(run.checked_at, CHECK_INTERVAL) {
+                        writer.check_files().await?;
+                        run.checked_at = Some(Instant::now());
+                    }
+                    (run.failures, run.conflicts, run.reread) = (0, 0, Reread::Nothing);
+
                     // Notify the node, which reports the backup to monitoring. Older versions reject this request.
                     let _ = asking.barrier(BACKED_UP).await;
                     saved_at = Some(Instant::now());
-                    if reported_at.is_none_or(|reported| reported.elapsed() >= REPORT_INTERVAL) {
-                        reported_at = saved_at;
+                    if is_due(run.reported_at, REPORT_INTERVAL) {
+                        run.reported_at = saved_at;
                         report(&saved);
+                        warn_of_damaged_aggregates(&asking).await;
                     }
-                    if !follows {
+                    if !follows || is_due(run.reread_at, REREAD_INTERVAL) {
                         return Ok(());
                     }
                 }
             }
+        }
+    }
+}
+
+/// Logs a warning if the node's log repeats or skips a version. Nodes of earlier releases reject the request.
+async fn warn_of_damaged_aggregates(node: &Upstream) {
+    let messages = node.client().simple_query(&format!("SHOW {DAMAGED_AGGREGATES}")).await;
+    for message in messages.unwrap_or_default() {
+        if let SimpleQueryMessage::Row(row) = message
+            && let Some(warning) = row.get(0).and_then(|count| damage_warning(count.parse().ok()?))
+        {
+            tracing::warn!("{warning}");
         }
     }
 }

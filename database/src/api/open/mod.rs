@@ -13,7 +13,7 @@ use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::{Mutex, RwLock};
 use rotabase_backup::Archive;
-use rotabase_engine::db::{Db, DiskReserve, StoreError};
+use rotabase_engine::db::{Db, DbOptions, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{Identity, LogStore};
 use rotabase_engine::position::Positions;
@@ -84,6 +84,7 @@ struct Parts {
     membership: Option<Cluster>,
     log: Arc<LogStore>,
     archive: Option<Arc<Archive>>,
+    objects: ObjectStore,
     node: Node<Schedule>,
 }
 
@@ -203,9 +204,12 @@ impl Database {
         config.fit_to_memory(failures.may_abort());
         crate::state::write_node::startup::check_config(&config)?;
         make_directory(&config.path)?;
+        files::check_not_converting(&config.path)?;
         let mut repairs = 0;
         repair(&config).await?;
         files::check_log_exists(&config)?;
+        // A corrupt catalog must not cause a repair of the log.
+        ObjectStore::open(&config.path)?;
         loop {
             let known = Corruption::of(&config.path);
             let error =
@@ -276,12 +280,20 @@ impl Database {
             return Self::opening(config, failures).await;
         }
         // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
-        let node = open_node(&config, store, membership.as_ref()).await;
+        let options = db_options(&config, &reserve, &failures);
+        let objects = check_beside_log(&config, &log, &options, membership.as_ref());
+        let node = match &objects {
+            Ok(_) => open_node(&config, store, membership.as_ref()).await,
+            Err(error) => {
+                store.close();
+                Err(error.clone())
+            }
+        };
         let assembled = node.clone().and_then(|node| {
-            let membership = membership.clone();
+            let (membership, objects) = (membership.clone(), objects?);
             Self::assemble(
                 config,
-                Parts { reserve, failures, replica, membership, log, archive, node },
+                Parts { reserve, failures, replica, membership, log, archive, objects, node },
             )
         });
         if assembled.is_err() {
@@ -302,7 +314,7 @@ impl Database {
 
     /// Opens the projections and builds the state that sessions share.
     fn assemble(config: DatabaseConfig, parts: Parts) -> Result<Self> {
-        let Parts { reserve, failures, replica, membership, log, archive, node } = parts;
+        let Parts { reserve, failures, replica, membership, log, archive, objects, node } = parts;
         let (channels, sessions) = (Arc::<Channels>::default(), Arc::default());
         let options = || projection_options(&config, &reserve, &failures, &channels);
         let path = config.path.join(PROJECTIONS_DIRECTORY);
@@ -313,7 +325,7 @@ impl Database {
         let (guard, memory) = MemoryGuard::with_pool(&config, &failures, &sessions, &projections);
         let scenarios = ScenarioViews::new(&projections, &memory);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
-        let objects = ObjectStore::open(&config.path)?.with_revision(replica.is_some());
+        let objects = objects.with_revision(replica.is_some());
         let shared = DatabaseState {
             _watcher: Watcher::start(&reserve, &config, guard, Arc::clone(&scenarios))?,
             runtime: Handle::current(),
@@ -493,6 +505,29 @@ impl Database {
         // The final flush blocks.
         let _ = tokio::task::spawn_blocking(move || projections.shutdown()).await;
     }
+}
+
+/// Checks that the projections and the catalog belong to the log, before the node appends to it. Returns the catalog.
+fn check_beside_log(
+    config: &DatabaseConfig,
+    log: &Arc<LogStore>,
+    options: &DbOptions,
+    membership: Option<&Cluster>,
+) -> Result<ObjectStore> {
+    files::check_projections(&config.path, log, options, is_only_copy(config, membership))?;
+
+    // A member's file is only a copy of the catalog in its system shard.
+    let objects = ObjectStore::open(&config.path)?;
+    let is_logged = match membership {
+        Some(cluster) => {
+            cluster.state().catalog_revision > 0 || cluster.node_address().id != BOOTSTRAP_NODE
+        }
+        None => crate::state::cluster::is_member(&config.path),
+    };
+    if !is_logged {
+        objects.check_current(log)?;
+    }
+    Ok(objects.recorded_in(log))
 }
 
 /// Opens the Raft node as a single node, a cluster member or a read replica.

@@ -6,9 +6,10 @@ use std::path::Path;
 use std::sync::Arc;
 
 use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, OpenDirectory, StoreError};
-use rotabase_engine::log::{Identity, LogOptions, TAIL_BYTES_DEFAULT};
+use rotabase_engine::log::{Identity, LogOptions, LogStore, TAIL_BYTES_DEFAULT};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::projection::{delete_projections, entry_missing_from_log};
 use rotabase_raft::DirectoryStore;
 
 use super::config::DatabaseConfig;
@@ -23,6 +24,12 @@ pub const DIRECTORY_MODE: u32 = 0o700;
 
 /// The subdirectory of a data directory that stores the projections.
 pub const PROJECTIONS_DIRECTORY: &str = "projections";
+
+/// The file that exists while a read replica is converted into a single-node database.
+pub(crate) const PROMOTION_MARKER: &str = "PROMOTING";
+
+/// The file that exists while a cluster member is converted into a single-node database.
+pub(crate) const RECOVERY_MARKER: &str = "RECOVERING";
 
 /// Creates a data directory if it does not exist. Only its owner gets access, because it contains password verifiers.
 pub fn make_directory(path: &Path) -> Result<()> {
@@ -55,6 +62,74 @@ pub(crate) fn check_log_exists(config: &DatabaseConfig) -> Result<()> {
             .with_hint("Move the log back, or restore a backup into a new directory."));
     }
     Ok(())
+}
+
+/// Fails if a promotion or recovery of the directory has begun, but has not finished.
+pub(crate) fn check_not_converting(data: &Path) -> Result<()> {
+    for (marker, command) in [(PROMOTION_MARKER, "promote"), (RECOVERY_MARKER, "recover")] {
+        if data.join(marker).exists() {
+            let data = data.display();
+            return Err(error!(
+                OBJECT_NOT_IN_PREREQUISITE_STATE,
+                "`rotabase {command}` was interrupted in \"{data}\""
+            )
+            .with_detail("Only some shards may have been converted.")
+            .with_hint(format!("Run `rotabase {command} --data {data} --yes` again.")));
+        }
+    }
+    Ok(())
+}
+
+/// Deletes the closed projections if they are unreadable, or do not derive from `log`. With `is_only_copy`, the latter
+/// is an error: no node can supply the lost entries, and the projections are their only trace.
+pub(crate) fn check_projections(
+    data: &Path,
+    log: &LogStore,
+    options: &DbOptions,
+    is_only_copy: bool,
+) -> Result<()> {
+    let root = data.join(PROJECTIONS_DIRECTORY);
+    match entry_missing_from_log(&root, log, options) {
+        Ok(None) => return Ok(()),
+        Ok(Some((shard, index))) if is_only_copy => {
+            let (root, log) = (root.display(), data.join(LOG_DIRECTORY));
+            return Err(error!(
+                DATA_CORRUPTED,
+                "the projections in \"{root}\" do not belong to \
+                 the log in \"{}\"",
+                log.display()
+            )
+            .with_detail(format!(
+                "They have applied an entry {} of shard {shard} that the log lacks. \
+                 The log may have lost writes, or the directory was copied while open.",
+                index.0
+            ))
+            .with_hint(
+                "Restore a backup. To continue with the writes that the log has, \
+                 run `rotabase rebuild`.",
+            ));
+        }
+        Ok(Some((shard, index))) => {
+            tracing::warn!(
+                shard = shard.0,
+                entry = index.0,
+                "the projections have an entry that the log lacks; rebuilding them"
+            );
+        }
+        Err(StoreError::Corrupted(what)) => {
+            tracing::warn!(
+                what,
+                "could not open the corrupt projections; rebuilding them from the log"
+            );
+        }
+        Err(error @ StoreError::Io(_)) if !error.is_disk_full() => {
+            let hint =
+                "If a file of the projections is missing or corrupt, run `rotabase rebuild`.";
+            return Err(SqlError::from(error).with_hint(hint));
+        }
+        Err(error) => return Err(error.into()),
+    }
+    Ok(delete_projections(&root)?)
 }
 
 /// Opens a descriptor of an existing data directory.
@@ -105,11 +180,24 @@ pub(crate) fn open_log(
     let db = db_options(config, reserve, failures);
     let tail_bytes_max = db.scale.of(TAIL_BYTES_DEFAULT);
     let options = LogOptions { create, tail_bytes_max, db, ..LogOptions::default() };
-    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path, failures))?;
+    let store = DirectoryStore::open(&path, &options, on_log_failure(&config.path, failures));
+    let store = store.map_err(|error| unopened_log(&path, error))?;
     if options.create.is_none() {
         crate::state::write_node::startup::check_recorded(config, &store)?;
     }
     Ok(store.with_aggregate_bytes(config.aggregate_cache_bytes))
+}
+
+/// Describes the failure to open the log in `path`, with a remedy if its files may be the cause.
+pub fn unopened_log(path: &Path, error: StoreError) -> SqlError {
+    if !matches!(error, StoreError::Corrupted(_) | StoreError::Io(_)) || error.is_disk_full() {
+        return error.into();
+    }
+    SqlError::from(error).with_hint(format!(
+        "If a file in \"{}\" is missing or corrupt, restore a backup into a new directory. In a \
+         cluster, replace the node.",
+        path.display()
+    ))
 }
 
 /// Handles a failed write to the log. If a compaction has found a corrupt table file, RocksDB rejects writes without

@@ -3,8 +3,11 @@
 //! It changes rarely and every statement reads it, so it is cached as an immutable value. A single node writes a new file,
 //! syncs it, renames it into place, and then replaces the cached value. On a member or replica the change is already
 //! durable elsewhere, so it takes effect first and is saved afterwards.
+//!
+//! The file has a checksum, and the log records its revision. A corrupt, missing or outdated file is therefore detected.
 
 mod amendment;
+mod checksum;
 mod effects;
 mod grants;
 mod membership;
@@ -16,9 +19,10 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write as _;
 use std::os::unix::fs::OpenOptionsExt as _;
+use std::panic::AssertUnwindSafe;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Weak};
 
 pub(crate) use amendment::Amendment;
 pub(crate) use effects::Effects;
@@ -26,6 +30,8 @@ pub use membership::PUBLIC_ROLE;
 use parking_lot::{Mutex, RwLock};
 pub use role::{AclEntry, AclObject, Attribute, Membership, Privilege, Role};
 use rotabase_engine::db::OpenDirectory;
+use rotabase_engine::log::{LogStore, write_meta};
+use rotabase_engine::position::ShardId;
 use rotabase_queries::catalog::{View, ViewComments};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_raft::offload;
@@ -42,6 +48,14 @@ pub const OBJECTS_MAX: usize = 10_000;
 
 /// The name of the catalog file in the data directory.
 pub(crate) const CATALOG_FILE: &str = "catalog.json";
+
+/// The name of the log's metadata record with the revision of the last catalog file.
+const SAVED_REVISION: &str = "catalog";
+
+/// The remedy for a catalog file that cannot be used.
+const REMEDY: &str = "Put the current file back, or restore a backup. To use an older or edited file, such as \
+    that of a restored backup, delete its line with \"checksum\". On a cluster member, delete the file. Start a read \
+    replica with a new directory.";
 
 /// The permissions of the catalog file: accessible only to its owner.
 const FILE_MODE: u32 = 0o600;
@@ -210,11 +224,23 @@ pub fn no_role(name: &str) -> SqlError {
     error!(UNDEFINED_OBJECT, "role \"{name}\" does not exist")
 }
 
+/// The state of the catalog file when it was opened.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum FileState {
+    Missing,
+    /// An earlier release or the operator wrote it.
+    WithoutChecksum,
+    Verified,
+}
+
 /// Stores the roles and views in the catalog file and caches them in memory.
 #[derive(Debug)]
 pub struct ObjectStore {
     path: PathBuf,
     directory: OpenDirectory,
+    found: FileState,
+    /// The log that records the revision of each written file.
+    log: AssertUnwindSafe<Weak<LogStore>>,
     current: RwLock<Arc<Objects>>,
     /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
@@ -226,20 +252,84 @@ impl ObjectStore {
     /// Reads the catalog of a data directory. Without a catalog file, only the bootstrap role exists.
     pub fn open(data: &Path) -> Result<Self> {
         let path = data.join(CATALOG_FILE);
-        let objects = match std::fs::read(&path) {
-            Ok(bytes) => serde_json::from_slice(&bytes).map_err(|error| {
-                error!(DATA_CORRUPTED, "could not read \"{}\": {error}", path.display())
-            })?,
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Objects::default(),
+        let corrupt = |reason: String| {
+            error!(DATA_CORRUPTED, "could not read \"{}\": {reason}", path.display())
+                .with_hint(REMEDY)
+        };
+        let (objects, found) = match std::fs::read(&path) {
+            Ok(bytes) => {
+                let found = match checksum::verify(&bytes) {
+                    Some(true) => FileState::Verified,
+                    Some(false) => return Err(corrupt("checksum mismatch".to_owned())),
+                    None => FileState::WithoutChecksum,
+                };
+                (serde_json::from_slice(&bytes).map_err(|error| corrupt(error.to_string()))?, found)
+            }
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
+                (Objects::default(), FileState::Missing)
+            }
             Err(error) => return Err(io_error(&path, &error)),
         };
         Ok(Self {
             path,
             directory: OpenDirectory::open(data).map_err(|error| io_error(data, &error))?,
+            found,
+            log: AssertUnwindSafe(Weak::new()),
             current: RwLock::new(Arc::new(objects)),
             revision: AtomicU64::new(0),
             saved: Mutex::new(0),
         })
+    }
+
+    /// Fails if this catalog is older than the last file that `log` has recorded.
+    pub(crate) fn check_current(&self, log: &LogStore) -> Result<()> {
+        let record = log.meta(ShardId(0), SAVED_REVISION)?;
+        let Some(saved) = record.and_then(|it| it.first_chunk().copied()).map(u64::from_be_bytes)
+        else {
+            return Ok(());
+        };
+
+        let problem = match self.found {
+            FileState::WithoutChecksum => return Ok(()),
+            FileState::Missing if self.revision() == 0 => "missing",
+            _ if self.current().revision < saved => "outdated",
+            _ => return Ok(()),
+        };
+        Err(error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "file \"{}\" is {problem}",
+            self.path.display()
+        )
+        .with_detail(format!("It held revision {saved} of the roles, passwords and views."))
+        .with_hint(REMEDY))
+    }
+
+    /// Makes `log` record the revision of the existing file and of each later one. Adds a missing checksum.
+    pub(crate) fn recorded_in(mut self, log: &Arc<LogStore>) -> Self {
+        self.log = AssertUnwindSafe(Arc::downgrade(log));
+        if self.found != FileState::Missing {
+            // This comes first, because the revision of a file without a checksum can be below the recorded one.
+            self.record_revision(&self.current());
+        }
+
+        if self.found == FileState::WithoutChecksum
+            && let Err(error) = self.write(&self.current())
+        {
+            tracing::warn!(%error, "could not add a checksum to \"{}\"", self.path.display());
+        }
+        self
+    }
+
+    /// The change is already durable in the file, so a failure here must not fail it.
+    fn record_revision(&self, objects: &Objects) {
+        let (Some(log), revision) = (self.log.upgrade(), objects.revision.to_be_bytes()) else {
+            return;
+        };
+        if !log.meta(ShardId(0), SAVED_REVISION).is_ok_and(|it| it.as_deref() == Some(&revision))
+            && let Err(error) = write_meta(&log, SAVED_REVISION, &revision)
+        {
+            tracing::warn!(%error, "could not record the revision of the roles and views");
+        }
     }
 
     /// Adds the origins that the node's log records. The file gets them with the next change.
@@ -319,10 +409,13 @@ impl ObjectStore {
             .truncate(true)
             .mode(FILE_MODE)
             .open(&temporary)?;
-        file.write_all(&serde_json::to_vec_pretty(objects)?)?;
+        file.write_all(&checksum::seal(&serde_json::to_vec_pretty(objects)?))?;
         file.sync_all()?;
         std::fs::rename(&temporary, &path)?;
-        self.directory.sync()
+        self.directory.sync()?;
+
+        self.record_revision(objects);
+        Ok(())
     }
 }
 

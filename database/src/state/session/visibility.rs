@@ -25,6 +25,9 @@ const COMMANDS_AHEAD_MAX: usize = 4096;
 /// The maximum throttling delay, so that stalled projections do not block writers.
 const THROTTLE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// How often a waiting statement checks the projections while they are being built from the log.
+const BUILD_POLL: Duration = Duration::from_millis(50);
+
 /// The log positions that a session's statements must see.
 #[derive(Debug)]
 pub(crate) struct Visibility {
@@ -150,7 +153,7 @@ impl Visibility {
     pub(crate) fn is_visible(&self, settings: &SessionSettings) -> bool {
         let (shared, projections) = (self.database.shared(), self.database.projections());
         match settings.consistency() {
-            Consistency::Eventual => true,
+            Consistency::Eventual => projections.is_built(),
             Consistency::Session => {
                 settings.read_after().is_none()
                     && shared.acknowledged.is_visible(projections)
@@ -171,7 +174,8 @@ impl Visibility {
         }
         let barrier = self.database.read_barrier();
         let mut needed = match settings.consistency() {
-            Consistency::Eventual => return Ok(()),
+            Consistency::Eventual if self.database.projections().is_built() => return Ok(()),
+            Consistency::Eventual => return statement.wait(Box::pin(self.first_build())).await?,
             Consistency::Session => {
                 statement.wait(self.database.shared().acknowledged.all(barrier)).await??
             }
@@ -183,6 +187,26 @@ impl Visibility {
         needed.merge(&self.written);
         needed.merge(&self.seen);
         self.wait_for(&needed, statement).await
+    }
+
+    /// Waits until the projections are built from the log. Fails if they need a damaged file of the archive.
+    async fn first_build(&self) -> Result<()> {
+        let (shared, projections) = (self.database.shared(), self.database.projections());
+        while !projections.is_built() {
+            if let Some(failure) = projections.status().failure {
+                return Err(failure.into());
+            }
+            if let Some(file) = shared.archive.as_ref().and_then(|it| it.unreadable_file()) {
+                return Err(error!(
+                    IO_ERROR,
+                    "cannot rebuild the projections from the log archive"
+                )
+                .with_detail(file)
+                .with_hint("The rebuild continues as soon as the file is readable."));
+            }
+            tokio::time::sleep(BUILD_POLL).await;
+        }
+        Ok(())
     }
 
     /// Waits until the projections cover a client's token. Fails with 55000 if it belongs to another history.
@@ -268,6 +292,10 @@ impl Visibility {
         if projections.reached(positions) {
             return Ok(());
         }
+        if !projections.is_built() && self.database.shared().archive.is_some() {
+            statement.wait(Box::pin(self.first_build())).await??;
+        }
+
         let (reached, waiting) = tokio::sync::oneshot::channel();
         let ready = Box::new(move |result| drop(reached.send(result)));
         let _registered = projections.wait_for(positions, ready).map_err(|error| {

@@ -24,7 +24,7 @@ use rotabase_raft::{WriteError, offload};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
-use super::snapshot::reading;
+use super::snapshot::{exec_context, reading, waits_only_for_build};
 use crate::state::blocking::{blocking_for, permit};
 use crate::state::session::api::{Execution, ResultRows, RowSource, RowsTag};
 use crate::state::session::bound::{BoundStatement, Planned};
@@ -47,10 +47,16 @@ pub(crate) async fn query(
 ) -> Result<Execution> {
     let rows = bound.rows()?;
     // `current_setting` and `pg_settings` can show the position. Queries of the schedule skip the cost of formatting it.
-    if rows.relations.iter().all(|relation| relation.schema != PUBLIC) {
+    let reads_schedule = rows.relations.iter().any(|relation| relation.schema == PUBLIC);
+    if !reads_schedule {
         context.refresh_position();
     }
-    let mut exec = reading(context, &rows.instants, &statement, parameters).await?;
+    let is_monitoring = !reads_schedule && !rows.relations.is_empty() && rows.instants.is_empty();
+    let mut exec = if is_monitoring && waits_only_for_build(context) {
+        exec_context(context, &statement, parameters)?
+    } else {
+        reading(context, &rows.instants, &statement, parameters).await?
+    };
     let columns = Arc::clone(&rows.plan.columns);
     if let Some(direct) = &rows.direct {
         let mut batch = Batch::of_width(columns.len());

@@ -11,6 +11,7 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::types::Datum;
 
 use super::{fixed_snapshot, past};
+use crate::state::node::Consistency;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
@@ -130,6 +131,14 @@ pub(crate) fn read_snapshot(context: &mut StatementContext) -> Result<Snapshot> 
         Some(snapshot) => Ok(snapshot.clone()),
         None => newest_snapshot(context),
     }
+}
+
+/// Returns whether [`reading`] would wait for nothing but the first build of the projections. An operator watches that
+/// build in the system views, which need not wait for it.
+pub(super) fn waits_only_for_build(context: &StatementContext) -> bool {
+    context.settings.consistency() == Consistency::Eventual
+        && context.settings.as_of().is_none()
+        && context.transaction.open().is_none()
 }
 
 /// Returns whether [`wait_until_readable`] can be skipped, which is the common case.

@@ -4,11 +4,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use rotabase_engine::env::Timestamp;
+use rotabase_engine::position::CATALOG_PAIR_PREFIX;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::{Batch, RequestedSetting};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::{Set, Utility, no_effect};
 use rotabase_queries::types::{Datum, PgType};
+use rotabase_raft::Feature;
 
 use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
@@ -20,6 +22,12 @@ use crate::state::session::settings::{IDEMPOTENCY_KEY, SessionSettings, is_fixed
 use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::{follow_defaults, set_mode};
+
+/// The name under which `SHOW` returns the number of damaged aggregates to a backup.
+pub(crate) const DAMAGED_AGGREGATES: &str = "rotabase.damaged_aggregates";
+
+/// The `application_name` of the read replicas of all releases.
+const REPLICA_APPLICATION: &str = "rotabase replica";
 
 /// Executes SET.
 pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &Set) -> Result<()> {
@@ -105,14 +113,30 @@ fn assign(context: &mut StatementContext, name: &str, value: &str, local: bool) 
     Ok(())
 }
 
-/// Returns the log positions that cover every write acknowledged by any node. Read replicas wait for them in strong
-/// reads.
+/// Returns a token that covers every write acknowledged by any node, including changes of roles and views. Read
+/// replicas wait for its log positions in strong reads.
 pub(crate) async fn show_barrier(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
 ) -> Result<Execution> {
     let positions = statement.wait(context.database.read_barrier()).await??;
-    Ok(shown(BARRIER, context.database.public_positions(&positions).to_string()))
+    let database = &context.database;
+    let token = database.public_positions(&positions).to_string();
+
+    // Replicas and members of earlier releases reject a token with a revision.
+    let is_for_replica = context.settings.shared().application_name == REPLICA_APPLICATION;
+    if is_for_replica
+        || positions.iter().next().is_none()
+        || !database.node().supports(Feature::CatalogAmendments)
+    {
+        return Ok(shown(BARRIER, token));
+    }
+
+    statement.wait(database.catalog_barrier()).await??;
+    Ok(match database.catalog_revision() {
+        0 => shown(BARRIER, token),
+        revision => shown(BARRIER, format!("{token},{CATALOG_PAIR_PREFIX}{revision}")),
+    })
 }
 
 /// Like [`show_barrier`], but covers every change with a timestamp up to now, even if it is not acknowledged yet.
@@ -135,6 +159,10 @@ pub(crate) async fn show_catalog_barrier(
 }
 
 pub(crate) fn show(context: &mut StatementContext, name: &str) -> Result<Execution> {
+    if name.eq_ignore_ascii_case(DAMAGED_AGGREGATES) {
+        let count = context.database.node().damaged_aggregates();
+        return Ok(shown(DAMAGED_AGGREGATES, count.to_string()));
+    }
     if name.eq_ignore_ascii_case("rotabase.position") {
         context.refresh_position();
     }

@@ -2,19 +2,25 @@
 
 mod archives;
 mod connections;
+mod damage;
+mod directories;
+#[cfg(target_os = "linux")]
+mod every_fault;
 mod follow;
 mod pruning;
 mod random_orders;
+mod roles;
 mod storage_errors;
 
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::command::text;
 use rotabase_tests::faulty_s3::{FaultyS3, LOCATION};
+use rotabase_tests::files::contents;
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::{self, ProgramOutput};
 use tempfile::TempDir;
@@ -170,6 +176,20 @@ fn rotations(server: &Server) -> u64 {
         let printed = server.psql("SELECT count(*) FROM events;");
         printed.out.trim().parse().map_err(|_| printed.err)
     })
+}
+
+/// Adds 500 rotations, whose backup file is too large to be merged with that of a few later changes.
+const INSERT_MANY: &str =
+    "INSERT INTO rotations (name) SELECT md5(n::text) FROM generate_series(1, 500) n;";
+
+fn stop(mut server: Server) {
+    assert!(server.terminate().success(), "{}", server.log());
+}
+
+/// Returns the data files of the backups in a directory, oldest first.
+fn data_files(location: &Path) -> Vec<PathBuf> {
+    let files = contents(location).into_keys().map(|file| location.join(file));
+    files.filter(|file| file.extension().is_some_and(|it| it == "rows")).collect()
 }
 
 #[track_caller]
