@@ -67,12 +67,23 @@ replicas:
 backup:
   enabled: false
   schedule: "7 * * * *"
+  # The schedule of a run with --verify, or "" for none. Its trial restore needs ephemeral storage for the whole log.
+  verifySchedule: "37 3 * * 0"
   # The backup location, such as s3://bucket/prefix, gs://… or az://…
   to: ""
-  # The retention period. Files that only older restore points need are deleted.
+  # Deletes the files that interrupted runs left behind, and lists the backups of other databases that ended before
+  # this period. No data expires, because every restore needs the whole log.
   keep: 90 days
   # A Secret whose keys are environment variables, with the credentials for the URL.
   credentialsSecret: ""
+
+# A job that restores a backup into the first node's volume. Set these values only for `helm template`, and run the job
+# before the installation: see docs/operations/backup.md.
+restore:
+  # The backup location. The job uses backup.credentialsSecret.
+  from: ""
+  # More arguments of `rotabase restore`, such as ["--until", "2026-12-20 14:00Z"].
+  arguments: []
 
 # Runs the bootstrap job on an upgrade too. The first pod may create a new cluster only while that job runs, so a lost
 # disk cannot become a second, empty cluster. Set it for one upgrade if the installation never started, or to start again

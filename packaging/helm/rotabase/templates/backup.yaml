@@ -1,15 +1,19 @@
 {{- if .Values.backup.enabled }}
 {{- $name := include "rotabase.name" . }}
 {{- $part := dict "root" . "part" "backup" }}
+{{- range $job, $schedule := dict "backup" .Values.backup.schedule "verify" .Values.backup.verifySchedule }}
+{{- if $schedule }}
+{{- with $ }}
+---
 apiVersion: batch/v1
 kind: CronJob
 metadata:
   # A CronJob's name has at most 52 characters.
-  name: {{ $name | trunc 45 | trimSuffix "-" }}-backup
+  name: {{ $name | trunc 45 | trimSuffix "-" }}-{{ $job }}
   labels:
     {{- include "rotabase.labels" $part | nindent 4 }}
 spec:
-  schedule: {{ .Values.backup.schedule | quote }}
+  schedule: {{ $schedule | quote }}
   # Each backup is incremental.
   concurrencyPolicy: Forbid
   jobTemplate:
@@ -31,6 +35,9 @@ spec:
                 - {{ include "rotabase.backupSource" . | quote }}
                 - --to
                 - {{ .Values.backup.to | quote }}
+                {{- if eq $job "verify" }}
+                - --verify
+                {{- end }}
                 {{- with .Values.backup.keep }}
                 - --keep
                 - {{ . | quote }}
@@ -47,4 +54,7 @@ spec:
                 {{- include "rotabase.certificatesMount" . | nindent 16 }}
           volumes:
             {{- include "rotabase.volumes" . | nindent 12 }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}
