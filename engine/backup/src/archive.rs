@@ -317,24 +317,27 @@ impl LogArchive for Archive {
         bytes_max: usize,
     ) -> Result<Vec<LogRow>, StoreError> {
         let (place, entry) = (self.location.name(), (shard, range.start));
+        let unreadable = |reason: String| {
+            self.note_unreadable(shard, range.start, &reason);
+            StoreError::Io(reason)
+        };
+
         let rows = self.current_frame(shard, range.start).map_err(|error| {
             if !error.is_damage() {
                 return StoreError::Io(error.to_string());
             }
-            let message = format!("\"{place}\": {error}; {REMEDY}");
-            self.state.lock().unreadable = Some((entry, message.clone()));
-            StoreError::Io(message)
+            unreadable(format!("\"{place}\": {error}; {REMEDY}"))
         })?;
-        self.state.lock().unreadable.take_if(|(unreadable, _)| *unreadable == entry);
-
         let rows = rows.ok_or_else(|| {
-            StoreError::Io(format!(
+            unreadable(format!(
                 "log entry {} of shard {shard} is not in the archive \"{place}\"; \
                  check that log_archive names the location with the folder {}",
                 range.start.0,
                 self.databases.join(" or ")
             ))
         })?;
+        self.state.lock().unreadable.take_if(|(failed, _)| *failed == entry);
+
         let mut bytes = 0;
         let wanted = rows.iter().skip_while(|row| row.index < range.start);
         let wanted = wanted.take_while(|row| {
@@ -343,6 +346,10 @@ impl LogArchive for Archive {
             fits
         });
         Ok(wanted.cloned().collect())
+    }
+
+    fn note_unreadable(&self, shard: ShardId, index: LogIndex, reason: &str) {
+        self.state.lock().unreadable = Some(((shard, index), reason.to_owned()));
     }
 }
 

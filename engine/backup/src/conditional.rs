@@ -28,6 +28,14 @@ pub async fn has_conditional_writes(location: &Location) -> Result<bool, BackupE
     Ok(has_passed)
 }
 
+/// Like [`has_conditional_writes`], for a node that may only read. It relies on the test of the database's last writer.
+pub async fn had_conditional_writes(
+    location: &Location,
+    database: &str,
+) -> Result<bool, BackupError> {
+    Ok(location.read_manifest(database).await?.is_none_or(|(it, _)| !it.is_unconditional))
+}
+
 /// Returns whether the store rejects a write whose condition is false.
 async fn enforces(location: &Location, condition: PutMode) -> Result<bool, BackupError> {
     let path = Path::from(TEST_FILE);

@@ -35,7 +35,7 @@ mod writer;
 
 pub use archive::{ARCHIVE_CACHE_BYTES, Archive};
 pub use catalog::SelectedCatalog;
-pub use conditional::has_conditional_writes;
+pub use conditional::{had_conditional_writes, has_conditional_writes};
 pub use error::BackupError;
 pub use location::{Location, LocationError};
 pub use reader::{Backup, BackupSummary, VerifySummary};

@@ -3,14 +3,16 @@
 //! Each file names its predecessor by hash, so a repair copies all entries after the intact prefix again. The manifest
 //! and the old files stay until the new files hold every entry of the backup.
 
+use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::ShardId;
 use rotabase_engine::threshold::Threshold;
 
 use crate::catalog::Catalog;
 use crate::chain::Manifest;
-use crate::error::BackupError;
+use crate::error::{BackupError, unless_damaged};
 use crate::file::FILE_BYTES;
-use crate::folder::{Folder, ends};
+use crate::folder::{Chain, Folder, ends};
+use crate::location::Location;
 use crate::progress::ShardProgress;
 
 /// The number of runs within which every file is reread.
@@ -36,17 +38,53 @@ pub(crate) struct Repair {
     pub(crate) ends: Vec<u64>,
     /// The progress in the manifest of the damaged backup. Its timestamps identify the history.
     progress: Vec<ShardProgress>,
+    /// The last readable event entry of each shard. It identifies the history if the manifest is lost.
+    last_events: Vec<Option<LogRow>>,
+    /// The number of the first file that the repair writes.
+    pub(crate) first_number: u64,
 }
 
 impl Repair {
-    /// Returns false if `progress` is at the end of the damaged backup, but results from other entries.
-    pub(crate) fn agrees_with(&self, shard: ShardId, progress: &ShardProgress) -> bool {
+    /// Returns false if `row`, or the `progress` after it, contradicts the end of the damaged backup.
+    pub(crate) fn agrees_with(
+        &self,
+        shard: ShardId,
+        row: &LogRow,
+        progress: &ShardProgress,
+    ) -> bool {
         let recorded = self.progress.get(usize::from(shard.0));
+        let last_event = self.last_events.get(usize::from(shard.0)).and_then(Option::as_ref);
         recorded.is_none_or(|it| it.next != progress.next || it == progress)
+            && last_event.is_none_or(|it| it.index != row.index || it == row)
     }
 }
 
 impl Folder {
+    /// Like [`Self::inspect`], and also verifies the hashes of files.
+    pub(crate) async fn inspect_and_reread(
+        location: &Location,
+        database: &str,
+        extent: Reread,
+    ) -> Result<Self, BackupError> {
+        let mut folder = Self::inspect(location, database).await?;
+        let Some(before) = folder.manifest.clone().filter(|_| extent != Reread::Nothing) else {
+            return Ok(folder);
+        };
+        folder.reread(extent).await?;
+        if folder.damage.is_some()
+            || location.read_manifest(database).await?.is_some_and(|(now, _)| now == before)
+        {
+            return Ok(folder);
+        }
+
+        // A continuous backup replaces the manifest many times during a long reread.
+        let mut current = Self::inspect(location, database).await?;
+        if let (Some(manifest), Some(earlier)) = (&mut current.manifest, folder.manifest) {
+            manifest.last_reread = earlier.last_reread;
+        }
+        Ok(current)
+    }
+
     /// Verifies the hashes of files, and notes the last one in the manifest.
     pub(crate) async fn reread(&mut self, extent: Reread) -> Result<(), BackupError> {
         let Some(manifest) = &mut self.manifest else { return Ok(()) };
@@ -68,7 +106,7 @@ impl Folder {
             match self.location.read_file(&self.database, file).await {
                 Ok(_) => manifest.last_reread = file.number(),
                 // The file was listed, so a concurrent writer has merged it.
-                Err(error @ BackupError::Missing(_)) => return Err(error),
+                Err(BackupError::Missing(_)) => {}
                 Err(error) => return self.record(Err(error)),
             }
             remaining = remaining.saturating_sub(file.bytes);
@@ -89,7 +127,13 @@ impl Folder {
         let mut manifest = Manifest::of_new(&self.database, shards);
         manifest.next_number = self.listing.files().next_back().map_or(1, |it| it.number() + 1);
         manifest.marks_archives = surviving.iter().all(|(_, contents)| contents.end.is_some());
-        let mut repair = Repair { damage, ends: ends(&surviving, shards), progress: Vec::new() };
+        let mut repair = Repair {
+            damage,
+            ends: ends(&surviving, shards),
+            progress: Vec::new(),
+            last_events: Vec::new(),
+            first_number: manifest.next_number,
+        };
         if let Some(damaged) = self.manifest.take() {
             manifest.next_number = manifest.next_number.max(damaged.next_number);
             manifest.marks_archives = damaged.marks_archives;
@@ -97,6 +141,8 @@ impl Folder {
                 *end = progress.next.max(*end);
             }
             repair.progress = damaged.progress;
+        } else {
+            repair.last_events = self.last_events(&surviving, shards).await?;
         }
 
         self.chain.clear();
@@ -110,5 +156,28 @@ impl Folder {
         let later = surviving.into_iter().filter(|(file, _)| file.number() > kept);
         self.manifest = Some(manifest);
         Ok(Some((repair, later.flat_map(|(_, contents)| contents.catalogs).collect())))
+    }
+
+    /// Returns the last event entry of each shard in the readable frames of `files`.
+    async fn last_events(
+        &self,
+        files: &Chain,
+        shards: u16,
+    ) -> Result<Vec<Option<LogRow>>, BackupError> {
+        let mut found: Vec<Option<LogRow>> = vec![None; usize::from(shards)];
+        for (file, contents) in files.iter().rev() {
+            for frame in contents.frames.iter().rev() {
+                let Some(last) = found.get_mut(usize::from(frame.shard)) else { continue };
+                if last.as_ref().is_some_and(|it| it.index.0 >= frame.end()) {
+                    continue;
+                }
+
+                let bytes = self.location.read_frame(&self.database, file, frame).await;
+                let rows = unless_damaged(bytes.and_then(|bytes| frame.read(&bytes)))?;
+                let events = rows.into_iter().flatten().filter(|row| row.kind == RowKind::Events);
+                *last = events.chain(last.take()).max_by_key(|row| row.index);
+            }
+        }
+        Ok(found)
     }
 }

@@ -70,9 +70,19 @@ impl Location {
         }
 
         for database in self.folders().await? {
-            self.remove_unreferenced(&database, &mut removed).await?;
+            match self.remove_unreferenced(&database, &mut removed).await {
+                // No run repairs the backup of a predecessor, so it would fail every later run.
+                Err(error) if error.is_damage() && !self.is_most_recent(&database).await? => {
+                    tracing::warn!(database, %error, "an older backup is damaged; keeping its files");
+                }
+                pruned => pruned?,
+            }
         }
         Ok(removed)
+    }
+
+    async fn is_most_recent(&self, database: &str) -> Result<bool, BackupError> {
+        Ok(self.backups().await?.last().is_some_and(|it| it.database == database))
     }
 
     /// Deletes the backup of a retired database. Fails unless the backup ends before `since`, another backup ends later,

@@ -73,17 +73,28 @@ impl Folder {
         // Earlier releases record no end. They too write a file in the middle of a run only when it is full.
         let is_full = bytes.len() >= FILE_BYTES.get() / 4 * 3;
         let mut end = contents.end.unwrap_or(FileEnd { at: None, is_partial: is_full });
-        let times =
-            progress.iter().map(|it| (it.latest > 0).then(|| Timestamp(it.latest).microseconds()));
         let manifest = self.manifest.as_ref().filter(|it| it.file.as_ref() == Some(&file));
         let recorded = manifest.map_or(end.at, |it| it.at);
         end.at = if end.is_partial {
-            recorded.max(previous.and_then(|it| it.end.at)).max(times.min().flatten())
+            recorded.max(previous.and_then(|it| it.end.at)).max(self.complete_until(&progress))
         } else {
-            recorded.or(times.max().flatten())
+            recorded.or(progress.iter().filter_map(latest_time).max())
         };
 
         let latest = end.at.max(previous.and_then(|it| it.latest));
         Ok(IntactFile { file, contents, progress, end, latest })
     }
+
+    /// Returns the time up to which all shards are complete. An idle shard is complete up to the end of the manifest.
+    fn complete_until(&self, progress: &[ShardProgress]) -> Option<i64> {
+        let of_shard = |(shard, own): (usize, &ShardProgress)| {
+            let reached = self.manifest.as_ref().filter(|it| it.progress.get(shard) == Some(own));
+            latest_time(own).max(reached.and_then(|it| it.at))
+        };
+        progress.iter().enumerate().map(of_shard).min().flatten()
+    }
+}
+
+fn latest_time(progress: &ShardProgress) -> Option<i64> {
+    (progress.latest > 0).then(|| Timestamp(progress.latest).microseconds())
 }

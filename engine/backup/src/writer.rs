@@ -79,7 +79,7 @@ impl BackupWriter {
         reread: Reread,
     ) -> Result<Self, BackupError> {
         let lock = location.lock()?;
-        let mut folder = Folder::inspect(&location, database).await?;
+        let mut folder = Folder::inspect_and_reread(&location, database, reread).await?;
         if folder.manifest.is_none() && folder.damage.is_none() {
             reject_foreign(&location, database, origins).await?;
         }
@@ -94,7 +94,6 @@ impl BackupWriter {
 
         let mut replaced: Vec<_> = folder.chain.iter().map(|(file, _)| file.name.clone()).collect();
         folder.roll_forward().await?;
-        folder.reread(reread).await?;
         let (repair, rescued) = folder.begin_repair(shards).await?.unzip();
         if let Some(repair) = &repair {
             tracing::warn!(
@@ -136,6 +135,11 @@ impl BackupWriter {
     /// Returns whether the store lacks conditional writes. The writer then neither merges nor deletes files.
     pub fn is_unconditional(&self) -> bool {
         self.ahead.is_unconditional
+    }
+
+    /// Returns whether the backup ends with the files of an unfinished run. The next save makes a restore include them.
+    pub fn is_unfinished(&self) -> bool {
+        self.is_partial
     }
 
     /// Returns the missing or corrupt file that the writer has yet to replace.
@@ -220,7 +224,8 @@ impl BackupWriter {
                 )));
             }
             progress.take(row)?;
-            if self.repair.as_ref().is_some_and(|repair| !repair.agrees_with(shard, progress)) {
+            if self.repair.as_ref().is_some_and(|it| !it.agrees_with(shard, row, progress)) {
+                self.discard_repair().await;
                 return Err(differs(shard, row.index));
             }
             tail.push(row);
@@ -234,6 +239,16 @@ impl BackupWriter {
             }
         }
         Ok(())
+    }
+
+    /// Deletes the files that a repair from another history has uploaded, because a salvage could restore them.
+    async fn discard_repair(&self) {
+        let Some(repair) = self.repair.as_ref().filter(|_| !self.is_unconditional()) else {
+            return;
+        };
+        let uploaded = self.files.iter().filter(|file| file.number() >= repair.first_number);
+        let names: Vec<_> = uploaded.map(|file| file.name.clone()).collect();
+        self.location.remove_replaced(&self.ahead.database, &names).await;
     }
 
     /// Returns the latest version of the roles and views.

@@ -20,6 +20,9 @@ pub trait LogArchive: Debug + Send + Sync {
         range: Range<LogIndex>,
         bytes_max: usize,
     ) -> Result<Vec<LogRow>, StoreError>;
+
+    /// Records that a read from `index` cannot succeed until an operator changes the archive.
+    fn note_unreadable(&self, _shard: ShardId, _index: LogIndex, _reason: &str) {}
 }
 
 /// Prefix of the message of every failed archive read.
@@ -162,17 +165,20 @@ impl LogStore {
             if read.is_empty() {
                 return Err(missing(next));
             }
+            let start = next;
             for row in read {
                 if row.index != next {
                     return Err(missing(next));
                 }
                 // The archive of a predecessor continues with other entries after the point of a restore or recovery.
                 if self.leader_at(shard, next).is_some_and(|leader| leader != row.leader) {
-                    return Err(unavailable(StoreError::Io(format!(
+                    let reason = format!(
                         "its entry {} of shard {shard} belongs to another history; check that \
                          log_archive names the location with the folder {}",
                         next.0, self.identity.cluster
-                    ))));
+                    );
+                    archive.note_unreadable(shard, start, &reason);
+                    return Err(unavailable(StoreError::Io(reason)));
                 }
                 bytes += row.bytes();
                 next.0 += 1;

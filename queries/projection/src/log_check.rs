@@ -57,7 +57,7 @@ pub fn entry_missing_from_log(
     log: &LogStore,
     options: &DbOptions,
 ) -> Result<Option<(ShardId, LogIndex)>> {
-    for (_, _, path) in directories(root)?.iter().filter(|it| it.0 == PROJECTION_VERSION) {
+    for (_, _, path) in directories(root)?.iter().rev().filter(|it| it.0 == PROJECTION_VERSION) {
         let store = match Store::open(path, log.identity().shards, options) {
             // The projections delete such a store when they open.
             Err(StoreError::Incompatible(_)) => continue,
@@ -74,6 +74,10 @@ pub fn entry_missing_from_log(
             if let Some(last) = last.filter(|it| it.differs_from(log, shard)) {
                 return Ok(Some((shard, last.index)));
             }
+        }
+        if store.is_complete()? {
+            // The older stores are never opened, and a crash can have left them half deleted.
+            break;
         }
     }
     Ok(None)

@@ -120,15 +120,20 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
         }
         tokio::select! {
             finished = Box::pin(single_run) => finished,
-            signal = stop_signal()? => Err(interrupted(signal, &place)),
+            signal = stop_signal()? => Err(interrupted(signal, &place, arguments)),
         }
     })
 }
 
-fn interrupted(signal: &str, place: &Location) -> CliError {
+fn interrupted(signal: &str, place: &Location, arguments: &BackupArguments) -> CliError {
+    let remedy = if arguments.data.is_some() {
+        "Run the command again with a new location."
+    } else {
+        "Run the command again."
+    };
     CliError::Directory(format!(
         "{signal} interrupted the run on \"{}\" before it finished\n\
-         hint: Run the command again.",
+         hint: {remedy}",
         place.name()
     ))
 }
@@ -152,19 +157,25 @@ fn described(saved: &BackupState) -> String {
     format!("{} events up to {at}, {} new, checksums verified", count(*events), size(*new_bytes))
 }
 
-/// Verifies every backup in a location.
+/// Verifies every backup in a location, even after one has failed.
 async fn verify(place: &Location) -> Result<(), CliError> {
     let backups = place.backups().await?;
     if backups.is_empty() {
         return Err(BackupError::Empty(place.name().to_owned()).into());
     }
+
+    let mut failure = None;
     for backup in &backups {
         if backups.len() > 1 {
             print(&format!("database {}", backup.database))?;
         }
-        verify_database(place, &backup.database).await?;
+        if let Err(error) = verify_database(place, &backup.database).await
+            && let Some(earlier) = failure.replace(error)
+        {
+            tracing::error!("{earlier}");
+        }
     }
-    Ok(())
+    failure.map_or(Ok(()), Err)
 }
 
 async fn verify_database(place: &Location, database: &str) -> Result<(), CliError> {

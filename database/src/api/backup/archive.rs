@@ -6,7 +6,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_backup::{Archive, BackupError, BackupWriter, Reread, has_conditional_writes};
+use rotabase_backup::{
+    Archive, BackupError, BackupWriter, Reread, had_conditional_writes, has_conditional_writes,
+};
 use rotabase_engine::entry::EntryReader;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::log::{LogStore, RowKind};
@@ -106,7 +108,13 @@ async fn archive_once(
         return Ok(());
     }
 
-    if !has_conditional_writes(&options.place).await.map_err(backup_error)? {
+    let name = database.cluster().to_string();
+    let is_conditional = if database.writes_archive() {
+        has_conditional_writes(&options.place).await
+    } else {
+        had_conditional_writes(&options.place, &name).await
+    };
+    if !is_conditional.map_err(backup_error)? {
         return Err(error!(
             FEATURE_NOT_SUPPORTED,
             "\"{}\" lacks conditional writes, so the node keeps its log entries; move the archive \
@@ -114,7 +122,7 @@ async fn archive_once(
             options.place.name()
         ));
     }
-    options.place.mark_as_archive(&database.cluster().to_string()).await.map_err(backup_error)?;
+    options.place.mark_as_archive(&name).await.map_err(backup_error)?;
 
     let move_entries = |reread| {
         let (log, archive, old) = (Arc::clone(log), Arc::clone(archive), old.clone());
@@ -280,12 +288,15 @@ async fn write(
     };
     push_catalog(database, &mut writer)?;
 
+    // An unfinished backup in this location has left the shards at different times, so all of them must catch up.
+    let is_unfinished = writer.is_unfinished();
     let mut complete = until.microseconds();
     for (shard, first) in old.iter().copied() {
         // Also archive the first kept entry if it is applied. The newest entry never leaves the local log, but a
         // restore from the archive needs it too.
         let applied_end = log.index().applied(shard).map_or(0, |applied| applied.index.0 + 1);
-        let end = LogIndex((first.0 + 1).max(writer.repair_end(shard).0).min(applied_end));
+        let wanted = if is_unfinished { applied_end } else { first.0 + 1 };
+        let end = LogIndex(wanted.max(writer.repair_end(shard).0).min(applied_end));
         let mut next = writer.overlap_start(shard).max(log.first(shard)).min(writer.next(shard));
         while next < end {
             let log = Arc::clone(log);

@@ -8,6 +8,7 @@ use rotabase_engine::db::DbOptions;
 use rotabase_engine::env::{Clock, Random};
 use rotabase_engine::log::{LogOptions, LogStore};
 use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::projection::entry_missing_from_log;
 use rotabase_raft::cluster::BOOTSTRAP_NODE;
 use rotabase_raft::torn::{self, AffectedTransaction, TornRepair};
 use rotabase_raft::{DirectoryStore, NodeType, names_other_nodes};
@@ -19,7 +20,9 @@ use super::restore::{io_error, sync_directory};
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::state::node::archive_options::ArchiveOptions;
 use crate::state::node::completeness::CompletenessRecord;
-use crate::state::node::files::{PROMOTION_MARKER, RECOVERY_MARKER, check_projections};
+use crate::state::node::files::{
+    PROJECTIONS_DIRECTORY, PROMOTION_MARKER, RECOVERY_MARKER, check_projections,
+};
 use crate::state::node::{FailurePolicy, LOG_DIRECTORY};
 use crate::state::replica::seeding;
 use crate::state::roles::CATALOG_FILE;
@@ -92,8 +95,17 @@ pub fn conversion_warnings(data: &Path, kind: SurvivorKind) -> Vec<String> {
     }
 
     // The conversion reports a log that does not open.
-    let log = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default());
-    warnings.extend(log.ok().and_then(|log| damage_warning_of(&log)));
+    let Ok(log) = LogStore::open(&data.join(LOG_DIRECTORY), &LogOptions::default()) else {
+        return warnings;
+    };
+    warnings.extend(damage_warning_of(&log));
+    let projections = data.join(PROJECTIONS_DIRECTORY);
+    if let Ok(Some((shard, _))) = entry_missing_from_log(&projections, &log, &DbOptions::default())
+    {
+        warnings.push(format!(
+            "the log of shard {shard} lacks writes that the projections have applied, so these writes will be lost"
+        ));
+    }
     warnings
 }
 

@@ -194,6 +194,10 @@ impl Run {
         if self.reread != Reread::Nothing {
             self.reread_at = Some(Instant::now());
         }
+        if writer.damage().is_none() {
+            // A retry after a conflict need not read the files again.
+            self.reread = Reread::Nothing;
+        }
 
         if writer.is_unconditional() {
             let problem = format!("\"{}\" lacks conditional writes", place.name());

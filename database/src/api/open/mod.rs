@@ -517,7 +517,7 @@ fn check_beside_log(
     files::check_projections(&config.path, log, options, is_only_copy(config, membership))?;
 
     // A member's file is only a copy of the catalog in its system shard.
-    let objects = ObjectStore::open(&config.path)?;
+    let mut objects = ObjectStore::open(&config.path)?;
     let is_logged = match membership {
         Some(cluster) => {
             cluster.state().catalog_revision > 0 || cluster.node_address().id != BOOTSTRAP_NODE
@@ -526,6 +526,9 @@ fn check_beside_log(
     };
     if !is_logged {
         objects.check_current(log)?;
+        if is_only_copy(config, membership) {
+            objects.supersede_recorded(log)?;
+        }
     }
     Ok(objects.recorded_in(log))
 }

@@ -283,12 +283,7 @@ impl ObjectStore {
 
     /// Fails if this catalog is older than the last file that `log` has recorded.
     pub(crate) fn check_current(&self, log: &LogStore) -> Result<()> {
-        let record = log.meta(ShardId(0), SAVED_REVISION)?;
-        let Some(saved) = record.and_then(|it| it.first_chunk().copied()).map(u64::from_be_bytes)
-        else {
-            return Ok(());
-        };
-
+        let Some(saved) = saved_revision(log)? else { return Ok(()) };
         let problem = match self.found {
             FileState::WithoutChecksum => return Ok(()),
             FileState::Missing if self.revision() == 0 => "missing",
@@ -304,11 +299,19 @@ impl ObjectStore {
         .with_hint(REMEDY))
     }
 
+    /// Gives an older file that the operator has installed a new revision, because backups and archives order by it.
+    pub(crate) fn supersede_recorded(&mut self, log: &LogStore) -> Result<()> {
+        let objects = Arc::make_mut(self.current.get_mut());
+        if let Some(saved) = saved_revision(log)?.filter(|saved| objects.revision < *saved) {
+            objects.revision = saved + 1;
+        }
+        Ok(())
+    }
+
     /// Makes `log` record the revision of the existing file and of each later one. Adds a missing checksum.
     pub(crate) fn recorded_in(mut self, log: &Arc<LogStore>) -> Self {
         self.log = AssertUnwindSafe(Arc::downgrade(log));
         if self.found != FileState::Missing {
-            // This comes first, because the revision of a file without a checksum can be below the recorded one.
             self.record_revision(&self.current());
         }
 
@@ -322,11 +325,9 @@ impl ObjectStore {
 
     /// The change is already durable in the file, so a failure here must not fail it.
     fn record_revision(&self, objects: &Objects) {
-        let (Some(log), revision) = (self.log.upgrade(), objects.revision.to_be_bytes()) else {
-            return;
-        };
-        if !log.meta(ShardId(0), SAVED_REVISION).is_ok_and(|it| it.as_deref() == Some(&revision))
-            && let Err(error) = write_meta(&log, SAVED_REVISION, &revision)
+        if let Some(log) = self.log.upgrade()
+            && !saved_revision(&log).is_ok_and(|saved| saved == Some(objects.revision))
+            && let Err(error) = write_meta(&log, SAVED_REVISION, &objects.revision.to_be_bytes())
         {
             tracing::warn!(%error, "could not record the revision of the roles and views");
         }
@@ -411,12 +412,24 @@ impl ObjectStore {
             .open(&temporary)?;
         file.write_all(&checksum::seal(&serde_json::to_vec_pretty(objects)?))?;
         file.sync_all()?;
+
+        // A replica's revision can fall. The record must never exceed the revision of the file, even after a crash.
+        let saved = self.log.upgrade().and_then(|log| saved_revision(&log).ok().flatten());
+        if saved > Some(objects.revision) {
+            self.record_revision(objects);
+        }
         std::fs::rename(&temporary, &path)?;
         self.directory.sync()?;
 
         self.record_revision(objects);
         Ok(())
     }
+}
+
+/// Returns the revision of the last catalog file that `log` has recorded.
+fn saved_revision(log: &LogStore) -> Result<Option<u64>> {
+    let record = log.meta(ShardId(0), SAVED_REVISION)?;
+    Ok(record.and_then(|it| it.first_chunk().copied()).map(u64::from_be_bytes))
 }
 
 /// Parses a serialized catalog or amendment.

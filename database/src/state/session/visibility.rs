@@ -189,9 +189,11 @@ impl Visibility {
         self.wait_for(&needed, statement).await
     }
 
-    /// Waits until the projections are built from the log. Fails if they need a damaged file of the archive.
+    /// Waits until the projections are built from the log. Fails if they need a damaged file of the archive, or if the
+    /// node receives no changes.
     async fn first_build(&self) -> Result<()> {
         let (shared, projections) = (self.database.shared(), self.database.projections());
+        let mut cut_off = std::pin::pin!(shared.cut_off());
         while !projections.is_built() {
             if let Some(failure) = projections.status().failure {
                 return Err(failure.into());
@@ -204,7 +206,11 @@ impl Visibility {
                 .with_detail(file)
                 .with_hint("The rebuild continues as soon as the file is readable."));
             }
-            tokio::time::sleep(BUILD_POLL).await;
+            if tokio::time::timeout(BUILD_POLL, &mut cut_off).await.is_ok() {
+                return Err(error!(CANNOT_CONNECT_NOW, "node is still building its projections")
+                    .with_detail("It receives no changes, so the build may not finish.")
+                    .with_hint("Retry, or read from another node."));
+            }
         }
         Ok(())
     }

@@ -61,6 +61,11 @@ fn a_restored_database_never_reads_the_abandoned_history() {
     stop(site.archive("fork", &SHARED));
     copy_directory(&site.path("original"), &site.path("backup"));
     assert_fails(&site.start("fork", &SHARED).psql("TABLE events;"), "with the folder");
+
+    // A query that waits for a rebuild gets the same error.
+    fs::remove_dir_all(site.path("fork/projections")).unwrap();
+    let query = "SET statement_timeout = '30s'; TABLE rotations;";
+    assert_fails(&site.start("fork", &SHARED).psql(query), "with the folder");
 }
 
 #[test]
@@ -82,6 +87,27 @@ fn a_repair_rejects_another_history_and_keeps_the_files() {
     assert_fails(&refused, "0000000001-");
     assert_fails(&refused, "differs between");
     assert!(contents(&site.path("backup")) == before);
+
+    // Without the manifest, the surviving entries identify the history.
+    fs::remove_file(data_files(&site.path("backup"))[0].with_file_name("newest.json")).unwrap();
+    let before = contents(&site.path("backup"));
+    assert_fails(&back_up(&rolled_back, &site.path("backup")), "differs between");
+    assert!(contents(&site.path("backup")) == before);
+}
+
+#[test]
+fn a_damaged_predecessor_does_not_block_the_backup_of_its_successor() {
+    let site = Site::new();
+    back_up(&site.create("plan", &[]), &site.path("backup")).expect_success();
+    restore(&site.path("backup"), &site.path("successor"), &[]).expect_success();
+    fs::remove_file(&data_files(&site.path("backup"))[0]).unwrap();
+    back_up(&site.start("successor", &[]), &site.path("backup")).expect_success();
+
+    let pruned = site.run(&["backup", "--to", "backup", "--keep", "0"]);
+    assert!(pruned.success && pruned.err.contains("0000000001-"), "{pruned:?}");
+    let verified = site.run(&["backup", "--to", "backup", "--verify"]);
+    assert_fails(&verified, "0000000001-");
+    assert!(verified.out.contains("all intact"), "{verified:?}");
 }
 
 #[test]

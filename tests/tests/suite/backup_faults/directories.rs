@@ -6,7 +6,7 @@ use std::os::unix::fs::{PermissionsExt as _, symlink};
 use rotabase_tests::command::back_up;
 use rotabase_tests::files::copy_directory;
 
-use super::{Site, assert_fails, data_files, insert, stop};
+use super::{Site, assert_fails, data_files, insert, rotations, stop};
 
 #[test]
 fn a_node_rejects_the_projections_of_a_longer_or_different_log() {
@@ -79,4 +79,33 @@ fn a_backup_directory_is_intended_and_private() {
     fs::remove_file(mount.join("lost+found")).unwrap();
     let folder = data_files(&mount)[0].parent().unwrap().metadata().unwrap();
     assert_eq!(folder.permissions().mode() & 0o077, 0);
+}
+
+#[test]
+fn a_half_deleted_generation_of_the_projections_does_not_stop_a_start() {
+    let site = Site::new();
+    let server = site.create("plan", &[]);
+    assert_eq!(rotations(&server), 1);
+    stop(server);
+
+    let mut stores =
+        fs::read_dir(site.path("plan/projections")).unwrap().map(|it| it.unwrap().path());
+    let older = stores.find(|it| it.extension().is_some()).unwrap().with_extension("0");
+    fs::create_dir(&older).unwrap();
+    fs::write(older.join("CURRENT"), "MANIFEST-000005\n").unwrap();
+
+    let server = site.start("plan", &[]);
+    assert_eq!(rotations(&server), 1);
+    assert!(!server.log().contains("rebuilding"), "{}", server.log());
+}
+
+#[test]
+fn a_node_does_not_start_after_an_interrupted_recovery() {
+    let site = Site::new();
+    stop(site.create("plan", &[]));
+    fs::write(site.path("plan/RECOVERING"), "").unwrap();
+
+    assert!(site.try_start("plan", &[]).is_err_and(|it| it.contains("was interrupted")));
+    site.run(&["recover", "--yes", "--data", "plan"]).expect_success();
+    assert_eq!(rotations(&site.start("plan", &[])), 1);
 }

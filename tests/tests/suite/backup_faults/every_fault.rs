@@ -226,7 +226,14 @@ impl Fixture {
                 ),
                 Err(error) => assert!(!has_succeeded && target != "backup", "{error}"),
             }
-            self.run(&format!("backup --from SOURCE --to {target}")).expect_success();
+
+            // The backup of a stopped node needs a new location.
+            let (source, target) = if line.contains("--data") {
+                ("--data plan", "other")
+            } else {
+                ("--from SOURCE", target)
+            };
+            self.run(&format!("backup {source} --to {target}")).expect_success();
             assert_eq!(self.restored_stage(target), Ok(2));
             return;
         }

@@ -2,7 +2,7 @@
 
 use rotabase_tests::faulty_s3::LOCATION;
 
-use super::{Site, assert_fails, insert};
+use super::{Site, assert_fails, insert, stop};
 
 #[test]
 fn a_barrier_token_selects_the_roles_of_its_time() {
@@ -35,6 +35,22 @@ fn a_barrier_token_selects_the_roles_of_its_time() {
         assert_eq!(site.start(data, &[]).run(roles), role);
     }
     assert_fails(&restore(&too_late, "d"), "ends before");
+}
+
+#[test]
+fn an_older_catalog_that_the_operator_installs_gets_a_new_revision() {
+    let site = Site::new();
+    let (server, file) = (site.create("plan", &[]), site.path("plan/catalog.json"));
+    let revision = |shown: String| shown.trim().parse::<u64>().unwrap();
+    server.run("CREATE ROLE anna;");
+    let older = std::fs::read_to_string(&file).unwrap();
+    server.run("CREATE ROLE ben;");
+    let replaced = revision(server.run("SHOW rotabase.catalog_barrier;"));
+    stop(server);
+
+    let edited: String = older.lines().filter(|line| !line.contains("checksum")).collect();
+    std::fs::write(&file, edited).unwrap();
+    assert!(revision(site.start("plan", &[]).run("SHOW rotabase.catalog_barrier;")) > replaced);
 }
 
 #[test]
