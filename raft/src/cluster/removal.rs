@@ -70,6 +70,13 @@ fn check_promotions(status: &ClusterStatus, node_id: NodeId) -> Result<(), Strin
 fn check_quorums(status: &ClusterStatus, node_id: NodeId) -> Result<(), String> {
     let Some(shard) = status.shard_depending_on(node_id) else { return Ok(()) };
     let voters = shard.voters.len();
+    if !status.is_connected(node_id) {
+        return Err(format!(
+            "a shard with {voters} voters has no quorum without the unreachable node {node_id}: retry, restart \
+             the unreachable nodes, or run `rotabase recover` if their disks are lost"
+        ));
+    }
+
     let refusal = format!(
         "a shard with {voters} voters would lose its quorum without node {node_id}: {ADVICE}"
     );

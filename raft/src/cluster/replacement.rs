@@ -7,13 +7,25 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::Inner;
 use super::control::Command;
 use super::view::Replacement;
+use super::{Cluster, Inner};
 use crate::replica::type_config::NodeId;
 
 /// The interval at which the leader of the system shard looks for replaced members.
 const INTERVAL: Duration = Duration::from_millis(200);
+
+impl Cluster {
+    /// Returns a dead member that this node replaces, and that still has a vote.
+    pub fn replaced_voter(&self) -> Option<NodeId> {
+        let inner = &self.inner;
+        let has_vote = |old| inner.status().all_shards().any(|shard| shard.voters.contains(&old));
+        inner.view.replacements().into_iter().find_map(|(old, replacement)| {
+            let is_own = replacement.new == inner.node_address.id;
+            (is_own && !inner.reaches(old) && has_vote(old)).then_some(old)
+        })
+    }
+}
 
 impl Inner {
     /// Runs until the cluster is closed.

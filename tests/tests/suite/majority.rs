@@ -38,8 +38,9 @@ fn two_nodes_survive_a_failed_replacement_and_both_keep_their_votes() {
     repeat(&cluster, 1, &["remove", "3"]);
     repeat(&cluster, 1, &["remove", "4"]);
 
-    wait_for_status(&cluster, 1, |it| it.contains(", 2 voters per shard (3 configured)"));
-    cluster.wait_for_voters(&[1, 2]);
+    let status = cluster.command(1, &["status"]).out;
+    assert!(status.contains(", 2 voters per shard (3 configured)"), "{status}");
+    assert!(!status.contains("target"), "{status}");
     assert!(cluster.node(1).http("/metrics").1.contains("rotabase_shard_voters_min 2\n"));
     for command in ["drain", "remove"] {
         assert!(!cluster.command(1, &[command, "2"]).success, "{command}");
@@ -74,7 +75,14 @@ fn empty_node_replaces_the_dead_member_at_its_address() {
     std::fs::remove_dir_all(cluster.data(3)).unwrap();
 
     cluster.restart(3);
-    cluster.wait_for_voters(&[1, 2, 4]);
+    eventually("the replacement is ready", || {
+        let (status, reason) = cluster.node(3).http("/readyz");
+        if status.contains("200") { Ok(()) } else { Err(reason) }
+    });
+    let status = cluster.command(3, &["status"]).out;
+    assert_eq!(status.matches(" 1,2,4").count(), 2, "{status}");
+    assert!(!status.contains("target"), "{status}");
+
     cluster.node(1).wait_for_output("SELECT node FROM rotabase.nodes ORDER BY 1;", "1\n2\n4\n");
     assert_eq!(cluster.command(1, &["remove", "3"]).expect_success(), "done\n");
 

@@ -98,6 +98,9 @@ const MOVE_TIMEOUT: Duration = Duration::from_mins(10);
 /// How long to wait for an unreachable node, once only its shards have not moved.
 const UNREACHABLE_TIMEOUT: Duration = Duration::from_secs(15);
 
+/// How long to wait for the votes of a removed node to move before returning with a warning.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
+
 /// Runs a `rotabase cluster` subcommand.
 pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
     let config = Config::load(&arguments.data, None, crate::environment::settings()?, &[])?;
@@ -160,7 +163,7 @@ async fn put(
         .map_err(CliError::Cluster)
 }
 
-/// Removes a node, and warns if the shards then lack voters.
+/// Removes a node and waits for its votes to move. Warns if the shards then lack voters.
 #[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
 async fn remove(
     peer: &str,
@@ -177,7 +180,33 @@ async fn remove(
              shards have fewer voters, and a failure can stop them. Add a replacement before you remove a node."
         );
     }
+
+    let moved = tokio::time::timeout(REMOVAL_TIMEOUT, wait_for_removal(peer, security, node_id));
+    if moved.await != Ok(true) {
+        eprintln!(
+            "WARNING: the votes of node {node_id} may still be moving. Stop no other node while \
+             `rotabase cluster status` on a remaining node shows a target."
+        );
+    }
     Ok(answer)
+}
+
+/// Waits until other nodes have the votes of a removed one. Returns false if the node at `peer` cannot tell.
+async fn wait_for_removal(peer: &str, security: &Arc<dyn Security>, node_id: NodeId) -> bool {
+    while let Ok(status) = status(peer, security).await
+        && !status.removed
+    {
+        if !can_move(&status) && status.all_shards().all(|it| !it.voters.contains(&node_id)) {
+            return true;
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    false
+}
+
+/// Returns whether a shard has yet to move to voters that are all reachable.
+fn can_move(status: &ClusterStatus) -> bool {
+    status.pending_targets().any(|it| it.iter().all(|id| status.is_connected(*id)))
 }
 
 async fn status(peer: &str, security: &Arc<dyn Security>) -> Result<ClusterStatus, CliError> {
@@ -196,9 +225,7 @@ async fn wait_for_moves(
     let mut last_moving = started;
     while started.elapsed() < MOVE_TIMEOUT {
         let status = status(peer, security).await?;
-        let can_move =
-            status.pending_targets().any(|it| it.iter().all(|id| status.is_connected(*id)));
-        if can_move || status.shards.is_empty() {
+        if can_move(&status) || status.shards.is_empty() {
             last_moving = Instant::now();
         }
         if status.is_settled() || last_moving.elapsed() >= UNREACHABLE_TIMEOUT {

@@ -145,7 +145,7 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
     let moving = shards.iter().filter(|shard| !shard.to_vote.is_empty()).count();
     if moving > 0 {
         let text = format!(
-            "{} moving to another node, which becomes a voter after it catches up.",
+            "{} moving to another node, which becomes a voter once it is reachable and has caught up.",
             number(moving, "shard")
         );
         problems.push(Problem {

@@ -14,6 +14,7 @@ use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_queries::projection::ProjectionStatus;
+use rotabase_raft::cluster::Cluster;
 use tokio::sync::watch;
 
 use self::report::CommitSamples;
@@ -326,7 +327,13 @@ impl Health for DatabaseHealth {
             return Err("projections have not caught up yet".to_owned());
         }
         self.stalls.lock().stalled().map_or(Ok(()), Err)?;
-        self.check_proofs()
+        self.check_proofs()?;
+
+        // An orchestrator stops the next node as soon as this one is ready.
+        let replaced = self.database.shared().membership().and_then(Cluster::replaced_voter);
+        replaced.map_or(Ok(()), |old| {
+            Err(format!("the votes of node {old}, which this node replaces, are still moving"))
+        })
     }
 
     fn lag(&self) -> Duration {
