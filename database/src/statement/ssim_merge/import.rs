@@ -338,10 +338,12 @@ impl<'a> Import<'a> {
 
             let now = stored.moved[&leg.id].designator;
             let stated = on_day(file, date.day);
+            // An export that files the new place agrees with the whole edit, even if it does not cover the former one.
+            let is_exported = options.coverage.is_export && !was_filed;
             let is_free = if was_filed && flight_of_leg_id(leg.id) == Some(now.flight) {
                 // The leg was deleted, and a new leg of its original flight has its id.
                 false
-            } else if stated.is_empty() && options.coverage.is_complete_on(date) {
+            } else if stated.is_empty() && (is_exported || options.coverage.is_complete_on(date)) {
                 true
             } else {
                 // Only a renumbering frees a place that the file still has, because another day can be in another file.

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AirportCode, Leg, LegId, UtcTime};
 use rotabase_queries::projection::LegRow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::coverage::{FlightDate, Scope, date, dates_of, first_legs};
+use super::coverage::{Coverage, FlightDate, Scope, date, dates_of, first_legs};
 use super::filing::{FileLeg, on_day};
 use super::options::MergeOptions;
 
@@ -95,16 +95,7 @@ pub(super) fn known_legs<'a>(
     let firsts = first_legs(stored.legs.iter().map(|row| &row.leg));
     let mut unpaired: FxHashMap<LegId, usize> =
         stored.legs.iter().map(|row| row.leg.id).zip(0..).collect();
-    let reach = |date, current: Option<FlightDate>| {
-        if scope.includes(date) {
-            Reach::Inside
-        } else if options.coverage.is_export || current.is_some_and(|it| scope.includes(it)) {
-            // An export can write a later leg as a flight of its own, with its own date.
-            Reach::IfAgreed
-        } else {
-            Reach::Outside
-        }
-    };
+    let reach = |date, current| reach_of(&options.coverage, scope, file, date, current);
 
     let mut known = Vec::with_capacity(stored.filed.len().max(stored.legs.len()));
     for (filed, first) in stored.filed.iter().zip(first_legs(stored.filed.iter().map(|it| &it.leg)))
@@ -169,10 +160,31 @@ pub(super) fn known_legs<'a>(
 
     follow_redated(options, file, stored, &mut known);
     if options.coverage.utc && !stored.is_mirrored {
-        follow_retimed(file, &stored.filed, &mut known);
+        follow_retimed(&options.coverage, file, &stored.filed, &mut known);
     }
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
+}
+
+/// Returns the reach of a flight that is known on `date`, and that a planner may have given another `current` date.
+fn reach_of(
+    coverage: &Coverage,
+    scope: Scope<'_>,
+    file: &[FileLeg],
+    date: FlightDate,
+    current: Option<FlightDate>,
+) -> Reach {
+    // An export by number has whole days of origin, but its period lacks the UTC dates that flights have left.
+    let is_selected =
+        || coverage.periods.iter().any(|it| it.whole_flights) && !on_day(file, date.day).is_empty();
+    if scope.includes(date) || is_selected() {
+        Reach::Inside
+    } else if coverage.is_export || current.is_some_and(|it| scope.includes(it)) {
+        // An export can write a later leg as a flight of its own, with its own date.
+        Reach::IfAgreed
+    } else {
+        Reach::Outside
+    }
 }
 
 /// Returns whether the midnight UTC nearest to a flight's `first` departure ends `scope` and divides its day of origin.
@@ -313,7 +325,12 @@ fn drop_displacing_moves(
 }
 
 /// Gives a filed flight its new day of origin if a file retimes it across local midnight, within its UTC date.
-fn follow_retimed(file: &[FileLeg], filed: &[FileLeg], known: &mut [KnownLeg<'_>]) {
+fn follow_retimed(
+    coverage: &Coverage,
+    file: &[FileLeg],
+    filed: &[FileLeg],
+    known: &mut [KnownLeg<'_>],
+) {
     if filed.is_empty() {
         return;
     }
@@ -328,6 +345,10 @@ fn follow_retimed(file: &[FileLeg], filed: &[FileLeg], known: &mut [KnownLeg<'_>
     };
 
     for leg in known.iter_mut().filter(|it| it.filed.is_some() && it.reach == Reach::Inside) {
+        // An export can omit a day of origin although its period has the UTC date.
+        if coverage.is_export && !coverage.is_complete_on(leg.date) {
+            continue;
+        }
         let Some(date) = retimed(leg.date) else { continue };
         let current = leg.now.map(|row| movement(&row.leg));
         if on_day(file, leg.date.day).iter().all(|it| Some(movement(&it.leg)) != current) {

@@ -53,7 +53,7 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::first_lines;
 use rotabase_raft::Request;
 use rotabase_ssim::{
-    CarrierBlock, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
+    CarrierBlock, ExportScope, SsimOptions, SsimReader, SsimRecord, SsimRefused, SsimSummary,
     is_schedule_message,
 };
 use rotation::{RotationLegChange, replan};
@@ -101,10 +101,10 @@ pub(crate) fn load(
     let ParsedFile { mut records, summary, blocks } = read(reader, options, entry, cancel)?;
     if options.replace {
         check_whole(&summary)?;
-        if summary.legs > 0
-            && blocks.iter().filter_map(|it| it.export).any(|it| it.complete_days.is_none())
-        {
-            output.notice(Severity::Notice, incomplete_days());
+        let partial =
+            blocks.iter().filter_map(|it| it.export).find(|it| it.complete_days.is_none());
+        if let Some(scope) = partial.filter(|_| summary.legs > 0) {
+            output.notice(Severity::Notice, incomplete_days(scope));
         }
     }
     for warning in &summary.warnings {
@@ -217,10 +217,20 @@ fn check_whole(summary: &SsimSummary) -> Result<()> {
 }
 
 /// Returns the notice for an export that cannot replace all of its days.
-fn incomplete_days() -> SqlError {
-    let message = "REPLACE cancels no legs on the days that the file has only in part";
+fn incomplete_days(scope: ExportScope) -> SqlError {
+    let (message, detail) = if scope.selects_flights {
+        (
+            "REPLACE keeps the flights and days that the file omits",
+            "The file is an export of selected flights. It cancels only legs of the flights and days that it has.",
+        )
+    } else {
+        (
+            "REPLACE cancels no legs on the days that the file has only in part",
+            "The file is an export whose condition omits some legs of these days.",
+        )
+    };
     SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message)
-        .with_detail("The file is an export whose condition omits some legs of these days.")
+        .with_detail(detail)
         .with_hint("Select the exported legs by day_of_origin.")
 }
 

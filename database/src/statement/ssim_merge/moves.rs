@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
 
 use super::counts::differs;
-use super::coverage::dates_of;
+use super::coverage::{FlightDate, dates_of};
 use super::filing::{FileLeg, on_day};
 use super::known::{StoredFlight, movement};
 use super::options::MergeOptions;
@@ -27,7 +27,7 @@ fn day(leg: &Leg) -> i32 {
     leg.designator.day_of_origin.0
 }
 
-/// Removes the `moves` that OVERWRITE reverts: the file has the filed day, and no other moved leg stays there.
+/// Removes the `moves` that OVERWRITE reverts: the file has or cancels the filed day, and no other moved leg stays there.
 pub(super) fn remove_reverted(
     options: &MergeOptions,
     file: &[FileLeg],
@@ -37,9 +37,26 @@ pub(super) fn remove_reverted(
     if !options.overwrite || stored.is_mirrored || moves.is_empty() {
         return;
     }
+
+    // A file that adds the day at the end of a moved series agrees with the move, and does not cancel its first day.
+    let targets: BTreeMap<i32, i32> =
+        moves.iter().map(|it| (day(&it.filed), day(&it.now))).collect();
+    let is_agreed = |from: i32| {
+        let series = std::iter::successors(targets.get(&from), |it| targets.get(*it));
+        let end = series.take(targets.len()).last();
+        end.is_some_and(|it| on_day(&stored.filed, *it).is_empty() && !on_day(file, *it).is_empty())
+    };
+
     let scope = options.coverage.scope(&dates_of(file));
+    let is_stated = |date: FlightDate| {
+        if on_day(file, date.day).is_empty() {
+            options.replace && options.coverage.is_complete_on(date) && !is_agreed(date.day)
+        } else {
+            scope.includes(date)
+        }
+    };
     let stated: BTreeSet<LegId> = (stored.filed.iter().zip(dates_of(&stored.filed)))
-        .filter(|(it, date)| scope.includes(*date) && !on_day(file, it.day()).is_empty())
+        .filter(|(_, date)| is_stated(*date))
         .map(|(it, _)| it.leg.id)
         .collect();
 

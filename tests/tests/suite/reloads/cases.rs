@@ -426,3 +426,16 @@ async fn a_flight_that_now_departs_after_the_period_outlasts_the_same_file() {
         assert_eq!(it.database.legs().await, edited);
     }
 }
+
+#[tokio::test]
+async fn notices_describe_the_scope_of_an_export_by_flight_number() {
+    let it = Fixture::new(&[("FRA-MUC", 720), ("FRA-LHR", 600)]).await;
+    let client = &it.database.client;
+
+    let file = it.database.export("WHERE flight_number = 1").await;
+    assert!(client.notices().iter().any(|it| it.message().contains("condition omits")));
+
+    client.copy("COPY ssim FROM STDIN (REPLACE)", &file).await.unwrap();
+    let notices = client.notices();
+    assert_eq!(notices[0].message(), "REPLACE keeps the flights and days that the file omits");
+}

@@ -213,6 +213,66 @@ async fn overwrite_reverts_a_moved_series_in_two_parts() {
 }
 
 #[tokio::test]
+async fn replace_with_overwrite_leaves_exactly_the_file_after_a_move() {
+    let it = Series::moved(&[1, 2, 3, 4]).await;
+    for days in [&[1, 3, 4][..], &[1], &[2, 3], &[], &[2, 4, 5]] {
+        let file = timetable(days, NOON);
+        for periods in [&[(1, 5)][..], &[(1, 2), (3, 5)], &[(3, 5), (1, 2)]] {
+            it.database.run("BEGIN").await;
+            for period in periods {
+                it.load(&file, *period, "(REPLACE, OVERWRITE)").await;
+            }
+            assert_eq!(it.database.values().await, file.legs(), "{days:?} {periods:?}");
+            it.database.run("ROLLBACK").await;
+        }
+    }
+
+    let moved = it.legs().await;
+    it.load(&timetable(&[2, 3, 4, 5], NOON + 5), (1, 5), "(REPLACE, OVERWRITE)").await;
+    assert!(it.legs().await.keys().eq(moved.keys()));
+}
+
+#[tokio::test]
+async fn a_utc_export_of_one_day_keeps_the_previous_day_at_a_partner() {
+    let sender = Series::new(&[1], DAY - 30).await;
+    for (condition, options) in [("", REPLACE), ("", ""), ("AND flight_number = 1", "")] {
+        let partner = Series::new(&[1], DAY - 120).await;
+        let clauses = format!("(TIME_MODE utc) WHERE day_of_origin = '2026-11-02' {condition}");
+
+        partner.database.load(&sender.database.export(&clauses).await, options).await;
+        assert_eq!(partner.days().await, [1, 2], "{condition} {options}");
+    }
+}
+
+#[tokio::test]
+async fn the_carrier_reverts_an_edit_that_a_partial_export_has_filed() {
+    for (action, clauses) in [
+        (Action::Move(1), "WHERE flight_number = 1"),
+        (Action::Move(1), "WHERE day_of_origin = '2026-11-02'"),
+        (Action::Renumber(2), "WHERE flight_number = 2"),
+    ] {
+        let it = Series::new(&[1], NOON).await;
+        it.planner((1, 1), action).await;
+        it.database.load(&it.database.export(clauses).await, "").await;
+
+        let file = timetable(&[1], NOON);
+        it.load(&file, (1, 5), REPLACE).await;
+        assert_eq!(it.database.values().await, file.legs(), "{clauses}");
+    }
+}
+
+#[tokio::test]
+async fn a_utc_export_by_number_delays_a_flight_past_midnight_at_a_partner() {
+    let sender = Series::new(&[1], DAY - 90).await;
+    let partner = Series::new(&[1], DAY - 90).await;
+    sender.planner((1, 1), Action::Delay(100)).await;
+
+    let file = sender.database.export("(TIME_MODE utc) WHERE flight_number = 1").await;
+    partner.database.load(&file, REPLACE).await;
+    assert_eq!(partner.legs().await, sender.legs().await);
+}
+
+#[tokio::test]
 async fn a_retiming_into_a_utc_period_names_both_legs() {
     let it = Series::new(&[1], DAY - 10).await;
     let report = it.load(&timetable(&[2], 10), (2, 5), REPLACE).await;

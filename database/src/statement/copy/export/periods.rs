@@ -38,6 +38,8 @@ struct LegDates {
 pub(super) struct SelectedDates {
     selected: LegDates,
     omitted: LegDates,
+    /// Whether the condition selects flights by number. The dates are then unknown.
+    pub(super) selects_flights: bool,
 }
 
 impl SelectedDates {
@@ -65,7 +67,7 @@ pub(super) fn declare_periods(
     let used = condition.map(references::columns).unwrap_or_default();
     if !is_schedule && used.iter().all(|it| FLIGHT_COLUMNS.contains(&Target::Legs.columns()[*it])) {
         writer.omit_other_flights();
-        return Ok(SelectedDates::default());
+        return Ok(SelectedDates { selects_flights: true, ..SelectedDates::default() });
     }
     let condition =
         condition.map(|it| Evaluator::new(std::slice::from_ref(it), exec)).transpose()?;
@@ -89,14 +91,16 @@ pub(super) fn declare_periods(
     Ok(dates)
 }
 
-/// Returns the notice for a file whose periods include omitted legs.
+/// Returns the notice for a file whose periods may include omitted legs.
 pub(super) fn incomplete_period() -> Notice {
     let detail = "A remark in the carrier record protects them when Rotabase imports the file. \
                   Another system may cancel them.";
-    let error =
-        error!(SUCCESSFUL_COMPLETION, "the file's period includes legs that the condition omits")
-            .with_detail(detail)
-            .with_hint("For another system, export whole days of origin in local time.");
+    let error = error!(
+        SUCCESSFUL_COMPLETION,
+        "the file's period may include legs that the condition omits"
+    )
+    .with_detail(detail)
+    .with_hint("For another system, export whole days of origin in local time.");
     Notice { severity: Severity::Notice, error }
 }
 

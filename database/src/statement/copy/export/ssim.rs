@@ -60,7 +60,10 @@ pub(crate) async fn copy_ssim_out(
         let mut writer = if utc { writer.in_utc() } else { writer };
         let selected = declare_periods(&exec, &*legs, condition.as_ref(), &mut writer)?;
         let (count, mut notices) = write(&legs, selection, &exec, writer, pieces, &entry)?;
-        if selected.divides_days() || (utc && selected.divides_utc_dates()) {
+        if (selected.selects_flights && count > 0)
+            || selected.divides_days()
+            || (utc && selected.divides_utc_dates())
+        {
             notices.push(incomplete_period());
         }
         Ok((count, notices))
