@@ -32,5 +32,5 @@ pub(crate) use streams::{ReplicationStreams, StreamProgress};
 pub use tls::UpstreamTls;
 pub(crate) use upstream::{
     BACKED_UP, BARRIER, CATALOG_BARRIER, CONNECT_TIMEOUT, HEARTBEAT_INTERVAL, Heartbeat, Hello,
-    INSTANT_BARRIER, Kind, Message, Upstream, UpstreamError,
+    INSTANT_BARRIER, Kind, Message, REPLICA_APPLICATION, Upstream, UpstreamError,
 };

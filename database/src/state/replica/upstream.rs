@@ -33,6 +33,9 @@ pub(crate) const HEARTBEAT_INTERVAL: Duration = Duration::from_millis(100);
 /// upstream.
 pub(crate) const BARRIER: &str = "rotabase.barrier";
 
+/// The `application_name` of the read replicas of all releases.
+pub(crate) const REPLICA_APPLICATION: &str = "rotabase replica";
+
 /// Like [`BARRIER`], but covers every change with a timestamp up to now, acknowledged or not.
 pub(crate) const INSTANT_BARRIER: &str = "rotabase.instant_barrier";
 
@@ -196,7 +199,7 @@ impl Upstream {
         let (host, port) = address(node);
         let mut config = tokio_postgres::Config::new();
         config.user(&options.user).dbname(DATABASE_NAME);
-        config.application_name("rotabase replica");
+        config.application_name(REPLICA_APPLICATION);
         if let Some(password) = &options.password {
             config.password(password);
         }

@@ -12,7 +12,9 @@ use rotabase_queries::sql::{Set, Utility, no_effect};
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::Feature;
 
-use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
+use crate::state::replica::{
+    BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, REPLICA_APPLICATION,
+};
 use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::running;
 use crate::state::session::settings::support::{
@@ -25,9 +27,6 @@ use crate::transaction::{follow_defaults, set_mode};
 
 /// The name under which `SHOW` returns the number of damaged aggregates to a backup.
 pub(crate) const DAMAGED_AGGREGATES: &str = "rotabase.damaged_aggregates";
-
-/// The `application_name` of the read replicas of all releases.
-const REPLICA_APPLICATION: &str = "rotabase replica";
 
 /// Executes SET.
 pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &Set) -> Result<()> {
