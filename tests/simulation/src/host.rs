@@ -125,6 +125,8 @@ struct HostState {
     failures: Vec<String>,
     /// The maximum extra latency of a sync.
     sync_milliseconds: u64,
+    /// The extra latency that every sync has.
+    sync_delay: Duration,
     /// The probability of a memtable flush after a sync, per thousand.
     flushes: u64,
     /// The member list received on admission. It is used only for the first start.
@@ -307,6 +309,11 @@ impl Host {
     /// Sets the maximum extra latency of a sync.
     pub(crate) fn slow_down(&self, sync_milliseconds: u64) {
         self.state().sync_milliseconds = sync_milliseconds;
+    }
+
+    /// Adds a fixed latency to every sync.
+    pub(crate) fn delay_syncs(&self, delay: Duration) {
+        self.state().sync_delay = delay;
     }
 
     /// Sets the probability of a memtable flush after a sync, per thousand.
@@ -587,7 +594,8 @@ async fn write(host: Arc<Host>, writer: Arc<LogWriter>, due: Arc<Notify>) {
         due.notified().await;
         while writer.step_write() {
             let slowest = host.site.shape.sync_milliseconds + host.state().sync_milliseconds;
-            tokio::time::sleep(host.random.milliseconds(1, slowest + 1)).await;
+            let delay = host.state().sync_delay;
+            tokio::time::sleep(delay + host.random.milliseconds(1, slowest + 1)).await;
             writer.step_sync();
             let flushes = host.state().flushes;
             if flushes > 0 && host.random.chance(flushes) {

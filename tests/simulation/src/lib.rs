@@ -479,6 +479,7 @@ impl Simulation {
         }
         for host in &self.world.hosts() {
             host.slow_down(0);
+            host.delay_syncs(Duration::ZERO);
             host.boot();
         }
         if self.world.history.has_wrong() {

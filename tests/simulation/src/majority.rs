@@ -23,8 +23,8 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// The pause between two attempts of a step.
 const RETRY: Duration = Duration::from_millis(100);
 
-/// The longest sync of a slow disk. The mean is half of it.
-const SLOW_SYNC_MILLISECONDS: u64 = 600;
+/// The shortest sync of a slow disk. With random latencies, an election would eventually meet only fast syncs.
+const SLOW_SYNC: Duration = Duration::from_millis(400);
 
 /// The events that accompany the failure of a minority.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ impl MajorityCheck<'_> {
                 self.pause().await;
             }
             Outage::SlowDisks => {
-                self.running().iter().for_each(|host| host.slow_down(SLOW_SYNC_MILLISECONDS));
+                self.running().iter().for_each(|host| host.delay_syncs(SLOW_SYNC));
                 self.fail_one();
             }
             Outage::ReplacementFails => self.fail_replacement().await?,

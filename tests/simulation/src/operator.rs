@@ -220,7 +220,7 @@ impl Operator {
             AdminOperation::Move if members.len() > VOTERS => self.move_shard(&status).await,
             // The other operations need more members, so add one.
             _ if has_write_nodes && self.random.chance(700) => {
-                drop(self.join(Role::WriteNode).await)
+                drop(self.join(Role::WriteNode).await);
             }
             _ => drop(self.join(Role::Member).await),
         }

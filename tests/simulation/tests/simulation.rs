@@ -236,10 +236,10 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::PartRefusedWithoutProof, 1),
     (Bug::MinorityConfirms, 1),
     (Bug::LaterVoteCounted, 1),
-    (Bug::BindingIgnored, 0),
-    (Bug::StoredWriteOverlooked, 0),
-    (Bug::DeadVoterPreferred, 0),
-    (Bug::MembersNotExchanged, 0),
+    (Bug::BindingIgnored, 1),
+    (Bug::StoredWriteOverlooked, 1),
+    (Bug::DeadVoterPreferred, 1),
+    (Bug::MembersNotExchanged, 3),
     (Bug::ElectionsNotDelayed, 0),
 ];
 
