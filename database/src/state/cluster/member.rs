@@ -265,8 +265,9 @@ fn replacement_refusal(status: &ClusterStatus, node: NodeId) -> Option<String> {
     }
     status.shard_depending_on(node).map(|_| {
         format!(
-            "node {node}, whose data is not in this directory, and without which a shard has no quorum. If its disk is \
-             not mounted, mount it. Otherwise start the other nodes, or use `rotabase recover` if they are lost too"
+            "node {node}, whose data is not in this directory, and without which a shard has no \
+             quorum. If its disk is not mounted, mount it. Otherwise start the other nodes, \
+             or use `rotabase recover` if they are lost too"
         )
     })
 }

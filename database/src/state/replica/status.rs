@@ -153,7 +153,8 @@ impl Replica {
     fn unknown_position(&self) -> SqlError {
         let error = error!(
             CANNOT_CONNECT_NOW,
-            "read replica cannot determine the latest position: no upstream is reachable that has its history"
+            "read replica cannot determine the latest position: \
+             no upstream is reachable that has its history"
         )
         .with_hint("Read with rotabase.consistency = session, or from another node.");
         match self.refused() {
