@@ -117,7 +117,7 @@ pub mod unstable {
 
     pub use crate::api::backup::archive::check_whole_archive;
     pub use crate::api::backup::error::backup_error;
-    pub use crate::api::backup::restore::restore_with_revision;
+    pub use crate::api::backup::restore::{UNFINISHED_DIRECTORY, restore_with_revision};
     pub use crate::api::backup::run::take_and_reread;
     pub use crate::state::node::files::unopened_log;
 }

@@ -4,6 +4,7 @@
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use rotabase_database::unstable::UNFINISHED_DIRECTORY;
 use rotabase_engine::db::Db;
 use rotabase_engine::env::Random;
 use rotabase_engine::sort::SharedSort as _;
@@ -101,8 +102,14 @@ pub(crate) fn is_database(data: &Path) -> bool {
     Db::exists(&data.join(LOG_DIRECTORY))
 }
 
-/// Fails if the directory contains unrelated files and no database.
+/// Fails if the directory contains an unfinished restore or unrelated files, and no database.
 fn refuse_other_files(data: &Path) -> Result<(), CliError> {
+    if data.join(UNFINISHED_DIRECTORY).exists() && !is_database(data) {
+        return Err(CliError::Directory(format!(
+            "a restore into \"{}\" has not finished\nhint: Run `rotabase restore` again.",
+            data.display()
+        )));
+    }
     if !data.exists() || is_database(data) || data.join(config::FILE_NAME).exists() {
         return Ok(());
     }

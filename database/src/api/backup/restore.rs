@@ -27,7 +27,7 @@ use crate::state::roles::{self, CATALOG_FILE, ObjectStore, Objects};
 use crate::state::sqlstate::utc;
 
 /// The subdirectory that holds the log until the restore is complete.
-const UNFINISHED_DIRECTORY: &str = "restoring";
+pub const UNFINISHED_DIRECTORY: &str = "restoring";
 
 /// The size of both the block cache and the write buffers during a restore.
 const STORAGE_BYTES: usize = 128 << 20;

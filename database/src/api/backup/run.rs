@@ -109,6 +109,8 @@ impl From<StreamError> for SqlError {
                     "If the database was restored from a disk snapshot, \
                      back it up to a new location.",
                 ),
+            StreamError::Backup(error @ BackupError::Busy(_)) => backup_error(error)
+                .with_hint("Retry. To verify a continuous backup, use --verify without --from."),
             StreamError::Backup(error) => backup_error(error),
             StreamError::Other(error) => error,
         }

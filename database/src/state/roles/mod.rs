@@ -295,7 +295,7 @@ impl ObjectStore {
             "file \"{}\" is {problem}",
             self.path.display()
         )
-        .with_detail(format!("It held revision {saved} of the roles, passwords and views."))
+        .with_detail(format!("The log expects revision {saved} of the roles, passwords and views."))
         .with_hint(REMEDY))
     }
 

@@ -11,7 +11,6 @@ use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
 use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
@@ -23,6 +22,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use super::cut_off::CutOffTimer;
+use super::events::failed;
 use super::start::parse_token;
 use crate::state::node::Database;
 use crate::state::node::freshness::Proof;
@@ -269,13 +269,6 @@ fn append(shard: ShardId, row: &LogRow, batch: &mut Batch) {
 
 fn encoded(value: &impl serde::Serialize) -> Result<Vec<u8>> {
     serde_json::to_vec(value).map_err(|error| SqlError::internal(error.to_string()))
-}
-
-fn failed(error: StoreError) -> SqlError {
-    match error {
-        StoreError::Io(_) => error!(ADMIN_SHUTDOWN, "the log feed was closed"),
-        error => error.into(),
-    }
 }
 
 impl CopySource for ReplicationStream {

@@ -228,9 +228,12 @@ impl EventStream {
     }
 }
 
-/// Converts a feed error, which means that the log is corrupt or the node has shut down.
+/// Converts a feed error, which means that the log is corrupt, its archive is unavailable, or the node has shut down.
 pub(super) fn failed(error: StoreError) -> SqlError {
     match error {
+        error if error.is_archive_unavailable() => {
+            error!(ADMIN_SHUTDOWN, "the log feed was closed: {error}")
+        }
         StoreError::Io(_) => error!(ADMIN_SHUTDOWN, "the log feed was closed"),
         error => error.into(),
     }

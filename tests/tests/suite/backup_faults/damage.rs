@@ -40,6 +40,7 @@ fn the_archiver_repairs_a_shared_backup_before_it_deletes_entries() {
         assert_fails(&server.psql(&count(level)), oldest.file_name().unwrap().to_str().unwrap());
     }
     server.run("SET rotabase.consistency = eventual; TABLE rotabase.storage;");
+    assert_fails(&back_up(&server, &site.path("other")), "put the file back");
 
     fs::rename(site.path("hidden"), oldest).unwrap();
     assert!(server.retry(&count("eventual")).ends_with("531\n"));
