@@ -240,7 +240,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::StoredWriteOverlooked, 1),
     (Bug::DeadVoterPreferred, 1),
     (Bug::MembersNotExchanged, 3),
-    (Bug::ElectionsNotDelayed, 0),
+    (Bug::ElectionsNotDelayed, 45),
 ];
 
 #[test]
