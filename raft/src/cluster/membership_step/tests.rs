@@ -171,11 +171,16 @@ fn voters_do_not_change_without_a_placement() {
 fn check_rejects_steps_that_rely_on_unreachable_voters() {
     let check = |voters: &[u32], next: &[u32]| {
         let step = MembershipStep::Vote(ids(next));
-        replicas(voters, &[3]).check(&step, |node_id| node_id < NodeId(4))
+        let shard = Replicas { caught_up: ids(&[1, 2, 3, 4, 5]), ..replicas(voters, &[3]) };
+        shard.check(&step, |node_id| node_id < NodeId(4))
     };
     assert_eq!(check(&[1, 2, 3, 4, 5], &[1, 4, 5]), Err(UnsafeStep::NoQuorum));
     assert_eq!(check(&[1, 2, 4], &[1, 3, 4]), Err(UnsafeStep::DemotesReachable));
     assert_eq!(check(&[1, 2, 4], &[1, 2, 3]), Ok(()));
+
+    let promotes_lagging = MembershipStep::Vote(ids(&[1, 2, 3]));
+    let checked = replicas(&[1], &[2, 3]).check(&promotes_lagging, |_| true);
+    assert_eq!(checked, Err(UnsafeStep::NoQuorum));
 }
 
 #[test]
