@@ -263,11 +263,11 @@ fn verify_accepts_a_member_whose_projections_are_ahead_of_its_log() {
     retry(cluster.node(3), &(insert("loaded", 10) + LOADED));
     cluster.stop(3);
     assert!(!offline("verify", &cluster.data(3)).expect_success().contains("not checked"));
-    // As after a crash, the log does not know that the newest projected entries are committed.
+    // The log now lacks the newest projected entries, so the member's next start would rebuild its projections.
     std::fs::remove_dir_all(&log).unwrap();
     std::fs::rename(&earlier, &log).unwrap();
-    let report = offline("verify", &cluster.data(3)).expect_success();
-    assert!(report.contains("histories not checked"), "{report}");
+    let report = offline("verify", &cluster.data(3));
+    assert!(report.success && report.err.contains("an entry that the log lacks"), "{report:?}");
 }
 
 #[test]
