@@ -194,7 +194,18 @@ async fn parameters_of_portals_and_literals_of_prepared_statements_draw_on_the_l
     };
     assert_eq!(error.code(), Some(&SqlState::OUT_OF_MEMORY));
     drop((portals, transaction));
-    let _statement = client.prepare(&format!("SELECT '{value}'")).await.unwrap();
+
+    // The process can stay near its limit until the allocator has returned the portals' memory.
+    let (query, mut attempts) = (format!("SELECT '{value}'"), 0);
+    let _statement = loop {
+        match client.prepare(&query).await {
+            Err(error) if error.code() == Some(&SqlState::OUT_OF_MEMORY) && attempts < 10 => {
+                attempts += 1;
+                tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+            }
+            prepared => break prepared.unwrap(),
+        }
+    };
     let held = server.metric("rotabase_statement_memory_bytes");
     assert!((16e6..60e6).contains(&held), "{held}");
 }
