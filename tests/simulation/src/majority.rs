@@ -23,6 +23,9 @@ const TIMEOUT: Duration = Duration::from_secs(40);
 /// The pause between two attempts of a step.
 const RETRY: Duration = Duration::from_millis(100);
 
+/// The time within which a healthy shard completes a change of voters that has begun.
+const JOINT_CONFIGURATION_MAX: Duration = Duration::from_secs(3);
+
 /// The shortest sync of a slow disk. With random latencies, an election would eventually meet only fast syncs.
 const SLOW_SYNC: Duration = Duration::from_millis(400);
 
@@ -113,6 +116,8 @@ impl MajorityCheck<'_> {
         }
         self.command(AdminRequest::Voters(5)).await?;
         self.settle().await?;
+        // The status already shows five voters in the joint configuration, which still needs two of the former three.
+        sleep(JOINT_CONFIGURATION_MAX).await;
 
         self.fail_one();
         self.fail_one();

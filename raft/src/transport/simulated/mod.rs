@@ -81,8 +81,6 @@ impl Debug for NetworkState {
 
 /// The network state of a running node.
 struct Attached {
-    /// The cluster ID and the number of data shards.
-    identity: (Uuid, u16),
     services: BTreeMap<u8, Arc<dyn Service>>,
     guests: Option<Arc<dyn AdminHandler>>,
     members: Members,
@@ -113,7 +111,6 @@ impl SimulatedNetwork {
         identity: (Uuid, u16),
     ) -> Arc<dyn ClusterNetwork> {
         let attached = Attached {
-            identity,
             services: BTreeMap::new(),
             guests: None,
             members: Members::new(),
@@ -122,7 +119,7 @@ impl SimulatedNetwork {
             died: watch::Sender::new(false),
         };
         self.state.lock().nodes.insert(node_id, attached);
-        Arc::new(Attachment { network: Arc::clone(self), node_id, space: 0 })
+        Arc::new(Attachment { network: Arc::clone(self), node_id, identity, space: 0 })
     }
 
     /// Detaches a crashed node. It can be attached again.
@@ -217,6 +214,8 @@ impl SimulatedNetwork {
 struct Attachment {
     network: Arc<SimulatedNetwork>,
     node_id: NodeId,
+    /// The cluster ID and the number of data shards.
+    identity: (Uuid, u16),
     /// The network space, which selects the control node or the data node.
     space: u8,
 }
@@ -324,9 +323,7 @@ impl ClusterNetwork for Attachment {
     }
 
     fn identity(&self) -> (Uuid, u16) {
-        self.network
-            .with(self.node_id, |attached| attached.identity)
-            .expect("the requesting node is running")
+        self.identity
     }
 
     fn reaches(&self, node_id: NodeId) -> bool {
