@@ -191,7 +191,7 @@ async fn remove(
     Ok(answer)
 }
 
-/// Waits until other nodes have the votes of a removed one. Returns false if the node at `peer` cannot tell.
+/// Waits until other nodes have the votes of a removed one. Returns false if `peer` is removed or sends no status.
 async fn wait_for_removal(peer: &str, security: &Arc<dyn Security>, node_id: NodeId) -> bool {
     while let Ok(status) = status(peer, security).await
         && !status.removed

@@ -83,7 +83,7 @@ impl Fixture {
         Self { site, states, source }
     }
 
-    /// Prepares a command that runs in `work`. The word `SOURCE` stands for the running server.
+    /// Prepares a command that runs in `work`. Replaces `SOURCE` with the server's connection string.
     fn program(&self, line: &str) -> Command {
         let mut program = self.site.s3.rotabase();
         program.current_dir(self.site.path("work")).env("TMPDIR", self.site.path("work"));
