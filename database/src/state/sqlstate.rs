@@ -200,8 +200,10 @@ pub(crate) fn refused(refusal: &Refusal) -> SqlError {
         .with_hint("Change the airplane's assignments in airplane_rotations instead."),
         Refusal::ChildExists(owner, key) => {
             let target = Target::of_child(*key);
-            let (table, columns) = (target.table(), target.columns()[..2].join(", "));
+            let table = target.table();
+            let columns = target.columns()[..2].join(", ");
             let value = child_key(owner, *key);
+
             let error = SqlError::new(SqlState::UNIQUE_VIOLATION, refusal.to_string())
                 .with_detail(format!("Key ({columns})=({value}) already exists."));
             with_names(error, table, &format!("{table}_pkey"))

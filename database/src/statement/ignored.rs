@@ -20,9 +20,11 @@ pub(crate) fn report_remarks(
     for warning in &remarks.warnings {
         context.notices.warn_once(warning.clone());
     }
+
     for call in &remarks.setting_calls {
         let [Some(name), value] = call.arguments(parameters) else { continue };
         let name = name.to_ascii_lowercase();
+
         // A query that only computes the value reads its tables for that purpose.
         let is_for_later = value.is_none() && !bound.writes() && !remarks.has_other_output;
         if is_for_later
@@ -31,14 +33,17 @@ pub(crate) fn report_remarks(
         {
             continue;
         }
+
         if name == SCENARIO && bound.writes() {
             return Err(scenario_changed_by_write());
         }
+
         let warning = error!(WARNING, "set_config of \"{name}\" has no effect on this statement")
             .with_detail("A statement uses the value that the setting has when it starts.")
             .with_hint("Change the setting in an earlier statement.");
         context.notices.warn_once(warning);
     }
+
     Ok(())
 }
 

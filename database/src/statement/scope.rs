@@ -53,12 +53,14 @@ pub(crate) fn check_supported(context: &StatementContext, bound: &BoundStatement
         }
         return Ok(());
     }
+
     if !uses_tables(bound) {
         return Ok(());
     }
     if context.database.is_write_node() {
         return Err(refusal("Only full nodes can apply a scenario."));
     }
+
     let what = match &bound.bound {
         _ if context.settings.as_of().is_some() => "rotabase.as_of",
         _ if bound.has_locking_queries => "a locking clause",
@@ -90,6 +92,7 @@ pub(crate) async fn enter(
     let (wanted, Some(txn)) = (context.settings.scenario(), context.transaction.open_mut()) else {
         return Ok(());
     };
+
     match (txn.scope(), wanted) {
         (Some(Scope::Plan) | None, None) => {
             txn.enter_plan();
@@ -99,19 +102,23 @@ pub(crate) async fn enter(
         (Some(scope), _) => return Err(other_scope(scope)),
         (None, Some(_)) => {}
     }
+
     let writes = bound.bound.writes();
     context.names.check_privilege(Privilege::Select, PUBLIC, "scenarios")?;
     if writes {
         context.names.check_privilege(Privilege::Update, PUBLIC, "scenarios")?;
     }
+
     if let Bound::CopyFrom(_) = bound.bound {
         // The client may take long to send its input, and must not block the scenario meanwhile.
         return Ok(());
     }
+
     let is_unbound = context.transaction.open().is_some_and(|txn| txn.scope().is_none());
     if is_unbound && !writes && may_write_later(context, continues) {
         require_latest(context, statement).await?;
     }
+
     Box::pin(open_scenario(context, writes, statement)).await?;
     if lists_scenarios(bound) {
         Box::pin(list_own_entries(context, statement)).await?;
@@ -129,11 +136,15 @@ pub(crate) async fn open_scenario(
     let (Some(name), Some(txn)) = (context.settings.scenario().map(str::to_owned), unbound) else {
         return Ok(());
     };
-    let (id, is_implicit) = (ScenarioId::of(&name), txn.implicit);
+
+    let id = ScenarioId::of(&name);
+    let is_implicit = txn.implicit;
     context.database.projections().note_reader();
+
     if writes {
         wait_for_time_zones_if_eventual(context, statement).await?;
     }
+
     if writes && is_implicit {
         let lock = RowLock { row: (AggregateId::Scenario(id), OWN_PART), shared: false };
         lock_rows(context, vec![lock], true, statement).await?;
@@ -147,6 +158,7 @@ pub(crate) async fn open_scenario(
         require_latest(context, statement).await?;
         context.visibility.wait_until_current(statement).await?;
     }
+
     context.visibility.wait_until_visible(&context.settings, statement).await?;
     let base = match statement.wait(context.database.shared().scenarios.look_up(&name)).await?? {
         Lookup::Current(view) => view,
@@ -155,9 +167,11 @@ pub(crate) async fn open_scenario(
             blocking_for(statement, move || update.run(&limits)).await?
         }
     };
+
     if let Some(warning) = context.reported_conflicts.warning(&base) {
         context.notices.add(Severity::Warning, warning);
     }
+
     if let Some(txn) = context.transaction.open_mut() {
         txn.enter_scenario(base);
     }

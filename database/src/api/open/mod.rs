@@ -206,11 +206,14 @@ impl Database {
         crate::state::write_node::startup::check_config(&config)?;
         make_directory(&config.path)?;
         files::check_not_converting(&config.path)?;
+
         let mut repairs = 0;
         repair(&config).await?;
         files::check_log_exists(&config)?;
+
         // A corrupt catalog must not cause a repair of the log.
         ObjectStore::open(&config.path)?;
+
         loop {
             let known = Corruption::of(&config.path);
             let error =
@@ -218,6 +221,7 @@ impl Database {
                     Err(error) if repairs < REPAIRS_MAX => error,
                     opened => return opened,
                 };
+
             if Corruption::of(&config.path) == known {
                 if repairs > 0 || !is_of_corrupt_log(&config, &error) {
                     return Err(error);
@@ -225,12 +229,14 @@ impl Database {
                 crate::state::cluster::mark_for_repair(&config.path, &error.message)
                     .map_err(|_| error.clone())?;
             }
+
             if !wait_until_released(&config.path).await {
                 tracing::warn!(
                     "the stores are still in use; the next start handles the corruption"
                 );
                 return Err(error);
             }
+
             repairs += 1;
             repair(&config).await?;
         }
@@ -249,6 +255,7 @@ impl Database {
     async fn open_directory(config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         super::open::upgrade_notices::announce(&config);
         let reserve = files::reserve(&config)?;
+
         let (store, membership) = match &config.peer {
             Some(peer) => {
                 let (store, membership) =
@@ -257,8 +264,10 @@ impl Database {
             }
             None => (open_store(&config, &reserve, &failures).await?, None),
         };
+
         let log = Arc::clone(store.log_store());
         let replica = config.replica.clone().map(|options| Replica::new(options, log.identity()));
+
         let archive = match store.node_type()? {
             NodeType::Full => crate::api::backup::archive::attach(&log, config.archive.as_ref())?,
             NodeType::Write => None,
@@ -266,20 +275,25 @@ impl Database {
         if let Some(archive) = &archive {
             archive.scale_cache(config.memory_scale());
         }
+
         if is_only_copy(&config, membership.as_ref()) && is_left_torn(&store).await? {
             tracing::warn!(
                 "an earlier recovery left torn transactions in the log; repeating the recovery"
             );
+
             if let Some(membership) = membership {
                 membership.close().await;
             }
             store.close();
             drop((store, log, archive));
             wait_until_released(&config.path).await;
-            let (archive, clock) = (config.archive.as_ref(), Arc::clone(&config.clock));
+
+            let archive = config.archive.as_ref();
+            let clock = Arc::clone(&config.clock);
             convert_with_archive(&config.path, archive, clock, &*config.random).await?;
             return Self::opening(config, failures).await;
         }
+
         // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
         let options = db_options(&config, &reserve, &failures);
         let objects = check_beside_log(&config, &log, &options, membership.as_ref());
@@ -290,14 +304,17 @@ impl Database {
                 Err(error.clone())
             }
         };
+
         let assembled = node.clone().and_then(|node| {
-            let (membership, objects) = (membership.clone(), objects?);
+            let membership = membership.clone();
+            let objects = objects?;
             Self::assemble(
                 config,
                 Parts { reserve, failures, replica, membership, log, archive, objects, node },
                 None,
             )
         });
+
         if assembled.is_err() {
             if let Ok(node) = node {
                 node.shutdown().await;
@@ -306,6 +323,7 @@ impl Database {
                 membership.close().await;
             }
         }
+
         let database = assembled?;
         if let Err(error) = database.begin().await {
             database.closing().await;
@@ -322,10 +340,13 @@ impl Database {
         stepped: Option<Arc<Projections>>,
     ) -> Result<Self> {
         let Parts { reserve, failures, replica, membership, log, archive, objects, node } = parts;
-        let (channels, sessions) = (Arc::<Channels>::default(), Arc::default());
+        let channels = Arc::<Channels>::default();
+        let sessions = Arc::default();
         let options = || projection_options(&config, &reserve, &failures, &channels);
-        let (path, has_threads) = (config.path.join(PROJECTIONS_DIRECTORY), stepped.is_none());
+        let path = config.path.join(PROJECTIONS_DIRECTORY);
+        let has_threads = stepped.is_none();
         let projections = stepped.map_or_else(|| open_projections(&path, &node, options), Ok)?;
+
         let base = with_system_relations(all_relations(&projections));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
@@ -333,6 +354,7 @@ impl Database {
         let scenarios = ScenarioViews::new(&projections, &memory);
         let origins: Vec<_> = rotabase_raft::origins(&log)?.iter().map(Uuid::to_string).collect();
         let watcher = || Watcher::start(&reserve, &config, guard, Arc::clone(&scenarios));
+
         let shared = DatabaseState {
             _watcher: has_threads.then(watcher).transpose()?,
             runtime: Handle::current(),
@@ -384,6 +406,7 @@ impl Database {
             defaults_revision: AtomicU64::new(0),
             config,
         };
+
         let database = Self { shared: Arc::new(shared), owner: None };
         running.attach(&database.shared);
         Ok(database)

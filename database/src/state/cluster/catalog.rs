@@ -108,6 +108,7 @@ pub(crate) async fn replicate_change<T>(
                 let before = install_current(database, cluster).await?;
                 let (value, record) = offload::run(|| compute(database, &before, &change))?;
                 let Some(record) = record else { return Ok(value) };
+
                 match reservation.store(before.records, record).await {
                     Ok(positions) => break (value, positions),
                     Err(error) => error,
@@ -115,6 +116,7 @@ pub(crate) async fn replicate_change<T>(
             }
             Err(error) => error,
         };
+
         let is_reservation_lost = error.is_retryable(true)
             || matches!(error, WriteError::Refused { refusal: Refusal::CatalogChanged, .. });
         if !is_reservation_lost || Instant::now() >= until {
@@ -122,12 +124,14 @@ pub(crate) async fn replicate_change<T>(
         }
         sleep(PAUSE).await;
     };
+
     if cluster.wait_for(&positions).await.is_err()
         || install_received(database, cluster).await.is_err()
     {
         // An acknowledgement would promise that this node's sessions see the change.
         return Err(replication_error(&WriteError::OutcomeUnknown));
     }
+
     // A restarted node starts from the file. After a failure, a background task logs the error and retries.
     let _ = database.shared().objects.save();
     Ok(value)

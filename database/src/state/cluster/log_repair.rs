@@ -81,6 +81,7 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
         // No peer can help. Opening the log reports the corruption to the caller.
         return end();
     };
+
     if !is_marked_for_repair(&config.path) {
         // Write the marker file first, so that the next start finishes the directory swap if a crash interrupts it.
         let noted = mark_for_repair(&config.path, "a table file of the log is corrupt");
@@ -89,8 +90,10 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
     if config.replica.is_some() {
         crate::state::replica::seeding::begin(&config.path)?;
     }
+
     let what = fs::read_to_string(config.path.join(MARKER_FILE)).unwrap_or_default();
     tracing::warn!(what = what.trim(), "log is corrupt; repairing it from other nodes");
+
     let directories = Directories::of(&config.path);
     let report = if directories.finish_exchange()? {
         None
@@ -101,6 +104,7 @@ pub(crate) async fn repair_log(config: &DatabaseConfig) -> Result<()> {
         directories.exchange()?;
     }
     end()?;
+
     let RepairReport { copied, fetched } = report.unwrap_or_default();
     tracing::warn!(copied, fetched, "log repaired: corrupt entries were fetched from other nodes");
     Ok(())

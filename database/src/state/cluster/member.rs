@@ -65,31 +65,38 @@ pub(crate) async fn open(
     if config.replica.is_some() {
         bail!(INVALID_PARAMETER_VALUE, "a read replica cannot be a cluster member");
     }
+
     let listener = TcpListener::bind(&peer.address)
         .await
         .map_err(|error| error!(IO_ERROR, "could not listen on {}: {error}", peer.address))?;
     let address = advertised_address(&peer.address, &listener);
+
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
     let Admission { cluster, shards, node_id, members, level } = admission;
     let control = open_control(&config.path, failures, cluster)?;
+
     let identity = net::Identity { cluster, shards, node_id };
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
     network.raise_level(level);
     network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
     network.set_disk_reserve(Arc::clone(reserve));
+
     let options = ClusterOptions {
         node_address: NodeAddress { id: node_id, address },
         members: members.into_iter().collect(),
         timing: Timing::RoundTrip(config.peer_round_trip_ms),
         clock_offset_max: config.clock_offset_max,
     };
-    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    let clock = Arc::clone(&config.clock);
+    let random = Arc::clone(&config.random);
     let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
+
     if let Some(seed) = &peer.join {
         cluster.set_seed(seed.clone());
     }
+
     if store.began_empty().map_err(SqlError::from)? {
         // A node that began without events may be a member of another cluster that was started without its
         // disk mounted. Watch for that cluster's attempts to reach it.
@@ -117,8 +124,10 @@ async fn open_data(
     let exists = Db::exists(&config.path.join(LOG_DIRECTORY));
     if let (false, Some(seed)) = (exists, &peer.join) {
         let admission = ask_to_join(config, peer, seed, address).await?;
-        let (cluster, shards) = (admission.cluster, admission.shards);
+        let cluster = admission.cluster;
+        let shards = admission.shards;
         let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
+
         // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
         store
             .claim_as(admission.node_id, config.node_type.unwrap_or_default())
@@ -126,12 +135,14 @@ async fn open_data(
             .map_err(SqlError::from)?;
         return Ok((store, admission));
     }
+
     let new = || {
         let cluster = config.random.uuid_v7(config.clock.now_microseconds());
         Identity { cluster, shards: config.shards_of_new() }
     };
     let store = open_log(config, reserve, failures, (!exists).then(new))?;
     let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
+
     check_cluster_state(&store, &config.path, node_id)?;
     if exists && peer.join.is_some() && node_id == BOOTSTRAP_NODE && !is_member(&config.path) {
         let data = config.path.display();
@@ -142,12 +153,14 @@ async fn open_data(
              To add a node to another cluster, pass a new directory with --data.",
         ));
     }
+
     // `rotabase init` and a start without a peer address leave log entries, but only events make a directory a database
     // that is worth serving at another member's address.
     let bootstraps = node_id == BOOTSTRAP_NODE && !is_member(&config.path);
     if bootstraps && store.log_store().newest_event_time()?.is_none() {
         store.record_bootstrap().await.map_err(SqlError::from)?;
     }
+
     let Identity { cluster, shards } = store.log_store().identity();
     Ok((store, Admission { cluster, shards, node_id, members: Vec::new(), level: 0 }))
 }
@@ -183,12 +196,14 @@ async fn ask_to_join(
     let token = config.random.next_u64();
     let node_type = config.node_type.unwrap_or_default();
     let mut may_join = false;
+
     loop {
         match ask_time(seed, &*peer.security).await {
             Ok(there) => check_clock(config, seed, there)?,
             // The join request below reports the connection error.
             Err(error) => tracing::debug!(seed, %error, "could not read the seed node's clock"),
         }
+
         let asked = async {
             if !may_join {
                 check_replacement(peer, seed, address).await?;
@@ -207,6 +222,7 @@ async fn ask_to_join(
             }
             Err(error) => tracing::info!(seed, %error, "could not send the join request"),
         }
+
         tokio::time::sleep(JOIN_PAUSE).await;
     }
 }

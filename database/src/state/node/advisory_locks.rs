@@ -142,19 +142,24 @@ impl AdvisoryLocks {
                 Ok(false) => {}
                 taken => break taken,
             }
+
+            // Register the wait first, because deadlock detection starts from it.
             state.waiting.insert(pid, (lock.key, lock.shared));
             if state.is_deadlocked(pid) {
                 break Err(error!(DEADLOCK_DETECTED, "deadlock detected")
                     .with_detail("The sessions wait for each other's advisory locks."));
             }
+
             if let Err(error) = cancel.check() {
                 break Err(error);
             }
             if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 break Err(error!(LOCK_NOT_AVAILABLE, "canceling statement due to lock timeout"));
             }
+
             self.released.wait_for(&mut state, WAIT_SLICE);
         };
+
         state.waiting.remove(&pid);
         self.of_transactions
             .fetch_add(usize::from(result.is_ok() && lock.transaction), Ordering::Relaxed);

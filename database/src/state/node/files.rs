@@ -129,6 +129,7 @@ pub(crate) fn check_projections(
         }
         Err(error) => return Err(error.into()),
     }
+
     Ok(delete_projections(&root)?)
 }
 

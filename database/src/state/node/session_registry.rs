@@ -110,6 +110,8 @@ impl Registry {
             open: Mutex::default(),
             lock_owner: LockOwner::default(),
         });
+
+        // One lock covers the count and the insert, so that concurrent logins cannot exceed the limit.
         let mut sessions = self.sessions.lock();
         if let Some(most) = sessions_max {
             let held = sessions.1.values().filter(|other| other.user.is_same(&known.user)).count();
@@ -121,6 +123,7 @@ impl Registry {
                 );
             }
         }
+
         self.counts[0].fetch_add(1, Ordering::Relaxed);
         sessions.0 += 1;
         let number = sessions.0;

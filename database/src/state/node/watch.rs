@@ -43,6 +43,7 @@ impl Watcher {
             has_failed: false,
             clocks: (clock.now_microseconds(), Instant::now()),
         };
+
         let stopped = Arc::clone(&stop);
         let started = Supervisor::current().thread("disk-and-clock", move || {
             let (stopped, wake) = &*stopped;
@@ -54,6 +55,7 @@ impl Watcher {
                 wake.wait_for(&mut stopped, if memory.check() { SHORT_PERIOD } else { PERIOD });
             }
         });
+
         let thread = started
             .map_err(|error| SqlError::from_file_error("could not start a thread", &error))?;
         Ok(Self { stop, thread: Some(thread) })

@@ -151,8 +151,11 @@ async fn follow_node(
     let resumed_at = database.node().resume();
     let mut entries = upstream.entries(&resumed_at).await?;
     replica.upstreams.lock().resumed_at = resumed_at;
-    let (begun, freshness) = (Instant::now(), &database.shared().freshness);
-    let (mut before, mut behind_since) = (had.clone(), None);
+
+    let begun = Instant::now();
+    let freshness = &database.shared().freshness;
+    let mut before = had.clone();
+    let mut behind_since = None;
     loop {
         let mut rows = EntryBatch::default();
         for message in entries.next(READ_TIMEOUT).await? {
@@ -163,6 +166,7 @@ async fn follow_node(
                     }
                     rows.shard = shard;
                     rows.rows.push(row);
+
                     if behind_since.is_none() && replica.has_caught_up() {
                         behind_since = Some(Instant::now());
                     }
@@ -177,6 +181,7 @@ async fn follow_node(
                     } else {
                         behind_since.get_or_insert_with(Instant::now);
                     }
+
                     if !proof.positions.covers(&had) {
                         // This upstream may lag slightly behind the previous one, so give it time to catch up.
                         if is_current && begun.elapsed() > READ_TIMEOUT {
@@ -186,6 +191,7 @@ async fn follow_node(
                         }
                         continue;
                     }
+
                     replica.upstreams.lock().refused = None;
                     if !std::mem::replace(has_received, true) {
                         await_catching_up(database, replica, &proof.positions);
@@ -195,11 +201,13 @@ async fn follow_node(
             }
         }
         rows.store(database).await?;
+
         let after = database.node().newest();
         if after != before {
             freshness.record_progress();
             before = after;
         }
+
         // A new stream also corrects the transit time after the sender's clock has been suspended.
         let may_improve = replica.options.nodes.len() > 1 || entries.transit() > CURRENT_FOR / 2;
         if may_improve && behind_since.is_some_and(|since| since.elapsed() > *behind_max) {

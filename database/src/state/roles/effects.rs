@@ -53,6 +53,7 @@ impl Effects {
         if self.role.is_none() {
             return;
         }
+
         let privilege = match command {
             Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => {
                 return self.added_legs.push(leg.id);
@@ -87,6 +88,7 @@ impl Effects {
             | Command::RenameRotation(_)
             | Command::Revise(_) => Update,
         };
+
         let table = match id {
             AggregateId::Airport(_) => Target::Airports,
             AggregateId::Airplane(_) => Target::Airplanes,

@@ -258,6 +258,7 @@ impl ObjectStore {
             error!(DATA_CORRUPTED, "could not read \"{}\": {reason}", path.display())
                 .with_hint(REMEDY)
         };
+
         let (objects, found) = match std::fs::read(&path) {
             Ok(bytes) => {
                 let found = match checksum::verify(&bytes) {
@@ -272,6 +273,7 @@ impl ObjectStore {
             }
             Err(error) => return Err(io_error(&path, &error)),
         };
+
         Ok(Self {
             path,
             directory: OpenDirectory::open(data).map_err(|error| io_error(data, &error))?,

@@ -210,6 +210,7 @@ impl Cursor {
         timeout: Option<Duration>,
     ) -> Result<usize> {
         use FetchDirection::{Absolute, Backward, Forward, Relative};
+
         match direction {
             Forward(0) | Backward(0) | Relative(0) => self.again(rows, timeout).await,
             Forward(count @ 1..) | Backward(count @ ..0) => self.forward(size(count), rows).await,
@@ -231,6 +232,7 @@ impl Cursor {
                     self.keep(timeout).await?;
                     self.position = self.position.min(size(row) - 1);
                 }
+
                 self.forward(size(row) - self.position - 1, &mut None).await?;
                 self.forward(1, rows).await
             }

@@ -181,6 +181,7 @@ impl Visibility {
         if self.database.is_write_node() {
             return Ok(());
         }
+
         // Passed by value, the barrier would be stored again in each future that awaits it, and enlarge every statement.
         let barrier = std::pin::pin!(self.database.read_barrier());
         let mut needed = match settings.consistency() {
@@ -196,9 +197,11 @@ impl Visibility {
                 }
             }
         };
+
         if let Some(read_after) = settings.read_after() {
             Box::pin(self.wait_for_token(read_after, statement)).await?;
         }
+
         needed.merge(&self.written);
         needed.merge(&self.seen);
         self.wait_for(&needed, statement).await

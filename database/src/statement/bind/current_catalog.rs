@@ -20,11 +20,13 @@ pub(crate) fn needs_current_catalog(
     if !database.has_replicated_catalog() {
         return false;
     }
+
     let effect = if statement.defines_temporary() { Effect::None } else { statement.effect() };
     if effect == Effect::Definition {
         // A replica rejects the statement anyway.
         return database.replica().is_none();
     }
+
     let is_needed = match context.settings.consistency() {
         Consistency::Eventual => false,
         Consistency::Session => {
@@ -36,6 +38,7 @@ pub(crate) fn needs_current_catalog(
     if !is_needed || !uses_catalog(statement) || has_fixed_snapshot(context) {
         return false;
     }
+
     match effect {
         // A write node's queries show only its own state, which an operator needs without a quorum too.
         Effect::None => !database.is_write_node() || database.reaches_catalog(),

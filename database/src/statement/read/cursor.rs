@@ -32,9 +32,11 @@ pub(crate) async fn declare_cursor(
         bail!(NO_ACTIVE_SQL_TRANSACTION, "DECLARE CURSOR can only be used in transaction blocks");
     }
     portals.check_declared(&declare.name)?;
+
     let planned = bound.rows()?;
     let exec = reading(context, planned.into(), &statement, parameters).await?;
     let permits = Arc::clone(&context.database.shared().queries);
+
     let backward = match declare.scroll {
         Some(true) => Backward::Kept,
         None if declare.hold => Backward::Kept,
@@ -43,13 +45,16 @@ pub(crate) async fn declare_cursor(
         }
         None | Some(false) => Backward::Never,
     };
+
     let rows = run(bound, exec, statement, permits).await?;
-    let (hold, binary) = (declare.hold, declare.binary);
+    let hold = declare.hold;
+    let binary = declare.binary;
     let kind = CursorKind { backward, hold, binary, formats: Formats::Text, tag: "SELECT" };
     let mut cursor = Cursor::new(RowCursor::new(rows), kind, &context.resources.memory_pool);
     if declare.hold {
         cursor.read_all().await?;
     }
+
     cursor.pause();
     portals.declare(&declare.name, cursor);
     Ok(Execution::Done("DECLARE CURSOR".to_owned()))

@@ -58,6 +58,7 @@ async fn take_fixed_snapshot(
         // Eventual consistency reads this node's state without contacting the leaders.
         return Ok(());
     }
+
     for _ in 0..TRIES {
         let newest = context.database.shared().projections.snapshot();
         let at = newest.newest();
@@ -70,17 +71,20 @@ async fn take_fixed_snapshot(
             }
             continue;
         }
+
         match statement.wait(context.database.instant_barrier(at)).await? {
             Ok(positions) => context.visibility.wait_for(&positions, statement).await?,
             // A read replica keeps serving reads when its source is unreachable.
             Err(_) if context.database.replica().is_some() => return Ok(()),
             Err(error) => return Err(error),
         }
+
         let projections = Arc::clone(&context.database.shared().projections);
         if context.database.node().is_in_future(projections.snapshot().newest()) {
             // A change with a future timestamp has arrived. Reading as of `at` would hide it, but show its successors.
             continue;
         }
+
         let cancel = statement.cancel();
         let base = blocking(move || {
             projections.as_of_lately(at, &|| cancel.check().is_err()).map_err(past_error)
@@ -92,6 +96,7 @@ async fn take_fixed_snapshot(
             return Ok(());
         }
     }
+
     Err(error!(SERIALIZATION_FAILURE, "could not obtain a consistent snapshot for the transaction")
         .with_detail("Too many concurrent changes are being committed.")
         .with_hint("The transaction might succeed if retried."))

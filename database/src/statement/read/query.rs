@@ -46,17 +46,20 @@ pub(crate) async fn query(
     parameters: Vec<Datum>,
 ) -> Result<Execution> {
     let rows = bound.rows()?;
+
     // `current_setting` and `pg_settings` can show the position. Queries of the schedule skip the cost of formatting it.
     let reads_schedule = rows.relations.iter().any(|relation| relation.schema == PUBLIC);
     if !reads_schedule {
         context.refresh_position();
     }
+
     let is_monitoring = !reads_schedule && !rows.relations.is_empty() && rows.instants.is_empty();
     let mut exec = if is_monitoring && waits_only_for_build(context) {
         exec_context(context, &statement, parameters)?
     } else {
         reading(context, rows.into(), &statement, parameters).await?
     };
+
     let columns = Arc::clone(&rows.plan.columns);
     if let Some(direct) = &rows.direct {
         let mut batch = Batch::of_width(columns.len());
@@ -67,9 +70,11 @@ pub(crate) async fn query(
         }
         exec = unread;
     }
+
     if let Some(batch) = run_inline(rows, &exec) {
         return complete(context, columns, batch);
     }
+
     let permits = Arc::clone(&context.database.shared().queries);
     let stream = Box::pin(Stream::open(rows, exec, statement, permits)).await?;
     Ok(Execution::Rows(stream.into_rows(columns, SELECTED)))
@@ -151,6 +156,7 @@ pub(crate) async fn collect(
         let rows = collect_measured(context, planned, exec.clone(), statement, measuring);
         return Ok((Box::pin(rows).await?, exec));
     }
+
     if let Some(direct) = &planned.direct {
         let mut batch = Batch::of_width(planned.plan.columns.len());
         let (done, unread) =
@@ -161,6 +167,7 @@ pub(crate) async fn collect(
         }
         exec = unread;
     }
+
     let plan = Arc::clone(&planned.plan);
     let rows = if planned.inline && planned.direct.is_none() {
         gather(Cursor::open(plan, exec.clone())?).map_err(|error| statement.explain(error))?
@@ -169,6 +176,7 @@ pub(crate) async fn collect(
     } else {
         Box::pin(collect_on_thread(context, planned, exec.clone(), statement)).await?
     };
+
     offload::rest_if_large(rows.len()).await;
     Ok((rows, exec))
 }
@@ -255,12 +263,14 @@ impl Stream {
         let needs_permit = planned.needs_permit;
         let permit = permit_if(needs_permit, &permits, &statement).await?;
         let memory = PoolShare::new(&exec.resources.memory_pool);
+
         let plan = Arc::clone(&planned.plan);
         let opened = blocking_for(&statement, move || {
             let _permit = permit;
             let started = Instant::now();
             let mut cursor = Cursor::open(plan, exec)?;
             let mut first = VecDeque::new();
+
             // Read a short result to its end here, which saves another switch to a blocking thread.
             while first.len() < 2 {
                 match cursor.next()? {
@@ -274,8 +284,10 @@ impl Stream {
             }
             Ok((Some(cursor), first, None))
         });
+
         let (cursor, first, duration) = opened.await?;
         planned.pace.note(duration);
+
         let mut stream = Self { cursor, first, statement, permits, needs_permit, memory };
         stream.hold(stream.first.iter().map(Batch::bytes).sum())?;
         Ok(stream)

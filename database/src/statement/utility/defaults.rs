@@ -28,6 +28,7 @@ pub(super) async fn alter_defaults(
     if let Some(name) = database.filter(|name| !is_database_name(name)) {
         bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
+
     let name = match role {
         Some(role) => {
             let name = role_name(context, role);
@@ -45,17 +46,20 @@ pub(super) async fn alter_defaults(
             PUBLIC_ROLE.to_owned()
         }
     };
+
     let change = checked(context, change)?;
     if let Some(alias) = database.filter(|it| *it != DATABASE_NAME) {
         let warning = error!(WARNING, "the change applies to database \"{DATABASE_NAME}\"");
         context.notices.warn_once(warning.with_detail(format!("\"{alias}\" is an alias of it.")));
     }
+
     let is_superuser = context.names.is_superuser();
     let subjects = Subjects::of_roles(vec![name.clone()]);
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
         }
+
         let role = objects.role_mut(&name)?;
         match &change {
             CheckedChange::Set(setting, value) => {
@@ -69,6 +73,7 @@ pub(super) async fn alter_defaults(
         }
         Ok(())
     };
+
     context.define(statement, subjects, change).await
 }
 

@@ -23,6 +23,7 @@ pub(crate) async fn define(
 ) -> Result<()> {
     // A definition copies the whole catalog, and may hash a password.
     offload::rest().await;
+
     match utility {
         Utility::CreateRole(create) => {
             roles::create_role(context, &create.name, &create.options, statement).await?;
@@ -56,5 +57,6 @@ pub(crate) async fn define(
         }
         _ => return Err(SqlError::internal("utility statement is not a definition")),
     }
+
     Ok(())
 }

@@ -48,21 +48,27 @@ pub(super) async fn create_role(
         let of = role_name(context, of);
         require_role_admin(context, &format!("grant role \"{of}\""), &of)?;
     }
+
     let named = |all: &[RoleName]| -> Vec<String> {
         all.iter().map(|name| role_name(context, name)).collect()
     };
-    let (in_roles, members, admins) =
-        (named(&options.in_roles), named(&options.members), named(&options.admins));
-    let (name, options) = (name.to_owned(), given(context, options)?);
+    let in_roles = named(&options.in_roles);
+    let members = named(&options.members);
+    let admins = named(&options.admins);
+    let name = name.to_owned();
+    let options = given(context, options)?;
     let subjects = Subjects::of_roles([&in_roles[..], &members[..], &admins[..]].concat());
     let identity = context.new_identity();
+
     let change = move |objects: &mut Objects| {
         if objects.roles.contains_key(&name) {
             bail!(DUPLICATE_OBJECT, "role \"{name}\" already exists");
         }
+
         let mut role = Role { identity, ..Role::default() };
         options.apply(&mut role);
         objects.roles.insert(name.clone(), role);
+
         for of in &in_roles {
             objects.add_member(of, &name, false)?;
         }
@@ -73,6 +79,7 @@ pub(super) async fn create_role(
         }
         Ok(())
     };
+
     context.define(statement, subjects, change).await
 }
 
@@ -163,10 +170,12 @@ pub(super) async fn drop_roles(
     for name in &names {
         require_role_admin(context, "drop role", name)?;
     }
+
     let own = [context.names.user(), context.names.session_user(), roles::BOOTSTRAP_ROLE];
     if names.iter().any(|name| own.contains(&name.as_str())) {
         bail!(OBJECT_IN_USE, "current user and the bootstrap role cannot be dropped");
     }
+
     let subjects = Subjects::of_roles(names.clone());
     let known = context.names.objects();
     let missing: Vec<&String> =
@@ -177,6 +186,7 @@ pub(super) async fn drop_roles(
             error!(SUCCESSFUL_COMPLETION, "role \"{name}\" does not exist, skipping"),
         );
     }
+
     let change = move |objects: &mut Objects| {
         for name in &names {
             if objects.remove_role(name) {
@@ -187,6 +197,7 @@ pub(super) async fn drop_roles(
         }
         names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
+
     context.define(statement, subjects, move |objects| objects.keeping_a_superuser(&change)).await
 }
 
@@ -230,17 +241,20 @@ fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
             .with_detail(format!("Only the last {keyword} applies."))
     };
     let mut warnings: Vec<SqlError> = options.repeated.iter().map(repeated).collect();
+
     if options.has_sysid {
         warnings.push(
             error!(WARNING, "SYSID has no effect")
                 .with_detail("A role's OID derives from its name."),
         );
     }
+
     if options.createdb == Some(true) {
         warnings.push(
             error!(WARNING, "CREATEDB has no effect").with_detail("A server has one database."),
         );
     }
+
     if let Some(Some(password)) = &options.password
         && let Some(fault) = password_fault(password)
     {
@@ -252,6 +266,7 @@ fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
                 .with_hint("Specify the password itself or its SCRAM-SHA-256 verifier."),
         );
     }
+
     warnings
 }
 
@@ -260,9 +275,11 @@ fn given(context: &mut StatementContext, options: &RoleOptions) -> Result<GivenO
     if for_administrators.contains(&Some(true)) {
         context.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
     }
+
     for warning in option_warnings(options) {
         context.notices.add(Severity::Warning, warning);
     }
+
     let verifier = |password: &String| {
         if password_fault(password).is_some() {
             return UNMATCHED_VERIFIER.to_owned();
@@ -271,12 +288,14 @@ fn given(context: &mut StatementContext, options: &RoleOptions) -> Result<GivenO
         if password.parse::<ScramVerifier>().is_ok() {
             return password.clone();
         }
+
         let random = &context.database.shared().config.random;
         let mut salt = [0; SALT_BYTES];
         salt[..8].copy_from_slice(&random.next_u64().to_be_bytes());
         salt[8..].copy_from_slice(&random.next_u64().to_be_bytes());
         ScramVerifier::derive(password, salt).to_string()
     };
+
     let given = options.password.as_ref();
     if let Some(Some(password)) = given
         && password.len() > VERIFIER_BYTES_MAX
@@ -286,6 +305,7 @@ fn given(context: &mut StatementContext, options: &RoleOptions) -> Result<GivenO
             .with_detail(format!("A SCRAM verifier has at most {VERIFIER_BYTES_MAX} bytes."))
             .with_hint("Use a shorter salt."));
     }
+
     let attributes = [
         (Attribute::CreateRole, options.createrole),
         (Attribute::CreateDb, options.createdb),

@@ -34,11 +34,14 @@ pub(super) fn assignment_changes(
         prepare_assignments(&mut rows)?;
         return insert_changes(context, Target::AirplaneRotations, &rows, true);
     }
+
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
     let is_restoring = dump::is_restoring(&context.settings.shared());
     let snapshot = newest_snapshot(context)?;
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
-    let (mut given, mut new) = (BTreeSet::new(), Vec::with_capacity(rows.len()));
+
+    let mut given = BTreeSet::new();
+    let mut new = Vec::with_capacity(rows.len());
     for mut row in rows {
         name_rotation(&mut row, &snapshot)?;
         let (registration, rotation) = key_of(&row)?;
@@ -47,6 +50,7 @@ pub(super) fn assignment_changes(
             let id = AggregateId::Rotation(rotation);
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }
+
         let missing = |id| context.cause.refused_row(&Refusal::Missing(id), "airplane_rotations");
         if snapshot.airplane(registration)?.is_none() {
             return Err(missing(AggregateId::Airplane(registration)));
@@ -54,23 +58,27 @@ pub(super) fn assignment_changes(
         if snapshot.rotation(rotation)?.is_none() {
             return Err(missing(AggregateId::Rotation(rotation)));
         }
+
         let is_known = snapshot.assigned_rotation(registration, rotation)?.is_some();
         if given.insert((registration, rotation)) && !is_known {
             complete(&mut row, &snapshot)?;
             new.push(row);
             continue;
         }
+
         if !skips && !is_restoring {
-            let (table, key) =
-                (Target::AirplaneRotations.table(), format!("{registration}, {rotation}"));
+            let table = Target::AirplaneRotations.table();
+            let key = format!("{registration}, {rotation}");
             let error = sqlstate::rotation_already_assigned(registration, rotation);
             return Err(context.cause.record(error, Cause::DuplicateKey { table, key }));
         }
+
         if let Some(reads) = &reads {
             let id = AggregateId::Airplane(registration);
             reads.note([(id, snapshot.version(&id)?, Part::Leg(LegId(rotation.0)))]);
         }
     }
+
     let mut changes = insert_changes(context, Target::AirplaneRotations, &new, true)?;
     guard(context, &snapshot, &mut changes)?;
     if is_restoring {

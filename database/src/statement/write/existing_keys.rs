@@ -28,15 +28,20 @@ pub(super) async fn drop_existing_keys(
     if is_readable && context.transaction.open().is_none() {
         read_newest(context, statement).await?;
     }
+
     let snapshot = is_readable.then(|| newest_snapshot(context)).transpose()?;
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
-    let (mut given, mut kept) = (FxHashSet::default(), Vec::new());
+
+    let mut given = FxHashSet::default();
+    let mut kept = Vec::new();
     for row in changes.rows.drain(..) {
         let Some(first) = row.change.requests.first() else { continue };
-        let (id, child) = (first.id, first.command.child_key());
+        let id = first.id;
+        let child = first.command.child_key();
         if !given.insert((id, child)) {
             continue;
         }
+
         match &snapshot {
             Some(snapshot) if exists(&id, child, snapshot)? => {
                 // A refusal counts as the same read.
@@ -47,6 +52,7 @@ pub(super) async fn drop_existing_keys(
             _ => kept.push(row),
         }
     }
+
     changes.rows = kept;
     Ok(())
 }

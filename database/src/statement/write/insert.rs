@@ -53,6 +53,7 @@ pub(crate) async fn insert(
     if needs_time_zones(target, insert) || (target == Target::Legs && upserts.is_some()) {
         context.visibility.wait_for_time_zones(statement).await?;
     }
+
     let requirement = Requirement::of(context, target, insert, planned);
     let mut exec = match requirement.wait(context, statement).await? {
         Some(snapshot) => exec_context_on(context, snapshot, statement, parameters),
@@ -60,15 +61,18 @@ pub(crate) async fn insert(
     };
     load_past_snapshots(context, PastReads::of_write(&bound.bound, planned), &mut exec, statement)
         .await?;
+
     let (values, exec) = collect(context, planned, exec, statement).await?;
     let rows = insert_rows(target, insert, values, &exec)?;
     if requirement == Requirement::LegIds {
         Box::pin(wait_unless_ids_are_free(context, &rows, statement)).await?;
     }
+
     if let Some(conflict) = upserts {
         let upserting = upsert(context, target, insert, conflict, rows, statement, &exec);
         return Box::pin(upserting).await;
     }
+
     let skips = insert.on_conflict.is_some();
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(context, rows, skips)?
@@ -81,6 +85,7 @@ pub(crate) async fn insert(
         }
         changes?
     };
+
     let mut decided =
         submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await?;
     if context.transaction.open().is_some_and(|txn| !txn.deferred().is_empty())
@@ -90,6 +95,7 @@ pub(crate) async fn insert(
         let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
         decided = Box::pin(preview_versions(context, commands, statement)).await?;
     }
+
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
@@ -226,7 +232,9 @@ async fn upsert(
             .with_hint("Use ON CONFLICT DO NOTHING."));
     }
     refuse_repeated_keys(target, &rows)?;
-    let (mut exec, mut locked) = (exec.clone(), LockedRows::new());
+
+    let mut exec = exec.clone();
+    let mut locked = LockedRows::new();
     let mut may_be_outdated = true;
     let (mut changes, skipped) = loop {
         let changes = upserted_rows(context, target, &conflict.action, &rows, &exec);
@@ -238,6 +246,7 @@ async fn upsert(
             continue;
         }
         let (changes, skipped) = changes?;
+
         let locks = || {
             // A generated id differs in each attempt, and no other session can ask for it.
             let has_keys = rows.iter().all(|row| row[0].is_some());
@@ -251,11 +260,13 @@ async fn upsert(
         }
         exec.snapshot = read_snapshot(context)?;
     };
+
     if names_legs(target, insert) {
         changes.leg_ids = LegIdSource::FoundFree;
     }
     submit(context, target, &skipped, statement, &exec.parameters).await?;
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
@@ -276,6 +287,7 @@ fn upserted_rows(
     if assignments.iter().any(|(column, _)| is_time_zone(target, *column)) {
         context.visibility.note_time_zones();
     }
+
     let time_zones = exec.snapshot.time_zones()?;
     let decided_legs = context.parts.decided_legs();
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
@@ -289,6 +301,7 @@ fn upserted_rows(
         {
             return Err(changed_twice(target));
         }
+
         let Some(old) = find_row(context, target, &inserted.change.row, exec)? else {
             changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
             changes.rows.push(inserted);
@@ -297,6 +310,7 @@ fn upserted_rows(
         if context.parts.is_changed_already(|| row_key(target, &old)) {
             return Err(changed_twice(target));
         }
+
         let both: Vec<Datum> = old.iter().chain(&inserted.change.row).cloned().collect();
         if let Some(condition) = condition
             && !matches!(evaluate(condition, &both, exec)?, Datum::Bool(true))
@@ -307,12 +321,14 @@ fn upserted_rows(
             }
             continue;
         }
+
         let mut new = old.clone();
         for (column, value) in assignments {
             new[*column] = evaluate(value, &both, exec)?;
         }
         let missing_zone = follow_clocks(target, &old, &mut new, defaulted, &time_zones)?;
         changes.missing_zone = changes.missing_zone.or(missing_zone);
+
         // Require no aggregate version for a leg. Its command carries the leg as it was read, whereas a version check
         // would also fail if another leg of the aggregate changed.
         let is_versioned = context.transaction.open().is_none() && target != Target::Legs;
@@ -324,6 +340,7 @@ fn upserted_rows(
         let change = command::update(target, &old, &new, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
     }
+
     Ok((changes, skipped))
 }
 
@@ -364,6 +381,7 @@ fn drop_known_ids(
         };
         ids.push(LegId(id));
     }
+
     let snapshot = legs_snapshot(context, &ids)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
@@ -371,6 +389,7 @@ fn drop_known_ids(
     for (row, id) in changes.rows.drain(..).zip(ids) {
         let in_statement = is_present.insert(id, true);
         let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
+
         if !in_statement.unwrap_or(stored.is_some()) {
             kept.push(row);
         } else if !skips {
@@ -380,6 +399,7 @@ fn drop_known_ids(
             reads.note([(holder, snapshot.version(&holder)?, Part::Leg(id))]);
         }
     }
+
     changes.rows = kept;
     Ok(())
 }
@@ -418,6 +438,7 @@ pub(super) async fn submit_inserts(
     let has_own_keys = !matches!(target, Target::AirplaneRotations | Target::Legs);
     let commands = changes.rows.iter().map(|row| row.change.requests.len()).sum();
     advance_before_limit(context, commands, statement).await?;
+
     // A transaction decides its commands against this node's state, so no leader confirms a refusal.
     let mut may_be_outdated = context.transaction.open().is_some();
     loop {

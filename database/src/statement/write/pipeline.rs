@@ -56,11 +56,14 @@ pub(crate) async fn insert_pipelined(
     if let Err(error) = wait_to_insert(context, target, insert, statement).await {
         return first_failed(runs, error);
     }
-    let (mut pipeline, mut rows) = (Pipeline::default(), Vec::new());
+
+    let mut pipeline = Pipeline::default();
+    let mut rows = Vec::new();
     while let Some(parameters) = runs.front() {
         let now = context.now();
         context.settings.begin(now);
         begin(now);
+
         let parameters = parameters.clone();
         let changes = changes_of_run(context, insert, target, bound, statement, parameters).await;
         let changes = match changes {
@@ -70,6 +73,7 @@ pub(crate) async fn insert_pipelined(
             // executions have completed.
             Err(_) => break,
         };
+
         if only_aggregate(&changes).is_none() {
             if rows.is_empty() {
                 runs.pop_front();
@@ -77,14 +81,17 @@ pub(crate) async fn insert_pipelined(
             }
             break;
         }
+
         match pipeline.push(context, changes.requests()) {
             Ok(()) => drop(runs.pop_front()),
             Err(error) if rows.is_empty() => return first_failed(runs, error),
             Err(_) => break,
         }
+
         warn_of_suspicious_values(context, target, &changes);
         rows.push(changes.rows.len());
     }
+
     let results = pipeline.submit(context).await.into_iter().zip(rows);
     let results = results.map(|(result, rows)| match result {
         Ok(()) => Ok(Execution::Done(format!("INSERT 0 {rows}"))),

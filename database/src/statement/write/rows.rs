@@ -124,12 +124,14 @@ impl StatementCommands {
     ) -> Result<Execution> {
         let tag = [command, " ", &self.rows.len().to_string()].concat();
         let Some(returning) = returning else { return Ok(Execution::Done(tag)) };
+
         let mut exec = exec.clone();
         let may_fail = is_computed(returning);
         if !may_fail {
             // The rows may already be stored, so a cancellation must no longer fail the statement.
             exec.eval.cancel = Cancel::default();
         }
+
         let evaluator = Evaluator::with_ctes(&returning.expressions, &returning.ctes, &exec)?;
         let width = returning.columns.len();
         let mut batch =
@@ -137,6 +139,7 @@ impl StatementCommands {
         let versioned_by = self.versioned_by();
         let mut rows = self.rows.into_iter().zip(versioned_by);
         let mut memory = ResultMemory::new(&exec.resources.memory_pool);
+
         evaluator.scope(|| {
             for (ChangedRow { change, beside }, place) in &mut rows {
                 let mut row = change.row;
@@ -145,6 +148,7 @@ impl StatementCommands {
                     row[column] = Datum::Int8(version.to_i64());
                 }
                 row.extend(beside);
+
                 evaluator.evaluate(&row, &mut batch.values)?;
                 if may_fail {
                     memory.grow(bytes_of(&batch.values[batch.rows * width..]))?;
@@ -153,6 +157,7 @@ impl StatementCommands {
             }
             Ok(())
         })?;
+
         Ok(Execution::Rows(memory.into_rows(
             Arc::clone(&returning.columns),
             RowsTag::Fixed(tag),

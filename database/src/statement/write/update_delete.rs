@@ -100,11 +100,13 @@ impl UpdateOrDelete<'_> {
                 for (column, value) in update.columns.iter().zip(values) {
                     new[*column] = value.clone();
                 }
+
                 let missing = follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
                 *missing_zone = missing_zone.or(missing);
                 if target == Target::Airplanes {
                     keep_existing_assignment(old, &mut new, &exec.snapshot)?;
                 }
+
                 let change = command::update(target, old, &new, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
             }
@@ -130,20 +132,24 @@ pub(crate) async fn update_or_delete(
         _ => return Err(SqlError::internal("statement is neither UPDATE nor DELETE")),
     };
     let target = target_of(work.table())?;
+
     let deletes_rotations =
         matches!((work, target), (UpdateOrDelete::Delete(_), Target::Rotations));
     if deletes_rotations {
         // Each row needs commands for all its legs, so the number of rows does not bound the work.
         offload::rest().await;
     }
+
     if matches!((work, target), (UpdateOrDelete::Update(_), Target::Legs)) {
         context.visibility.wait_for_time_zones(statement).await?;
     }
     if work.writes_time_zones(target) {
         context.visibility.note_time_zones();
     }
+
     let planned = bound.rows()?;
-    let (mut parameters, mut locked) = (parameters, LockedRows::new());
+    let mut parameters = parameters;
+    let mut locked = LockedRows::new();
     // The lock of a rotation does not reveal new assignments, because they leave its version unchanged.
     let mut input = WriteInput::of_change(context, locks_written(context) && !deletes_rotations);
     let (changes, exec) = loop {
@@ -161,6 +167,7 @@ pub(crate) async fn update_or_delete(
             statement,
         )
         .await?;
+
         let given = Arc::clone(&exec.parameters);
         let selected = collect(context, planned, exec, statement)
             .await
@@ -170,25 +177,30 @@ pub(crate) async fn update_or_delete(
             parameters = given.to_vec();
             continue;
         }
+
         let ((changes, is_behind), exec) = selected.map_err(|error| statement.explain(error))?;
         if is_behind {
             return Err(request_recomputation(context, &changes, &exec.parameters));
         }
+
         if !locks_written(context) {
             break (changes, exec);
         }
-        let (locks, read) = (changes.locks(), &exec.snapshot);
+        let locks = changes.locks();
+        let read = &exec.snapshot;
         if !Box::pin(lock_written(context, locks, &mut locked, read, statement)).await? {
             break (changes, exec);
         }
         parameters = exec.parameters.to_vec();
     };
+
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
     if !changes.kept.is_empty()
         && let Some(txn) = context.transaction.open_mut()
     {
         offload::run_if_large(changes.kept.len(), || txn.note_kept(&changes.kept))?;
     }
+
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     if deletes_rotations {
@@ -219,32 +231,38 @@ fn changed_rows(
     exec: &ExecContext,
 ) -> Result<(StatementCommands, bool)> {
     let wanted = wanted_version(work.expected_version(), exec)?;
+
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     changes.source = Some(exec.snapshot.clone());
     let time_zones = exec.snapshot.time_zones()?;
     let mut is_behind = false;
     for row in rows {
         exec.eval.cancel.check()?;
+
         let read = read_version(target, &row, &exec.snapshot)?;
         let Some(expected) = expected_version(context, target, wanted, read) else { continue };
         if context.parts.is_changed_already(|| row_key(target, &row)) {
             continue;
         }
+
         is_behind |= expected.is_some_and(|expected| expected > read);
         let mut changed =
             work.row(target, &row, expected, (exec, &time_zones), &mut changes.missing_zone)?;
+
         // An UPDATE of an assignment has no command, but COMMIT must still validate the row.
         if matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations))
             && let (Some(airplane), Datum::Uuid(rotation)) = (target.owner(&row), &row[ROTATION_ID])
         {
             changes.kept.push((airplane, Part::Leg(LegId(*rotation))));
         }
+
         if work.returning().is_none() {
             // Only RETURNING reads the resulting row, which is larger than its commands.
             changed.change.row = Vec::new();
         }
         changes.rows.push(changed);
     }
+
     // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
     if target == Target::Legs && matches!(work, UpdateOrDelete::Update(_)) {
         changes.arrange();

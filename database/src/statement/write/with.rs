@@ -100,12 +100,14 @@ async fn run_parts(
             known.push((write.number, Arc::new(plan)));
         }
     }
+
     let body = plan_part(context, bound, statement, with_known_rows(&with.body, &known)).await?;
     let execution = run_part(context, &body, parameters.to_vec(), statement).await?;
     let mut rows = match execution {
         Execution::Rows(rows) if rows.is_streamed() => rows,
         complete => return Ok(complete),
     };
+
     // Collect all rows first, because any of them can fail and nothing may be committed before that.
     let mut all = Batch::of_width(rows.columns.len());
     let mut memory = ResultMemory::new(&context.resources.memory_pool);
@@ -114,6 +116,7 @@ async fn run_parts(
         all.rows += batch.rows;
         all.values.extend(batch.values);
     }
+
     Ok(Execution::Rows(memory.into_rows(Arc::clone(&rows.columns), rows.tag.clone(), all)))
 }
 

@@ -51,6 +51,7 @@ impl OpenTransaction {
         let mut rows = WrittenRows::default();
         for (aggregate, _, event) in self.draft.events() {
             rows.legs.extend(event.leg_id().map(|leg| leg.0));
+
             match (aggregate, event) {
                 (
                     AggregateId::Flight(_)
@@ -80,6 +81,7 @@ impl OpenTransaction {
                 }
             }
         }
+
         rows
     }
 }

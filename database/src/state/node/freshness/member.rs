@@ -30,12 +30,14 @@ pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<b
             Some(Proof { at, began, positions })
         }
     };
+
     let proving = async {
         // A late barrier is either lost or queued behind entries, so it continues beside the next one.
         let mut running = FuturesUnordered::new();
         loop {
             let began = Instant::now();
             running.push(prove(began));
+
             // A failure needs no handling: the node falls behind, which its health checks report.
             while let Ok(Some(Some(proof))) = timeout_at(began + CUT_OFF_MAX, running.next()).await
             {
@@ -46,9 +48,11 @@ pub(crate) async fn keep_proving(database: Database, mut stop: watch::Receiver<b
                     let _ = timeout_at(began + INTERVAL, freshness.wanted.notified()).await;
                 }
             }
+
             sleep_until(began + INTERVAL_MIN).await;
         }
     };
+
     tokio::select! { biased;
         () = proving => {}
         _ = stop.wait_for(|stop| *stop) => {}

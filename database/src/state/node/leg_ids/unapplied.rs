@@ -69,6 +69,7 @@ impl AddedIds {
             self.entries.retain(|(_, shard), index| is_unapplied(*shard, index));
             self.kept = self.entries.len();
         }
+
         self.read_to.merge(applied);
         let mut events_left = READ_EVENTS_MAX.min(IDS_MAX - self.entries.len());
         for (shard, position) in committed.iter() {
@@ -76,18 +77,21 @@ impl AddedIds {
             if after >= position.index() {
                 continue;
             }
+
             let mut entries = Vec::new();
             let Some(read_to) = read(shard, after, &mut entries) else { return false };
             let events: usize = entries.iter().map(|it| it.entry.events.len()).sum();
             if read_to < position.index() || events > events_left {
                 return false;
             }
+
             events_left -= events;
             if !entries.iter().all(|entry| self.note(entry)) {
                 return false;
             }
             self.read_to.advance(shard, Position::end_of(read_to));
         }
+
         !ids.any(|id| {
             committed.iter().any(|(shard, _)| {
                 self.entries.get(&(id, shard)).is_some_and(|index| is_unapplied(shard, index))

@@ -135,12 +135,14 @@ impl Outcome {
             }
             Self::Import(it) => {
                 figures.of_import(it);
+
                 let Listed { count, .. } = it.unassigned_registrations;
                 let names = it.unassigned_registrations.lines(String::clone).join(" ");
                 let label = format!("registration(s) not assigned ({names})");
                 figures.clause("unassigned_registrations", count, &label);
             }
         }
+
         figures.0
     }
 

@@ -104,6 +104,7 @@ impl SessionSettings {
             objects,
             ..Settings::default()
         };
+
         let mut settings = Self {
             shared: Arc::new(shared),
             defaults: Arc::new(all),
@@ -129,12 +130,14 @@ impl SessionSettings {
             now,
             reported: Vec::new(),
         };
+
         // Apply the time zone first, because timestamps in other options are parsed in it.
         let is_zone = |name: &str| name.eq_ignore_ascii_case("timezone");
         let (zones, others): (Vec<_>, Vec<_>) = options.iter().partition(|(name, _)| is_zone(name));
         for (name, value) in zones.into_iter().chain(others) {
             settings.set(name, value)?;
         }
+
         settings.defaults = Arc::clone(&settings.shared.all);
         settings.reported.clear();
         Ok(settings)
@@ -469,6 +472,7 @@ impl SessionSettings {
     /// Updates the parsed form of a setting that affects execution.
     fn parse(&mut self, setting: &Setting, value: &str) -> Result<()> {
         let if_set = || (!value.is_empty()).then(|| value.to_owned());
+
         match setting.name {
             "timezone" => {
                 let zone = rotabase_queries::types::datetime::zone::find(value)
@@ -536,6 +540,7 @@ impl SessionSettings {
             }
             _ => {}
         }
+
         Ok(())
     }
 

@@ -40,6 +40,7 @@ fn key_too_long(bytes: usize) -> SqlError {
 /// them.
 pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> Result<String> {
     let bad = || bad_value(setting, value);
+
     match setting.kind {
         SettingKind::Text if setting.name == IDEMPOTENCY_KEY && value.len() > KEY_BYTES_MAX => {
             Err(key_too_long(value.len()))
@@ -75,6 +76,7 @@ pub(super) fn normalise(setting: &Setting, value: &str, settings: &Settings) -> 
             if (0.0..=f64::MAX).contains(&number) {
                 return Ok(number.to_string());
             }
+
             let name = display_name(setting.name);
             Err(invalid(format!(
                 "{number} is outside the valid range for parameter \"{name}\" (0 .. 1.79769e+308)"

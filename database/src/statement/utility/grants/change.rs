@@ -49,14 +49,17 @@ impl GrantChange {
                 ))
                 .with_hint("A superuser can grant them WITH GRANT OPTION."));
         }
+
         let is_missing =
             |name: &&String| *name != PUBLIC_ROLE && !objects.roles.contains_key(*name);
         if let Some(name) = self.grantees.iter().find(is_missing) {
             return Err(no_role(name));
         }
+
         for (target, grantor) in self.targets.iter().zip(grantors) {
             for privilege in grantor.privileges {
-                let (object, grantor) = (target.clone(), grantor.name.clone());
+                let object = target.clone();
+                let grantor = grantor.name.clone();
                 let entry = AclEntry { object, privilege, grantor, is_option: false };
                 self.grantees.iter().try_for_each(|grantee| match self.action {
                     Action::Grant { with_option } => add(objects, grantee, &entry, with_option),
@@ -65,10 +68,12 @@ impl GrantChange {
                     }
                 })?;
             }
+
             if let Action::Revoke { cascade, .. } = self.action {
                 remove_dependents(objects, target, cascade)?;
             }
         }
+
         Ok(())
     }
 

@@ -91,11 +91,13 @@ fn reason_to_remain(
         let relation = context.database.shared().relation(name);
         is_read_with_legs(name) || relation.is_ok_and(|it| it.schema().read_as == Some("legs"))
     };
+
     let entries = objects.roles.get(role)?.acl.iter();
     let mut entries = entries.filter(|it| it.privilege == privilege && it.object == *target);
     if let Some(grantor) = entries.find_map(|it| it.grantor.as_ref()) {
         return Some(format!("role \"{grantor}\" has granted it"));
     }
+
     let is_named = grant.privileges.is_some();
     let reason = match (target, privilege) {
         (AclObject::Relation(_), Privilege::Select) if objects.view_owner(target) == Some(role) => {

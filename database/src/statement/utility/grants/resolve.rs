@@ -97,6 +97,7 @@ impl Resolver<'_> {
                 .filter(|it| *it != Truncate || !self.grant.grant)
                 .collect();
         };
+
         let mut privileges = BTreeSet::new();
         for privilege in named {
             let keyword = privilege.keyword();
@@ -113,11 +114,13 @@ impl Resolver<'_> {
                 )),
             }
         }
+
         let is_database = matches!(self.grant.objects, GrantObjects::Databases(_));
         if self.grant.grant && is_database && privileges.contains(&Create) {
             let reason = "No role can create schemas. CREATE VIEW needs CREATE on schema public.";
             self.warn("CREATE ON DATABASE", reason);
         }
+
         privileges
     }
 
@@ -151,6 +154,7 @@ impl Resolver<'_> {
                 }
             }
         }
+
         Ok(targets)
     }
 

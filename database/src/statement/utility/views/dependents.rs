@@ -88,12 +88,15 @@ impl<'a> Dependents<'a> {
         let Some(after) = self.shape(objects).filter(|it| before != Some(it)) else {
             return Ok(Vec::new());
         };
+
         if let Some(before) = before.filter(|it| it.names != after.names) {
             self.pin(objects, before)?;
         }
         let mut former_queries = self.narrow(objects, &after);
         let mut warnings = self.follow_trailing_columns(objects, &after)?;
-        let (catalog, input) = (self.catalog(objects), &self.input);
+
+        let catalog = self.catalog(objects);
+        let input = &self.input;
         let check = |view: View| sql::view_columns(&catalog, self.settings, &Arc::new(view));
         let mut failures = Vec::new();
         for name in &self.names {
@@ -105,6 +108,7 @@ impl<'a> Dependents<'a> {
                 view.query = query;
             }
         }
+
         let failed = (!failures.is_empty()).then(|| {
             error!(WARNING, "views that depend on view {input} fail with its new definition")
                 .with_detail(listed(&failures))
@@ -170,6 +174,7 @@ impl<'a> Dependents<'a> {
         let query =
             sql::pin_trailing_columns(self.built_in, &view.query, &self.input, &input.names)
                 .filter(|it| *it != view.query)?;
+
         let output_names = |query: &str| -> Option<Vec<String>> {
             let bare = View { query: query.to_owned(), columns: Vec::new(), ..view.to_view() };
             let columns = sql::view_columns(catalog, self.settings, &Arc::new(bare)).ok()?;
@@ -180,6 +185,7 @@ impl<'a> Dependents<'a> {
         if !after.starts_with(&before) && !before.starts_with(&after) {
             return None;
         }
+
         for names in [&mut before, &mut after] {
             for (name, declared) in names.iter_mut().zip(&view.columns) {
                 name.clone_from(declared);
@@ -188,6 +194,7 @@ impl<'a> Dependents<'a> {
         if after.iter().skip(before.len()).any(|it| before.contains(it)) {
             return None;
         }
+
         view.column_comments.retain(|column, _| after.contains(column));
         (view.query, view.columns) = (query, after);
         Some(before)

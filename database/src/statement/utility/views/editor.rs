@@ -36,11 +36,13 @@ impl<'a> ViewEditor<'a> {
         let name = &view.name;
         self.check_may_create(self.user)?;
         self.check_unchanged(inputs)?;
+
         let dependents = self.dependents(name);
         let stored = if self.objects.views.contains_key(name) {
             if !replace {
                 return Err(duplicate(name));
             }
+
             // A replaced view keeps its owner, its grants and the comments of its remaining columns.
             let mut before = self.owned(name)?.clone();
             before.column_comments.retain(|column, _| view.columns.contains(column));
@@ -51,12 +53,15 @@ impl<'a> ViewEditor<'a> {
             if self.is_built_in(name) {
                 self.warn(dependents.shadowing_warning());
             }
+
             self.objects.remove_grants(name);
             StoredView { oid: self.objects.next_oid(), ..view.clone() }
         };
+
         let before = dependents.shape(self.objects);
         self.objects.views.insert(name.clone(), stored);
         self.adapt(&dependents, before.as_ref())?;
+
         let cycle = dependents.cycle_warning(self.objects);
         self.warn(cycle);
         Ok(())
@@ -75,6 +80,7 @@ impl<'a> ViewEditor<'a> {
                 dropped.push(name.clone());
             }
         }
+
         let mut orphans = Vec::new();
         if cascade {
             let more = cascaded(self.built_in, self.objects, &dropped);
@@ -85,10 +91,12 @@ impl<'a> ViewEditor<'a> {
                 orphans.push(self.keep_dependents(name, &dropped)?);
             }
         }
+
         for name in &dropped {
             self.objects.views.remove(name);
             self.objects.remove_grants(name);
         }
+
         // A built-in relation takes the place of the view that hid it.
         orphans.iter().try_for_each(|it| self.adapt(it, None))
     }

@@ -95,6 +95,7 @@ pub(super) async fn alter_view(
 ) -> Result<()> {
     let name = name.to_owned();
     let mut subjects = Subjects::of_views(vec![name.clone()]);
+
     match change.clone() {
         ViewChange::Rename(new) => {
             let (before, _) = context.names.catalog_with_temporary();
@@ -126,11 +127,15 @@ async fn edit(
     change: impl Fn(&mut ViewEditor<'_>) -> Result<()> + Send + Sync + 'static,
 ) -> Result<()> {
     let built_in = context.database.shared().catalog_of(&Objects::empty());
-    let (settings, user) = (context.settings.shared(), context.names.user().to_owned());
+    let settings = context.settings.shared();
+    let user = context.names.user().to_owned();
+
     let notices: Arc<Mutex<Vec<(Severity, SqlError)>>> = Arc::default();
     let latest = Arc::clone(&notices);
     let reported: Arc<OnceLock<Vec<(Severity, SqlError)>>> = Arc::default();
-    let (earlier, replayed) = (Arc::clone(&reported), Arc::clone(&context.names.replay_notices));
+    let earlier = Arc::clone(&reported);
+    let replayed = Arc::clone(&context.names.replay_notices);
+
     let change = move |objects: &mut Objects| {
         objects.check_schema(&user, Privilege::Usage)?;
         let mut editor = ViewEditor {
@@ -141,10 +146,13 @@ async fn edit(
             notices: Vec::new(),
         };
         change(&mut editor)?;
+
+        // `reported` is set only after the statement has run, so a later run is a replay and adds only new notices.
         let Some(earlier) = earlier.get() else {
             *latest.lock() = editor.notices;
             return Ok(());
         };
+
         let mut replayed = replayed.lock();
         editor.notices.retain(|(_, new)| {
             let mut known = earlier.iter().chain(replayed.iter());
@@ -153,6 +161,7 @@ async fn edit(
         replayed.extend(editor.notices);
         Ok(())
     };
+
     context.define(statement, subjects, change).await?;
     for (severity, notice) in reported.get_or_init(|| std::mem::take(&mut *notices.lock())) {
         context.notices.add(*severity, notice.clone());
