@@ -175,9 +175,11 @@ async fn run_client(
     let mut on_their_way = FuturesUnordered::new();
     let mut latencies = Vec::new();
     let mut next = client << 32;
+
     loop {
         while on_their_way.len() < depth && Instant::now() < until {
-            let (node, id) = (&node, next % (1 << 10) + client * 1024);
+            let node = &node;
+            let id = next % (1 << 10) + client * 1024;
             next += 1;
             on_their_way.push(async move {
                 let started = Instant::now();
@@ -191,6 +193,7 @@ async fn run_client(
                 started.elapsed()
             });
         }
+
         match on_their_way.next().await {
             Some(latency) => latencies.push(latency),
             None => return latencies,

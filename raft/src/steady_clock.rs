@@ -98,16 +98,18 @@ impl SteadyClock {
             self.accepted.store(wall, Ordering::Relaxed);
             return wall;
         }
+
         let mut state = self.state.lock();
-        let (is_detached, is_single_node) =
-            (self.is_detached.load(Ordering::Acquire), state.peers == Peers::Absent);
+        let is_detached = self.is_detached.load(Ordering::Acquire);
+        let is_single_node = state.peers == Peers::Absent;
         // Without peers, the wall clock may well be right. Half speed lets it catch up with the estimate.
         let expected =
             state.estimate.extrapolated(if is_detached && is_single_node { 2 } else { 1 });
+
         let undone = state.jump.take_if(|(before, jumped_to)| {
             // The clock may have been a little slow before it jumped.
-            let (course, slack) =
-                (before.extrapolated(1), jumped_to.saturating_sub(before.0) / 100);
+            let course = before.extrapolated(1);
+            let slack = jumped_to.saturating_sub(before.0) / 100;
             !self.differ(wall, wall.clamp(course, course.saturating_add(slack)))
         });
         if let Some((_, jumped_to)) = undone {
@@ -122,6 +124,7 @@ impl SteadyClock {
             }
             state.jump = (!is_detached).then_some((state.estimate, wall));
         }
+
         self.attach(&mut state, wall);
         wall
     }

@@ -302,16 +302,20 @@ impl Config {
                 });
             }
         };
+
         apply_environment(&mut table, environment)?;
         for (name, text) in flags {
             let invalid = |reason| ConfigError::Flag { setting: name.clone(), reason };
             set(&mut table, name, text).map_err(invalid)?;
         }
+
         let mut config: Self =
             table.try_into().map_err(|error: toml::de::Error| ConfigError::Invalid {
                 path: path.display().to_string(),
                 reason: error.message().to_owned(),
             })?;
+
+        // These paths are relative to the data directory. `join` leaves an absolute path unchanged.
         let paths = [
             &mut config.unix_socket_directory,
             &mut config.tls_certificate,
@@ -323,6 +327,7 @@ impl Config {
         for path in paths.into_iter().flatten() {
             *path = data.join(&*path);
         }
+
         config.validate()?;
         Ok(config)
     }
@@ -331,6 +336,7 @@ impl Config {
         let unsound = |setting, reason: &str| {
             Err(ConfigError::Unsound { setting, reason: reason.to_owned() })
         };
+
         if self.connections_max == 0 {
             return unsound("connections_max", "must be at least 1");
         }
@@ -352,6 +358,7 @@ impl Config {
         if self.keepalive_seconds == 0 {
             return unsound("keepalive_seconds", "must be at least 1");
         }
+
         for (setting, bytes) in [
             ("storage_cache_bytes", self.storage_cache_bytes),
             ("aggregate_cache_bytes", self.aggregate_cache_bytes),
@@ -366,6 +373,7 @@ impl Config {
         if (1..64 << 20).contains(&self.memory_limit_bytes) {
             return unsound("memory_limit_bytes", "must be 0 or at least 67108864");
         }
+
         if self.tls_certificate.is_some() != self.tls_key.is_some() {
             return unsound("tls_certificate", "tls_certificate and tls_key must be set together");
         }
@@ -374,6 +382,7 @@ impl Config {
             let reason = "peer_certificate, peer_key and peer_ca must be set together";
             return unsound("peer_certificate", reason);
         }
+
         if let Err(error) = units::duration(&self.log_keep) {
             return unsound("log_keep", &error.message);
         }
@@ -388,15 +397,18 @@ impl Config {
                 return unsound("session_defaults", &error.message);
             }
         }
+
         if let Err(error) = self.plain_networks() {
             return unsound("console_plain_networks", &error.to_string());
         }
         if let Err(error) = self.trusted_proxies() {
             return unsound("console_trusted_proxies", &error.to_string());
         }
+
         if self.tls_required && self.tls_certificate.is_none() {
             return unsound("tls_required", "requires tls_certificate and tls_key");
         }
+
         Ok(())
     }
 

@@ -147,6 +147,7 @@ impl Transport {
                         }
                         Poll::Ready(peeked) => _ = peeked?,
                     }
+
                     if first == [TLS_HANDSHAKE] {
                         Self::Greeting(Box::new(TlsAcceptor::from(tls).accept(stream)))
                     } else {

@@ -308,6 +308,7 @@ impl FileBuilder {
         if bytes.is_empty() {
             bytes.extend_from_slice(&MAGIC);
         }
+
         let database = database.to_owned();
         let contents = TableOfContents {
             format: FORMAT,
@@ -321,6 +322,7 @@ impl FileBuilder {
         let text = serde_json::to_vec(&contents)
             .map_err(|error| BackupError::Corrupt(error.to_string()))?;
         let length = u32::try_from(text.len()).expect("the table of contents has a bounded length");
+
         bytes.extend_from_slice(&text);
         bytes.extend_from_slice(&length.to_be_bytes());
         bytes.extend_from_slice(&crc32c::crc32c(&text).to_be_bytes());

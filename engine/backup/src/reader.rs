@@ -212,10 +212,12 @@ impl Backup {
         };
         let reading: Vec<_> = self.files[..count].iter().map(read).collect();
         let mut files = futures::stream::iter(reading).buffered(READ_AHEAD.get());
+
         let mut contents = self.files.iter().map(|(_, contents)| contents);
         while let Some((file, bytes)) = files.next().await {
             let bytes = bytes?;
             let contents = contents.next().expect("there is one result per file");
+
             for frame in &contents.frames {
                 let rows = slice(&bytes, frame.place()).and_then(|bytes| frame.read(bytes));
                 take(ShardId(frame.shard), rows.map_err(|error| error.in_file(&file.name))?)?;
@@ -232,6 +234,7 @@ impl Backup {
             let shard = found.get_mut(usize::from(shard.0));
             let shard =
                 shard.ok_or_else(|| BackupError::Corrupt("unexpected extra shard".to_owned()))?;
+
             for row in rows {
                 if row.index.0 != shard.next {
                     return Err(BackupError::Corrupt(format!(
@@ -244,11 +247,13 @@ impl Backup {
             Ok(())
         })
         .await?;
+
         if found != self.newest.progress {
             return Err(BackupError::Corrupt(
                 "the backup files do not match the manifest".to_owned(),
             ));
         }
+
         Ok(VerifySummary {
             rows: found.iter().map(|shard| shard.next).sum(),
             events: found.iter().map(|shard| shard.events).sum(),

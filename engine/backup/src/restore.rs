@@ -78,6 +78,7 @@ impl Backup {
     ) -> Result<RestoreSummary, BackupError> {
         self.refuse_beyond_end(&wanted.until)?;
         let selection = self.survey(wanted).await?.select();
+
         let mut shards: Vec<Rewritten> = (0..self.shards()).map(|_| Rewritten::default()).collect();
         self.each(|shard, rows| {
             let rewritten = &mut shards[usize::from(shard.0)];
@@ -88,12 +89,15 @@ impl Backup {
                     let term = Timeline::fork(row.leader.term, random);
                     row.leader = *rewritten.fork.get_or_insert(Leader { term, ..row.leader });
                 }
+
                 rewritten.after.take(&row)?;
                 out.push(row);
             }
+
             Ok(write(shard, out)?)
         })
         .await?;
+
         let latest = shards.iter().map(|shard| shard.after.latest).max().filter(|it| *it > 0);
         let last = latest.map(|latest| Timestamp(latest).microseconds());
         let events = shards.iter().map(|shard| shard.after.events).sum();
@@ -210,11 +214,13 @@ impl Rewritten {
         if row.kind != RowKind::Events {
             return Ok(row);
         }
+
         let EntryClass::Entry(timestamp, step) = seen else { return Ok(empty(row)) };
         if !selection.takes(shard, row.index.0, timestamp, &step) {
             self.has_diverged |= step.takes_effect();
             return Ok(empty(row));
         }
+
         let corrupt = |error: &dyn std::fmt::Display| {
             BackupError::Corrupt(format!("log entry {} of shard {shard}: {error}", row.index.0))
         };
@@ -226,6 +232,7 @@ impl Rewritten {
             payload = beginning(payload, events).map_err(|error| corrupt(&error))?;
             self.has_diverged |= payload.len() < row.payload.len();
         }
+
         let sequence = self.after.entries();
         let time = selection.time_of(timestamp);
         if time != timestamp || sequence != self.before.entries() - 1 {
@@ -233,6 +240,7 @@ impl Rewritten {
             payload =
                 restamp(&payload, time, sequence, attempt).map_err(|error| corrupt(&error))?;
         }
+
         Ok(LogRow { payload, ..row })
     }
 }

@@ -210,6 +210,7 @@ impl BackupWriter {
             let progress = progress.ok_or_else(|| {
                 BackupError::OtherHistory(format!("shard {shard} does not exist in the backup"))
             })?;
+
             let tail = &mut self.tails[usize::from(shard.0)];
             if !tail.agrees_with(row) {
                 return Err(differs(shard, row.index));
@@ -217,20 +218,24 @@ impl BackupWriter {
             if row.index.0 < progress.next {
                 continue;
             }
+
             if row.index.0 > progress.next {
                 let next = progress.next;
                 return Err(BackupError::OtherHistory(format!(
                     "log entry {next} of shard {shard} is missing between the backup and the new entries"
                 )));
             }
+
             progress.take(row)?;
             if self.repair.as_ref().is_some_and(|it| !it.agrees_with(shard, row, progress)) {
                 self.discard_repair().await;
                 return Err(differs(shard, row.index));
             }
+
             tail.push(row);
             self.pending.push(shard, row)?;
         }
+
         if self.pending.bytes() >= FILE_BYTES.get() {
             // The backup's end time stays unchanged, because other shards may lag behind.
             self.write_pending(true).await?;
@@ -238,6 +243,7 @@ impl BackupWriter {
                 self.publish().await?;
             }
         }
+
         Ok(())
     }
 

@@ -40,18 +40,21 @@ fn parts_of(feed: &MemoryFeed, happened: &[Happened], split: usize) -> Vec<Part>
         for event in statement {
             by_shard.entry(feed.shard_of(&event.aggregate)).or_default().push(event.clone());
         }
+
         let entries: Vec<(ShardId, Vec<Happened>)> = by_shard
             .into_iter()
             .flat_map(|(shard, events)| {
                 events.chunks(split).map(|chunk| (shard, chunk.to_vec())).collect::<Vec<_>>()
             })
             .collect();
+
         let mut counts: BTreeMap<ShardId, u32> = BTreeMap::new();
         for (shard, _) in &entries {
             *counts.entry(*shard).or_default() += 1;
         }
         let attempt = Attempt(Uuid::from_u128(u128::try_from(number).unwrap() + 1));
         let parts = EntryCounts(counts.into_iter().collect());
+
         let alone = entries.len() == 1;
         all.extend(entries.into_iter().map(|(shard, happened)| {
             let parts = parts.clone();
@@ -63,6 +66,7 @@ fn parts_of(feed: &MemoryFeed, happened: &[Happened], split: usize) -> Vec<Part>
             Part { shard, happened, step }
         }));
     }
+
     all
 }
 
@@ -164,11 +168,13 @@ proptest! {
         let open = |path: &Path, feed: &Arc<MemoryFeed>, batch_bytes, held_bytes| {
             open(path, feed, batch_bytes, held_bytes).with_bulk_threshold(with_bulk_threshold)
         };
+
         let parts = shuffled(parts_of(&feed, &Model::of(&actions).happened, split), &swaps);
         let mut queues: BTreeMap<ShardId, Vec<Part>> = BTreeMap::new();
         for part in parts.into_iter().rev() {
             queues.entry(part.shard).or_default().push(part);
         }
+
         let mut appended = Vec::new();
         let mut kept = open(&directory.path().join("0"), &feed, batch_bytes, held_bytes);
         let mut saved = 0;
@@ -183,8 +189,10 @@ proptest! {
                 let index = feed.committed(part.shard);
                 appended.push((part, index));
             }
+
             kept.step().unwrap();
             turn += 1;
+
             if kept.is_publishable() {
                 let seen = folded_parts(&appended, &kept);
                 assert_all_or_nothing(&seen);
@@ -204,6 +212,7 @@ proptest! {
                 }
                 shown = contents(&snapshot);
             }
+
             match event {
                 // Stop injecting faults, so that the loop ends.
                 _ if turn > order.len() => {}
@@ -224,10 +233,12 @@ proptest! {
                 _ => {}
             }
         }
+
         let all: Vec<&Part> = appended.iter().map(|(part, _)| part).collect();
         assert_all_or_nothing(&all);
         prop_assert_eq!(kept.waiting().0, 0, "no transaction is pending after all entries have arrived");
         prop_assert_eq!(shown, contents(&kept.snapshot()), "the last published state is final");
+
         let mut rebuilt = open(&directory.path().join("anew"), &feed, usize::MAX, held_bytes)
             .with_bulk_threshold(usize::MAX);
         while rebuilt.step().unwrap() {}
@@ -333,6 +344,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     let feed = MemoryFeed::new(SHARDS, 10);
     let mut follower = open(directory.path(), &feed, usize::MAX, usize::MAX);
     let transactions = transactions(&feed, 2);
+
     append(&feed, &transactions[0][0]);
     let mut renamed = transactions[0][0].happened.clone();
     let name = Some("renamed".to_owned());
@@ -340,6 +352,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
     renamed[0].version = renamed[0].version.next();
     feed.append_entry(ShardId(0), &renamed, CommitStep::Events);
     feed.append_entry(ShardId(0), &transactions[1][0].happened, CommitStep::Events);
+
     assert_eq!(rotations(&mut follower), 1, "the independent entry is applied");
     let counted = follower.snapshot().count(super::Count::Events).unwrap();
     assert_eq!(
@@ -348,6 +361,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
         "the visible position equals the applied position"
     );
     let before = follower.positions().clone();
+
     // The state survives a restart.
     follower.store().flush().unwrap();
     drop(follower);
@@ -358,6 +372,7 @@ fn only_dependent_entries_wait_for_an_incomplete_transaction() {
         before,
         "the position stops at the first pending transaction"
     );
+
     append(&feed, &transactions[0][1]);
     assert_eq!((rotations(&mut follower), events(&follower)), (3, 4));
     assert!(follower.positions().get(ShardId(0)) > before.get(ShardId(0)));

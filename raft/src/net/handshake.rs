@@ -207,8 +207,10 @@ pub(super) async fn welcome(
                 "the other side is not a cluster node",
             ));
         }
+
         let version = connection.read_u16().await?;
         let hello = frame::read(connection, GREETING_BYTES_MAX).await?;
+
         // The greeting of an unsupported version cannot be decoded.
         let (hello, refusal) = if versions.include(version) {
             let hello = unpack::<Hello>(&hello).map_err(|error| malformed(&error))?;
@@ -217,9 +219,12 @@ pub(super) async fn welcome(
         } else {
             (None, Some(Rejection::of_version(version, versions)))
         };
+
+        // A rejected client also gets a response, so that it can report the reason.
         let response = pack(&refusal).to_vec();
         connection.write_all(&frame::end([frame::begin(), response].concat())).await?;
         connection.flush().await?;
+
         match (hello, refusal) {
             (Some(hello), None) => Ok((hello, version)),
             (_, Some(refusal)) => Err(io::Error::other(refusal)),

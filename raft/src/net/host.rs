@@ -49,20 +49,24 @@ pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
     let mut stopped = shared.stop.subscribe();
     let room = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     let mut connections = JoinSet::new();
+
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
             Some(_) = connections.join_next(), if !connections.is_empty() => continue,
             _ = stopped.wait_for(|stopped| *stopped) => return,
         };
+
         match accepted {
             Ok((socket, from)) => {
                 let Ok(place) = Arc::clone(&room).try_acquire_owned() else {
                     tracing::warn!(%from, "too many peer connections");
                     continue;
                 };
+
                 let shared = Arc::clone(&shared);
                 connections.spawn(supervised(async move {
+                    // The task holds the permit until the connection closes.
                     let _place = place;
                     if let Err(error) = serve(&shared, socket).await {
                         tracing::debug!(%from, %error, "peer connection closed");

@@ -149,7 +149,9 @@ impl Link {
     /// Connects and reconnects until the network stops or the peer is removed.
     async fn connect_again_and_again(&self, shared: Weak<NetworkState>) {
         let mut pause = PAUSE_MIN;
-        let (mut was_connected, mut is_again) = (false, false);
+        let mut was_connected = false;
+        let mut is_again = false;
+
         loop {
             let (dialling, mut stopped, traffic) = {
                 let Some(shared) = shared.upgrade() else { return };
@@ -161,6 +163,7 @@ impl Link {
                 connected = dialling => connected,
                 _ = stopped.wait_for(|stopped| *stopped) => return,
             };
+
             match connected {
                 Ok((connection, version)) => {
                     (pause, was_connected) = (PAUSE_MIN, true);
@@ -168,6 +171,7 @@ impl Link {
                         error = self.drive((connection, version), is_again, traffic, &shared) => error,
                         _ = stopped.wait_for(|stopped| *stopped) => io::ErrorKind::Interrupted.into(),
                     };
+
                     is_again = true;
                     if let Some(live) = self.live.lock().take() {
                         live.close();
@@ -187,6 +191,7 @@ impl Link {
                     }
                 }
             }
+
             tokio::select! {
                 () = tokio::time::sleep(pause) => {}
                 _ = stopped.wait_for(|stopped| *stopped) => return,
@@ -238,6 +243,7 @@ impl Link {
             shared.peer_versions.note(self.target, version);
             shared.pending_reads.clone()
         };
+
         let live = Arc::new(OpenConnection {
             outbox: Outbox::new(pending_reads),
             traffic,
@@ -248,17 +254,20 @@ impl Link {
             last_received: Mutex::new(tokio::time::Instant::now()),
         });
         *self.live.lock() = Some(Arc::clone(&live));
+
         // Replication uses the data connection, so it can resume now.
         if self.purpose == Purpose::Data
             && let Some(shared) = shared.upgrade()
         {
             shared.found(self.target, is_again);
         }
+
         let (reading, mut writing) = tokio::io::split(connection);
         let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
         let linger =
             if self.purpose == Purpose::Control { HEARTBEAT_WINDOW } else { Duration::ZERO };
         let write = write_frames(&live.outbox, &mut writing, linger, &live.traffic);
+
         // Heartbeats and votes have their own timeouts, so the control connection is never closed early.
         let leads = || {
             self.purpose == Purpose::Control

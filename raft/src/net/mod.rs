@@ -224,6 +224,7 @@ impl Network {
             claim: watch::Sender::new(None),
             stop: watch::Sender::new(false),
         });
+
         let accepting = tokio::spawn(supervised(host::accept(Arc::clone(&shared), listener)));
         Self { shared, accepting: Arc::new(Mutex::new(Some(accepting))) }
     }
@@ -388,8 +389,12 @@ impl NetworkState {
         if hello.purpose == Purpose::Guest {
             return None;
         }
-        let (here, from) = (self.node_id, hello.from);
-        let (ours, theirs) = (self.cluster, hello.cluster);
+
+        let here = self.node_id;
+        let from = hello.from;
+        let ours = self.cluster;
+        let theirs = hello.cluster;
+
         // The members are set before `last`, so a node that is being admitted never counts as removed.
         let last = self.last.load(Ordering::Acquire);
         let mut removed = false;
@@ -414,6 +419,7 @@ impl NetworkState {
         } else {
             return None;
         };
+
         Some(Rejection { removed, reason })
     }
 

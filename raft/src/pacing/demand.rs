@@ -85,6 +85,7 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
     let mut granted = BTreeSet::new();
     let mut unread_intervals: u32 = 0;
     let mut interval_end = tokio::time::Instant::now() + INTERVAL;
+
     loop {
         let has_ended = tokio::select! { biased;
             () = demand.wake.notified() => false,
@@ -93,12 +94,14 @@ pub(crate) async fn manage_leases<D: Domain>(node: Weak<NodeInner<D>>, demand: A
         let Some(node) = node.upgrade().filter(|node| !node.closed.load(Ordering::Acquire)) else {
             return;
         };
+
         let wants_batches = if has_ended {
             interval_end = tokio::time::Instant::now() + INTERVAL;
             demand.end_interval(node.config.pacing.busy_entries)
         } else {
             !demand.has_readers()
         };
+
         if !wants_batches {
             unread_intervals = 0;
             for leader in std::mem::take(&mut granted) {

@@ -108,6 +108,7 @@ impl<'l> Dependencies<'l> {
             };
             described.insert(*unit, transaction);
         }
+
         for part in self.suffixes.iter().flat_map(|suffix| &suffix.parts) {
             if let Some(transaction) = described.get_mut(&part.unit) {
                 transaction.id = part.id;
@@ -116,6 +117,7 @@ impl<'l> Dependencies<'l> {
                 transaction.events += part.events;
             }
         }
+
         let mut described: Vec<_> = described.into_values().collect();
         described.sort_shared_by_key(|transaction| transaction.timestamp);
         described

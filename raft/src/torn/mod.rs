@@ -79,15 +79,18 @@ impl TornRepair {
         if log.identity().shards == 1 {
             return Ok(Self::default());
         }
+
         let survey = Survey::of(log)?;
         let mut dependencies = Dependencies::new(log, &survey);
         let effects = dependencies.effects()?;
         let mut repair = Self { transactions: dependencies.describe(&effects), ..Self::default() };
+
         let effect = |unit| effects.get(&unit).copied();
         let is_aborted = |attempt| {
             survey.attempts[&attempt].commit.is_none()
                 || effect(Unit::Attempt(attempt)).is_some_and(|it| it != RepairEffect::KeptInPart)
         };
+
         for shard in log.shards() {
             let affected = dependencies.affected_from(shard)..u64::MAX;
             survey.each_entry(log, shard, affected, |index, payload| {
@@ -104,6 +107,7 @@ impl TornRepair {
                 Ok(())
             })?;
         }
+
         Ok(repair)
     }
 
@@ -146,6 +150,7 @@ fn replacement(
 ) -> Result<Option<Bytes>, EntryError> {
     let without_events =
         |step| EntryBuilder::new().finish_step(entry.timestamp, entry.sequence, &step);
+
     if entry.step == CommitStep::Events {
         let statements = entry.events.iter().map(|event| event.metadata);
         let dropped: BTreeSet<u16> =
@@ -153,19 +158,23 @@ fn replacement(
         if dropped.is_empty() {
             return Ok(None);
         }
+
         let mut builder = EntryBuilder::new();
         for event in entry.events.iter().filter(|event| !dropped.contains(&event.metadata)) {
             let metadata = builder.metadata(&entry.metadata[usize::from(event.metadata)])?;
             builder.push(event.aggregate, event.version, event.kind, event.payload, metadata)?;
         }
+
         return Ok(Some(if builder.is_empty() {
             placeholder(index, entry)
         } else {
             builder.finish(entry.timestamp, entry.sequence)
         }));
     }
+
     let Some((attempt, _)) = entry.step.committed() else { return Ok(None) };
     let Some(effect) = effect(Unit::Attempt(attempt)) else { return Ok(None) };
+
     let commit = effect == RepairEffect::KeptInPart;
     let parts = EntryCounts(if commit { vec![(shard, 1)] } else { Vec::new() });
     Ok(Some(match entry.step {

@@ -159,6 +159,7 @@ impl Attachment {
         let here = self.clone();
         Box::pin(async move {
             let (host, replica) = here.receiver(&route)?;
+
             let ttl = option.soft_ttl();
             let response = tokio::time::timeout(ttl, ask(replica)).await;
             let response = response.map_err(|_| {
@@ -169,6 +170,7 @@ impl Attachment {
                     timeout: ttl,
                 })
             })??;
+
             if here.is_cut_from(host) {
                 return Err(unreachable("the return link is cut"));
             }

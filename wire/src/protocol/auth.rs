@@ -97,10 +97,12 @@ pub(crate) async fn authenticate(
             error.with_hint("Connect with sslmode=require or sslmode=verify-full."),
         ));
     }
+
     let verifier = login.as_ref().and_then(|login| login.verifier.clone());
     let method = policy.method(is_local);
     if method.requires_password(login.as_ref()) {
         let known = verifier.is_some() && login.as_ref().is_some_and(|login| !login.is_expired);
+        // An unknown role also runs the exchange, so that it fails like a wrong password.
         let verifier = verifier.unwrap_or_else(|| ScramVerifier::mock(user, &policy.secret));
         let is_proven = scram(link, &verifier, bound).await?;
         if !is_proven || !known {
@@ -108,6 +110,7 @@ pub(crate) async fn authenticate(
             return Err(Failure::fatal(SqlError::new(SqlState::INVALID_PASSWORD, message)));
         }
     }
+
     let Some(login) = login else {
         let mut error =
             error!(INVALID_AUTHORIZATION_SPECIFICATION, "role \"{user}\" does not exist");
@@ -120,11 +123,13 @@ pub(crate) async fn authenticate(
         }
         return Err(Failure::fatal(error));
     };
+
     if !login.can_login {
         let message = format!("role \"{user}\" is not permitted to log in");
         let error = SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message);
         return Err(Failure::fatal(error));
     }
+
     Ok(login.superuser)
 }
 
@@ -143,6 +148,7 @@ async fn scram(
         body.extend_from_slice(SCRAM_SHA_256.as_bytes());
         body.extend_from_slice(&[0, 0]);
     });
+
     let first = password_message(link).await?;
     let mut body = Body::new(&first);
     let mechanism = body.text().map_err(Failure::fatal)?;
@@ -156,12 +162,14 @@ async fn scram(
             ));
         }
     };
+
     let length =
         usize::try_from(length).map_err(|_| malformed("the initial SASL message is empty"))?;
     let client_first = body.take(length).map_err(Failure::fatal)?;
     if binds != client_first.starts_with(b"p=") {
         return Err(malformed("the channel binding does not match the SASL mechanism"));
     }
+
     let unbound = ScramServerAuth::new();
     let server = bound.unwrap_or(&unbound);
     let (server_first, exchange) = server
@@ -171,6 +179,7 @@ async fn scram(
         body.extend_from_slice(&11_i32.to_be_bytes());
         body.extend_from_slice(server_first.as_bytes());
     });
+
     let last = password_message(link).await?;
     match exchange.on_client_final_message(&last) {
         Ok(server_final) => {

@@ -44,6 +44,7 @@ impl ProtocolMetrics {
                 &labels,
             )
         };
+
         Arc::new(Self {
             connections: counter("rotabase_connections_total", "Connections accepted."),
             connections_refused: counter(

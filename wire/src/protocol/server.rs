@@ -202,6 +202,7 @@ async fn accept<B: Backend>(
             accepted = listeners.accept() => accepted,
             _ = stopped.wait_for(|stopped| *stopped) => return,
         };
+
         match accepted {
             Ok((stream, peer)) => {
                 shared.metrics.connections.increment();
@@ -295,6 +296,7 @@ async fn begin<B: Backend>(
         }
         Err(_) => return None,
     };
+
     let StartedConnection { stream, input, packet, is_node } = greeting;
     let encrypted = matches!(stream, Stream::Tls(_));
     // Channel binding works only with the certificate that is presented to clients, not with the node certificate.
@@ -303,6 +305,7 @@ async fn begin<B: Backend>(
     if packet.negotiate {
         put_negotiation(&mut link.output, &packet);
     }
+
     let user = packet.user.clone();
     let key_bytes = if packet.minor == 0 { 4 } else { super::limits::CANCEL_KEY_BYTES };
     let start = SessionStart {
@@ -314,6 +317,7 @@ async fn begin<B: Backend>(
         tls: encrypted,
         may_follow: is_node || config.nodes.is_none(),
     };
+
     match open(shared, config, &mut link, start, bound).await {
         Ok(session) => {
             tracing::debug!(user, "authenticated");
@@ -330,6 +334,7 @@ async fn begin<B: Backend>(
                 shared.metrics.error(error.state);
                 link.output.fatal(&error);
             }
+
             link.close().await;
             None
         }

@@ -90,11 +90,14 @@ async fn negotiate(
     registry: &Registry,
 ) -> Outcome<Option<(Input, StartupPacket)>> {
     let mut input = Input::new(SMALL_MESSAGE_BYTES_MAX);
-    let (mut asked_ssl, mut asked_gss) = (false, false);
+    let mut asked_ssl = false;
+    let mut asked_gss = false;
+
     loop {
         let length = packet_length(stream, &mut input).await?;
         let packet = input.pending()[4..length].to_vec();
         input.consume(length);
+
         let mut body = Body::new(&packet);
         let code = body.oid().map_err(Failure::fatal)?;
         match code {
@@ -106,6 +109,7 @@ async fn negotiate(
                         "received unencrypted data after SSL request",
                     ));
                 }
+
                 let encrypts = tls.is_some() && matches!(stream, Stream::Plain(_));
                 answer(stream, if encrypts { b'S' } else { b'N' }).await?;
                 if encrypts {
@@ -168,16 +172,19 @@ fn not_negotiated(error: std::io::Error) -> Failure {
 }
 
 fn parse(version: u32, mut body: Body<'_>) -> Result<StartupPacket, SqlError> {
-    let (major, minor) = (version >> 16, version & 0xffff);
+    let major = version >> 16;
+    let minor = version & 0xffff;
     if major != PROTOCOL_MAJOR {
         let message =
             format!("unsupported frontend protocol {major}.{minor}: server supports 3.0 to 3.2");
         return Err(SqlError::new(SqlState::FEATURE_NOT_SUPPORTED, message));
     }
+
     // 3.1 was never specified.
     let accepted = if minor >= PROTOCOL_MINOR_NEWEST { PROTOCOL_MINOR_NEWEST } else { 0 };
     let mut packet =
         StartupPacket { minor: accepted, negotiate: minor != accepted, ..StartupPacket::default() };
+
     loop {
         let name = body.text()?;
         if name.is_empty() {
@@ -193,6 +200,7 @@ fn parse(version: u32, mut body: Body<'_>) -> Result<StartupPacket, SqlError> {
             _ => packet.settings.push((name.to_owned(), value.to_owned())),
         }
     }
+
     if !body.rest().is_empty() {
         let message = "invalid startup packet layout: expected terminator as last byte";
         return Err(SqlError::new(SqlState::PROTOCOL_VIOLATION, message));
@@ -201,6 +209,7 @@ fn parse(version: u32, mut body: Body<'_>) -> Result<StartupPacket, SqlError> {
         let message = "no PostgreSQL user name specified in startup packet";
         return Err(SqlError::new(SqlState::INVALID_AUTHORIZATION_SPECIFICATION, message));
     }
+
     if packet.database.is_empty() {
         packet.database.clone_from(&packet.user);
     }

@@ -164,11 +164,13 @@ impl Sweep {
         let mut examined = 0;
         for (part, filter) in self.view.parts.iter().zip(&self.filters) {
             let Some(filter) = filter else { continue };
+
             let segment = &*part.segment;
             let keys = part.segment.keys();
             let position = |key: u128| number(keys.partition_point(|it| *it < key));
             let span = position(piece.from)..piece.to.map_or(segment.rows(), position);
             examined += span.len();
+
             let mut rows = Vec::with_capacity(span.len());
             scan(segment, filter, span.clone(), &mut rows);
             if let Some(constraint) = filter.constraint(KEY) {
@@ -177,17 +179,20 @@ impl Sweep {
             if part.deleted.may_overlap(&span) {
                 compact(&mut rows, |row| !part.deleted.contains(row));
             }
+
             if part.first > 0 {
                 for row in &mut rows {
                     *row += part.first;
                 }
             }
+
             all = match all.is_empty() {
                 true => rows,
                 false if self.is_ordered => self.merge(&all, &rows),
                 false => [all, rows].concat(),
             };
         }
+
         (all, examined)
     }
 

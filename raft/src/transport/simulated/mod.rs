@@ -250,16 +250,22 @@ impl Attachment {
     {
         let here = self.clone();
         Box::pin(async move {
-            let (to, ttl) = (route.node_address.id, option.soft_ttl());
+            let to = route.node_address.id;
+            let ttl = option.soft_ttl();
             let (reply, mut responses) = mpsc::channel(4);
+
             for delay in here.fate(to) {
-                let (there, reply) = (here.clone(), reply.clone());
-                let (route, request, ask) = (route.clone(), request.clone(), ask.clone());
+                let there = here.clone();
+                let reply = reply.clone();
+                let route = route.clone();
+                let request = request.clone();
+                let ask = ask.clone();
                 let task = async move {
                     tokio::time::sleep(delay).await;
                     let Some(replica) = there.replica(&route) else { return };
                     let response = ask(replica, request).await;
                     let response = response.map_err(|error| unreachable(&error.to_string()));
+
                     let back = there.network.conditions.fate(to, there.node_id);
                     if let Some(delay) = back.first() {
                         tokio::time::sleep(*delay).await;
@@ -269,10 +275,13 @@ impl Attachment {
                 };
                 here.network.conditions.start(to, Box::pin(task));
             }
+
+            // `reply` keeps the channel open during the wait, so a lost message takes the full timeout.
             let response = tokio::time::timeout(ttl, responses.recv()).await;
             drop(reply);
             response.ok().flatten().unwrap_or_else(|| {
-                let (id, target) = (route.from, route.to);
+                let id = route.from;
+                let target = route.to;
                 Err(RPCError::Timeout(Timeout { action: what, id, target, timeout: ttl }))
             })
         })
@@ -402,11 +411,13 @@ impl Transport for Attachment {
         let Some(connection) = connection else {
             return Box::pin(futures::future::ready(Err(CallFailure::Unsent)));
         };
+
         if self.space == DATA_SPACE
             && let Some(shard) = deciding_shard::<Schedule>(&request)
         {
             self.network.conditions.before_decision(self.node_id, node_id, shard);
         }
+
         let (reply, mut response) = mpsc::channel(1);
         let mut broken = connection.broken.subscribe();
         let delay = self.fate(node_id).into_iter().next();
@@ -416,6 +427,7 @@ impl Transport for Attachment {
             *last = (*last + Duration::from_nanos(1)).max(tokio::time::Instant::now() + delay);
             *last
         });
+
         let session = connection.sessions.lock().get(&self.space).map(Arc::downgrade);
         let there = self.clone();
         let mut ended = connection.broken.subscribe();
@@ -423,6 +435,7 @@ impl Transport for Attachment {
             let from = self.node_id;
             let task = async move {
                 tokio::time::sleep_until(arrives).await;
+
                 // The weak reference lets a broken connection drop its session despite in-flight requests.
                 let session = session.and_then(|session| session.upgrade());
                 let Some(response) = session.map(|session| session.call(request)) else { return };
@@ -430,6 +443,7 @@ impl Transport for Attachment {
                     bytes = response => bytes,
                     _ = ended.wait_for(|ended| *ended) => return,
                 };
+
                 match there.network.conditions.fate(node_id, from).first() {
                     Some(delay) => {
                         tokio::time::sleep(*delay).await;
@@ -450,6 +464,7 @@ impl Transport for Attachment {
                 }),
             );
         }
+
         Box::pin(async move {
             tokio::select! { biased;
                 response = response.recv() => response.ok_or(CallFailure::Lost),

@@ -79,9 +79,11 @@ impl Attachment {
             // A lost request ends the stream.
             let Some(delay) = copies.next() else { return };
             last = last.max(tokio::time::Instant::now() + delay);
+
             for delay in copies {
                 let here = self.clone();
-                let (receiver, again) = (route.clone(), request.clone());
+                let receiver = route.clone();
+                let again = request.clone();
                 let task = async move {
                     tokio::time::sleep(delay).await;
                     if let Some(replica) = here.replica(&receiver) {
@@ -91,11 +93,13 @@ impl Attachment {
                 };
                 self.network.conditions.start(route.node_address.id, Box::pin(task));
             }
+
             sent.requests.fetch_add(1, Ordering::AcqRel);
             if arriving.send((last, request)).await.is_err() {
                 return;
             }
         }
+
         sent.all.store(true, Ordering::Release);
     }
 
@@ -110,7 +114,10 @@ impl Attachment {
         )>,
     ) {
         let Some(replica) = self.replica(&route) else { return };
-        let (network, from, to) = (Arc::clone(&self.network), self.node_id, route.node_address.id);
+
+        let network = Arc::clone(&self.network);
+        let from = self.node_id;
+        let to = route.node_address.id;
         let requests =
             stream::unfold((network, arriving), move |(network, mut arriving)| async move {
                 let (at, request) = arriving.recv().await?;
@@ -118,11 +125,13 @@ impl Attachment {
                 network.admits(from, to).then_some((request, (network, arriving)))
             });
         let mut given = std::pin::pin!(replica.stream_append(requests));
+
         let mut last = tokio::time::Instant::now();
         while let Some(response) = given.next().await {
             let back = self.network.conditions.fate(route.node_address.id, self.node_id);
             let Some(delay) = back.first() else { return };
             last = last.max(tokio::time::Instant::now() + *delay);
+
             let response = response
                 .map(|response| response.map_err(Into::into))
                 .map_err(|error| unreachable(&error.to_string()));
