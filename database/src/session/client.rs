@@ -8,7 +8,6 @@
 use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{self, Bound, BoundQuery, TemporaryStatement, Utility};
@@ -77,8 +76,6 @@ pub struct Session {
     pub(crate) followed: AdoptedDefaults,
     /// The COPY FROM STDIN that is receiving input, if any.
     pub(crate) copy: Option<CopyIn>,
-    /// Whether a stream of [`Session::copy_out`] has failed since the last statement.
-    pub(super) has_output_failed: Arc<AtomicBool>,
     pub(crate) wakeup: Arc<Wakeup>,
 }
 
@@ -91,7 +88,7 @@ impl Session {
         parameters: Vec<Datum>,
         options: ExecuteOptions,
     ) -> Result<Execution> {
-        if self.has_output_failed.swap(false, Ordering::Relaxed) {
+        if self.context.transaction.take_output_failure() {
             self.fail_transaction();
         }
 

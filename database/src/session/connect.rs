@@ -191,7 +191,6 @@ impl Session {
             followed,
             running,
             copy: None,
-            has_output_failed: Arc::default(),
             wakeup,
         })
     }

@@ -204,6 +204,10 @@ impl SessionApi for Session {
     }
 
     async fn sync(&mut self) -> Result<()> {
+        if self.context.transaction.take_output_failure() {
+            self.fail_transaction();
+        }
+
         let mut ended = self.apply_requested();
         if ended.is_ok() && self.context.in_transaction() {
             if self.context.transaction.is_idle() {

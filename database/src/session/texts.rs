@@ -131,7 +131,7 @@ impl Session {
         Box::pin(async move {
             match self.start_copy(sql, CopyDirection::To).await {
                 Ok(Execution::CopyOut(output)) => {
-                    let has_failed = Arc::clone(&self.has_output_failed);
+                    let has_failed = self.context.transaction.watch_output();
                     let source = Box::new(WatchedOutput { source: output.source, has_failed });
                     Ok(CopyOut { source, ..output })
                 }

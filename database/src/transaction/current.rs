@@ -1,5 +1,8 @@
 //! A session's current transaction: its status, its uncommitted state and its locks.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node, offload};
@@ -30,12 +33,22 @@ pub(crate) struct Transaction {
     advisory_locks: SessionLocks,
     /// The transaction id during a commit whose outcome may have to be looked up in the log.
     stored_as: Option<Uuid>,
+    /// The flag that this transaction's COPY streams set when they fail. A stream can outlive its transaction, so each
+    /// transaction gets its own flag.
+    has_output_failed: Option<Arc<AtomicBool>>,
 }
 
 impl Transaction {
     /// Creates the state of a session without an open transaction.
     pub(crate) fn new(advisory_locks: SessionLocks) -> Self {
-        Self { status: Status::Idle, open: None, row_locks: None, advisory_locks, stored_as: None }
+        Self {
+            status: Status::Idle,
+            open: None,
+            row_locks: None,
+            advisory_locks,
+            stored_as: None,
+            has_output_failed: None,
+        }
     }
 
     pub(crate) fn status(&self) -> Status {
@@ -71,6 +84,7 @@ impl Transaction {
         if !open.implicit {
             self.status = Status::Open;
         }
+        self.has_output_failed = None;
         self.open = Some(open);
     }
 
@@ -95,6 +109,16 @@ impl Transaction {
         }
     }
 
+    /// Returns the flag with which a stream that is read without the session reports its failure.
+    pub(crate) fn watch_output(&mut self) -> Arc<AtomicBool> {
+        Arc::clone(self.has_output_failed.get_or_insert_default())
+    }
+
+    /// Returns whether a stream of this transaction has failed since the last call.
+    pub(crate) fn take_output_failure(&self) -> bool {
+        self.has_output_failed.as_ref().is_some_and(|flag| flag.swap(false, Ordering::Relaxed))
+    }
+
     /// Clears the failed status after ROLLBACK TO.
     pub(crate) fn recover(&mut self) {
         self.status = Status::Open;
@@ -103,6 +127,7 @@ impl Transaction {
     /// Ends the transaction and returns its uncommitted state, for the caller to store.
     pub(crate) fn end(&mut self) -> Option<OpenTransaction> {
         self.status = Status::Idle;
+        self.has_output_failed = None;
         self.open.take()
     }
 
@@ -168,8 +193,6 @@ impl Drop for Transaction {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use rotabase_queries::memory_pool::MemoryPool;
     use rotabase_queries::sql::Isolation;
 

@@ -27,6 +27,20 @@ async fn late_error_fails_the_transaction() {
 }
 
 #[tokio::test]
+async fn late_error_spares_a_later_transaction() {
+    let db = Database::temporary().await.unwrap();
+    let mut session = db.session("rotabase").unwrap();
+    let mut output = session.copy_out(&format!("COPY ({FAILS_LATE}) TO STDOUT")).await.unwrap();
+
+    session.run_sql(&format!("BEGIN; {INSERT}"), Vec::new()).await.unwrap();
+    while let Ok(step) = output.source.next().await {
+        assert!(matches!(step, CopyStep::Rows(_)));
+    }
+
+    assert_eq!(session.run_sql("COMMIT", Vec::new()).await.unwrap()[0].tag, "COMMIT");
+}
+
+#[tokio::test]
 async fn wrong_method_rejects_a_write_before_it_runs() {
     let db = Database::temporary().await.unwrap();
     let (mut session, mut conn) = (db.session("rotabase").unwrap(), db.connect().unwrap());
