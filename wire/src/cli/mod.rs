@@ -129,7 +129,7 @@ struct DataArguments {
 struct InitArguments {
     #[command(flatten)]
     data: DataArguments,
-    /// The number of shards, which cannot be changed later. Use 16 for a multi-node cluster.
+    /// The number of shards, which cannot be changed later. Use 1 for up to three nodes, or 16 if the cluster may grow.
     #[arg(long, value_name = "N", default_value_t = crate::database::SHARDS_OF_ONE_NODE,
           value_parser = clap::value_parser!(u16).range(1..=i64::from(rotabase_engine::position::SHARDS_MAX)))]
     shards: u16,
@@ -151,8 +151,9 @@ struct StartArguments {
     /// Peer address of a member of the cluster to join. Joining requires an empty data directory.
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
-    /// Type with which a new node joins its cluster. A write node stores only the shards in which it votes, and accepts
-    /// only INSERTs. Without this option, an existing node keeps its type and a new node is a full node.
+    /// Type with which a new node joins its cluster. A write node stores only the shards in which it votes. It
+    /// accepts most INSERTs, but cannot read the schedule. Without this option, an existing node keeps its type and a
+    /// new node is a full node.
     #[arg(long, value_name = "TYPE", value_parser = ["full", "write"])]
     node_type: Option<String>,
     #[command(flatten)]
