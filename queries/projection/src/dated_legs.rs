@@ -17,6 +17,12 @@ use super::snapshot::Snapshot;
 /// The number of departures that are read at a time.
 const DEPARTURES_BATCH: Threshold = Threshold::new(1 << 12, 1);
 
+/// The length of the table and the airport in a key of the departures.
+const AIRPORT_PREFIX_BYTES: usize = 1 + 3;
+
+/// The offset of the leg in a key of the departures, which follows the departure time.
+const DEPARTING_LEG_OFFSET: usize = AIRPORT_PREFIX_BYTES + size_of::<i64>();
+
 /// Splits a key that starts with a table and a designator into the part before the day of origin, and that day.
 fn split_day(key: &[u8]) -> Result<(&[u8], i32)> {
     let offset = 1 + DESIGNATOR_BYTES - size_of::<i32>();
@@ -98,13 +104,13 @@ impl Snapshot {
         visit: &mut dyn FnMut(&[LegId]) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut airports = Range::prefix(Key::table(table::DEPARTURES));
-        while let Some(airport) =
-            self.first(&airports, Direction::Forward, |key, _| Ok(Key::from(&key[..4])))?
-        {
+        let prefix = |key: &[u8], _: &[u8]| Ok(Key::from(&key[..AIRPORT_PREFIX_BYTES]));
+        while let Some(airport) = self.first(&airports, Direction::Forward, prefix)? {
             let mut departures =
                 Range { from: airport.clone().int8(from.0), to: Some(airport.clone().int8(to.0)) };
             while !departures.is_empty() {
-                let id = |key: &[u8], _: &[u8]| Ok(LegId(Fields::at(key, 12).uuid()?));
+                let id =
+                    |key: &[u8], _: &[u8]| Ok(LegId(Fields::at(key, DEPARTING_LEG_OFFSET).uuid()?));
                 visit(&self.chunk(&mut departures, DEPARTURES_BATCH.get(), id)?)?;
             }
 

@@ -14,7 +14,7 @@
 //!
 //! | table | key | value |
 //! | --- | --- | --- |
-//! | `01` meta | one byte: `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may have expired, `06` batch is partly written | the named value |
+//! | `01` meta | `01` version, `02` complete, `03` shards, `04` newest timestamp, `05` newest timestamp whose changes may have expired, `06` batch is partly written, `07` and a shard: index and timestamp of its last applied entry | the named value |
 //! | `02` positions | shard `u16` big-endian | applied log index, `u64` |
 //! | `03` counts | relation, one byte | number of rows, `u64` |
 //! | `04` versions | aggregate id in the domain's encoding | latest version, `u64` |
@@ -38,8 +38,8 @@
 //! | `30` continuity violations | rotation, departure, leg, registration for a step or zeros | next leg, arrival airport, next departure airport |
 //! | `31` ground time violations | rotation, departure, leg, registration or zeros, `01` for a step | next leg, airport, ground time, required, required by |
 //! | `32` designator violations | designator, leg | — |
-//! | `33` airplane violations | rotation, registration, first leg of another rotation or zeros | first leg |
-//! | `34` maintenance violations | registration, period | start, end and airport of the period, number of violations; for a single one: rotation, leg, departure, problem |
+//! | `33` airplane violations | rotation, registration, and for an overlap the first leg of the other rotation | first leg |
+//! | `34` maintenance violations | registration, period | start, end and airport of the period, number of violations; for a single one: rotation, leg, departure, wrong airport or zeros |
 //! | `38` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |
@@ -57,9 +57,10 @@
 //! | `61` entries of scenarios | scenario, row key in the domain's encoding | the entry in the domain's encoding |
 //! | `62` former entries of scenarios | row key, time of the entry's end, scenario | creation of the scenario, whether the entry was merged, the entry |
 //!
-//! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *step* is
-//! the connection from an airplane's rotation to its next one. Tables `23` and `32` together index legs by designator:
-//! `23` holds the leg of a unique designator, and `32` the legs of a shared one.
+//! Unnamed rotations, unassigned airplanes and open legs have no row in `14`, `12` and `22` respectively. A *claim*
+//! records that an aggregate holds a leg. A *step* is the connection from an airplane's rotation to its next one. Tables
+//! `23` and `32` together index legs by designator: `23` holds the leg of a unique designator, and `32` the legs of a
+//! shared one.
 //!
 //! On disk, every value is followed by the CRC-32C of key and value ([`super::write_buffer`]).
 
