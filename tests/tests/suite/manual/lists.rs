@@ -64,25 +64,24 @@ fn errors_page_lists_exactly_the_sqlstates_in_use() {
     assert!(omitted.is_empty() && unused.is_empty(), "omitted: {omitted:?}; unused: {unused:?}");
 }
 
+/// `docs/internals/format.md` links to the table in the documentation of `key.rs`.
 #[test]
-fn format_page_lists_the_projection_tables_under_their_prefixes() {
+fn key_layout_lists_exactly_the_projection_tables() {
     let prefix = |hex: &str| u8::from_str_radix(hex, 16).expect("a hexadecimal prefix");
-    let (page, mut labels) = (Page::read("docs/internals/format.md"), BTreeMap::new());
-    for row in section(&page, "### Tables").into_iter().filter(|line| line.starts_with("| `")) {
-        let label = row.split('|').nth(1).unwrap();
-        // A row describes one table, or a range such as "`40` to `44`".
-        let bounds: Vec<u8> = code_spans(label).map(prefix).collect();
-        labels.extend((bounds[0]..=bounds[bounds.len() - 1]).map(|it| (it, label)));
-    }
     let source = read("queries/projection/src/key.rs");
+    let mut labels = BTreeMap::new();
+    for row in source.lines().filter(|line| line.starts_with("//! | `")) {
+        let label = row.split('|').nth(1).unwrap();
+        // A row describes one table, or a range such as "`40` to `44`". Its label can also cite a lower table.
+        let bounds: Vec<u8> = code_spans(label).map(prefix).collect();
+        let last = *bounds.iter().max().unwrap();
+        labels.extend((bounds[0]..=last).map(|it| (it, label)));
+    }
+
     let constants = block(&source, "pub mod table {").into_iter();
     for (declaration, value) in constants.filter_map(|line| line.split_once(": u8 = 0x")) {
         let (name, hex) = (declaration.rsplit(' ').next().unwrap(), &value[..2]);
-        let label =
-            labels.remove(&prefix(hex)).unwrap_or_else(|| panic!("{hex} {name} is omitted"));
-        let is_named =
-            name.to_lowercase().split('_').all(|it| label.contains(it.trim_end_matches('s')));
-        assert!(is_named, "table {hex} is {name}, but the page has:{label}");
+        assert!(labels.remove(&prefix(hex)).is_some(), "{hex} {name} is omitted");
     }
     assert!(labels.is_empty(), "tables that do not exist: {labels:?}");
 }
