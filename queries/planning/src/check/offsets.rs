@@ -82,5 +82,16 @@ fn report_unknown(airport: AirportCode, legs: &[&Leg], found: &mut Collector<'_>
 /// Formats an offset as in an SSIM record, such as `+0530`.
 pub fn offset_text(minutes: i32) -> String {
     let sign = if minutes < 0 { '-' } else { '+' };
-    format!("{sign}{:02}{:02}", minutes.abs() / 60, minutes.abs() % 60)
+    let minutes = minutes.unsigned_abs();
+    format!("{sign}{:02}{:02}", minutes / 60, minutes % 60)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_storable_offset_has_a_text() {
+        assert_eq!([330, -210, i32::MIN].map(offset_text), ["+0530", "-0330", "-3579139408"]);
+    }
 }
