@@ -14,6 +14,9 @@ pub(super) const ZONES: [(&str, i64, Option<i64>); 3] = [
     ("America/Phoenix", -420, None),
 ];
 
+/// The offsets of the airports in `known_airports`. They apply until two weeks after [`FIRST_DAY`].
+const KNOWN_OFFSETS: [(&str, i64); 3] = [("FRA", 60), ("MUC", 60), ("LHR", 0)];
+
 /// The airport, time and offset of a leg's departure and arrival.
 const ENDS: [[Column; 3]; 2] = [
     [DepartureAirport, DepartureTime, DepartureOffset],
@@ -27,6 +30,11 @@ pub(super) fn zone_columns(table: Table) -> &'static [Column] {
         Table::Legs => &[DepartureOffset, ArrivalOffset],
         _ => &[],
     }
+}
+
+fn known_offset(airport: &Value) -> Option<Value> {
+    let (_, minutes) = KNOWN_OFFSETS.into_iter().find(|it| Value::from(it.0) == *airport)?;
+    Some(minutes.into())
 }
 
 impl Schedule {
@@ -51,7 +59,26 @@ impl Schedule {
                 row.entry(*column).or_insert(old.map_or(default, |old| old[column].clone()));
             }
             if key.0 == Table::Legs {
+                // A stored zone takes precedence, so it is applied last.
+                if let Some(old) = old {
+                    before.follow_known_zones(row, old);
+                }
                 before.derive_offsets(row, old.as_slice());
+            }
+        }
+    }
+
+    /// Gives each moved end of a leg its known offset, if its `old` offset matched a known or stored zone.
+    fn follow_known_zones(&self, leg: &mut Row, old: &Row) {
+        for [airport, time, offset] in ENDS {
+            let has_moved = project(leg, &[airport, time]) != project(old, &[airport, time]);
+            let right = [known_offset(&old[&airport]), self.offset(&old[&airport], &old[&time])];
+
+            if has_moved
+                && right.contains(&Some(old[&offset].clone()))
+                && let Some(minutes) = known_offset(&leg[&airport])
+            {
+                leg.insert(offset, minutes);
             }
         }
     }
