@@ -48,7 +48,8 @@ use crate::position::{LogIndex, ShardId};
 use crate::supervision::{Supervisor, panic_if_planted};
 use crate::threshold::Threshold;
 
-/// The queue limit: the size in bytes of unwritten and unsynced tasks at which submitters must wait.
+/// The queue limit: the size in bytes of unwritten and unsynced tasks at which submitters must wait. The queue can
+/// exceed it by one task of each submitter ([`LogWriter::submit_after_wait`]).
 pub const QUEUE_BYTES_MAX: Threshold = Threshold::new(64 << 20, 1024);
 
 /// The size in bytes at which a batch is closed, even if more tasks are queued.
@@ -318,6 +319,14 @@ impl LogWriter {
             drop(queue);
             notify();
         }
+    }
+
+    /// Submits one task for a caller that [`LogWriter::on_capacity`] has notified, even if the queue is full again.
+    ///
+    /// All waiting callers are notified together. If each checked the capacity again, the callers that run first could
+    /// refill the queue every time and starve other shards.
+    pub fn submit_after_wait(&self, task: WriteTask) -> Result<(), StoreError> {
+        self.shared.accept(self.shared.queue.lock(), task)
     }
 
     /// Returns the size in bytes of the tasks that wait to be written or synced.

@@ -289,6 +289,10 @@ impl ShardLog for DirectoryLog {
         self.writer.on_capacity(notify);
     }
 
+    fn submit_after_wait(&self, task: WriteTask) -> Result<(), SubmitError> {
+        self.writer.submit_after_wait(task).map_err(SubmitError::Failed)
+    }
+
     fn failure(&self) -> Option<StoreError> {
         self.writer.failure()
     }

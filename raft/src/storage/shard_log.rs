@@ -87,6 +87,12 @@ pub trait ShardLog: Debug + Send + Sync + 'static {
     /// Calls `notify` once the write queue may have capacity.
     fn on_capacity(&self, notify: Box<dyn FnOnce() + Send>);
 
+    /// Submits one task for a caller that [`ShardLog::on_capacity`] has notified. A log should accept the task even if
+    /// other callers have filled the queue again, so that no shard starves.
+    fn submit_after_wait(&self, task: WriteTask) -> Result<(), SubmitError> {
+        self.try_submit(task)
+    }
+
     /// Returns the error that has stopped all writes, if any.
     fn failure(&self) -> Option<StoreError>;
 
@@ -197,22 +203,75 @@ pub(crate) async fn submit_and_wait(
 }
 
 /// Submits a task, waiting asynchronously for queue capacity.
-pub(crate) async fn submit(log: &dyn ShardLog, mut task: WriteTask) -> Result<(), StoreError> {
+pub(crate) async fn submit(log: &dyn ShardLog, task: WriteTask) -> Result<(), StoreError> {
+    let mut submitted = log.try_submit(task);
     loop {
-        match log.try_submit(task) {
+        let task = match submitted {
             Ok(()) => return Ok(()),
             Err(SubmitError::Failed(error)) => return Err(error),
-            Err(SubmitError::Full(back)) => task = *back,
-        }
-        let (room, wait) = oneshot::channel();
-        log.on_capacity(Box::new(move || {
-            // The waiter may be gone.
-            let _ = room.send(());
-        }));
-        if wait.await.is_err() {
-            return Err(log
-                .failure()
-                .unwrap_or_else(|| StoreError::Io("the log is shut down".to_owned())));
-        }
+            Err(SubmitError::Full(task)) => task,
+        };
+
+        wait_for_capacity(log).await?;
+        submitted = log.submit_after_wait(*task);
+    }
+}
+
+async fn wait_for_capacity(log: &dyn ShardLog) -> Result<(), StoreError> {
+    let (room, wait) = oneshot::channel();
+    log.on_capacity(Box::new(move || {
+        // The waiter may be gone.
+        let _ = room.send(());
+    }));
+
+    let shut_down = || StoreError::Io("the log is shut down".to_owned());
+    wait.await.map_err(|_| log.failure().unwrap_or_else(shut_down))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+
+    use futures::FutureExt;
+    use rotabase_engine::writer::QUEUE_BYTES_MAX;
+
+    use super::*;
+    use crate::replica::records::leader_of;
+    use crate::replica::type_config::{LeaderId, ReplicaId};
+    use crate::storage::memory::MemoryLog;
+
+    const BUSY: ShardId = ShardId(0);
+    const QUIET: ShardId = ShardId(1);
+
+    fn append(shard: ShardId, index: u64, bytes: usize) -> WriteTask {
+        let row = LogRow {
+            index: LogIndex(index),
+            leader: leader_of(LeaderId { term: 1, node_id: ReplicaId(1) }),
+            kind: RowKind::Events,
+            payload: vec![0; bytes].into(),
+        };
+        WriteTask::Append { shard, rows: vec![row], done: Box::new(|_| ()) }
+    }
+
+    #[test]
+    fn waiting_shard_submits_although_another_has_refilled_the_queue() {
+        let memory = MemoryLog::new(2);
+        let log = memory.shard_log();
+        let fill_queue = |index| {
+            memory.hold();
+            log.try_submit(append(BUSY, index, QUEUE_BYTES_MAX.get())).unwrap();
+        };
+
+        fill_queue(0);
+        let mut waiting = pin!(submit(&*log, append(QUIET, 0, 1)));
+        assert!(waiting.as_mut().now_or_never().is_none());
+
+        memory.release();
+        fill_queue(1);
+        assert!(matches!(waiting.now_or_never(), Some(Ok(()))), "the shard lost its turn");
+
+        // The wait admitted only one task.
+        assert!(submit(&*log, append(QUIET, 1, 1)).now_or_never().is_none());
+        assert_eq!(log.last(QUIET).map(|(index, _)| index), Some(LogIndex(0)));
     }
 }
