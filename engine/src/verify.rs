@@ -40,7 +40,7 @@ pub struct VerifyReport {
     pub events: u64,
     /// The number of aggregates with events.
     pub aggregates: u64,
-    /// The number of aggregate snapshots.
+    /// The number of aggregate snapshots, including outdated ones.
     pub snapshots: u64,
     /// The total number of problems.
     pub problems: u64,
@@ -71,6 +71,21 @@ pub fn verify<D: Domain>(
     }
     verifier.verify_snapshots::<D>()?;
     Ok(verifier.report)
+}
+
+/// Counts the snapshots that have the format of another release. Neither [`verify`] nor a server uses their states.
+pub fn count_outdated_snapshots<D: Domain>(store: &LogStore) -> Result<u64, StoreError> {
+    let mut outdated = 0;
+    let snapshots = KeyRange::all(store.families().snapshots);
+    store.db().scan(&snapshots, Direction::Forward, &mut |key, value| {
+        // `verify` reports the snapshots that fail to decode.
+        let id = snapshot::aggregate_of(key).and_then(|(_, id)| D::decode_id(id).ok());
+        if id.is_some_and(|id| matches!(snapshot::decode::<D>(&id, key, value), Ok(None))) {
+            outdated += 1;
+        }
+        ControlFlow::Continue(())
+    })?;
+    Ok(outdated)
 }
 
 struct Verifier<'s> {

@@ -276,6 +276,7 @@ fn verify_ignores_the_outdated_snapshots_of_the_first_release() {
 
     let printed = offline(&["verify"], &directory.path().join("alone"));
     assert!(printed.success && printed.out.contains("1 snapshots, 0 problems"), "{printed:?}");
+    assert!(printed.out.contains("log: ignored 1 snapshot in another release's"), "{printed:?}");
 }
 
 #[tokio::test]

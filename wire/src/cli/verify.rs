@@ -13,6 +13,7 @@ use rotabase_engine::schedule::Schedule;
 use rotabase_engine::verify;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::projection::{self, past_directory};
+use rotabase_queries::types::wording::counted;
 use rotabase_raft::cluster::control::Control;
 use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
@@ -148,6 +149,14 @@ fn verify_log<D: Domain>(
     for problem in &report.first_problems {
         scratch.print(problem)?;
     }
+    let outdated = verify::count_outdated_snapshots::<D>(store)?;
+    if outdated > 0 {
+        let snapshots = counted(outdated, "snapshot", "snapshots");
+        print(&format!(
+            "{name}: ignored {snapshots} in another release's format; the server reads the events instead"
+        ))?;
+    }
+
     print(&format!(
         "{name}: {} rows, {} entries, {} events, {} aggregates, {} snapshots, {} problems",
         report.rows,
