@@ -8,6 +8,7 @@ use clap::Args;
 use rotabase_database::unstable::{Reread, backup_error, restore_with_revision, take_and_reread};
 use rotabase_engine::env::Clock as _;
 use rotabase_engine::position::catalog_revision;
+use rotabase_queries::types::wording::counted_plain;
 
 use super::directory::TemporaryDirectory;
 use super::error::CliError;
@@ -190,10 +191,11 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
 
     let at = found.at.map_or_else(|| "the beginning".to_owned(), units::show);
     let (events, rows) = (count(found.events), count(found.rows));
-    let (files, bytes) = (found.files, size(found.bytes));
+    let files = counted_plain(found.files, "file", "files");
+    let bytes = size(found.bytes);
     let state = if done.repairs.is_empty() { "all intact" } else { "restorable with repairs" };
     print(&format!(
-        "backup: {events} events in {rows} log entries up to {at}, {files} files of {bytes}, {state}"
+        "backup: {events} events in {rows} log entries up to {at}, {files} of {bytes}, {state}"
     ))
 }
 
@@ -210,8 +212,9 @@ async fn delete_old(
         (files, bytes) = (removed.files, removed.bytes);
     }
     let removed = place.keep_since(since).await?;
-    let (files, bytes) = (files + removed.files, size(bytes + removed.bytes));
-    print(&format!("backup: deleted {files} unneeded files of {bytes}"))?;
+    let files = counted_plain(files + removed.files, "unneeded file", "unneeded files");
+    let bytes = size(bytes + removed.bytes);
+    print(&format!("backup: deleted {files} of {bytes}"))?;
     let mut earlier = place.backups().await?;
     earlier.pop();
     for backup in earlier.iter().filter(|backup| backup.at.is_some_and(|end| end < since)) {

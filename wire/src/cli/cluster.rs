@@ -186,8 +186,8 @@ async fn remove(
 
     if members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into() {
         eprintln!(
-            "WARNING: the remaining nodes are too few for {voters} voters per shard. Until another node joins, the \
-             shards have fewer voters, and a failure can stop them. Add a replacement before you remove a node."
+            "WARNING: the remaining nodes are too few for {voters} voters per shard. The shards have fewer voters, \
+             and a failure can stop them. Add a node, or run `rotabase cluster undrain` for a drained one."
         );
     }
 
