@@ -4,6 +4,7 @@
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
+use rotabase_database::Contents;
 use rotabase_database::unstable::UNFINISHED_DIRECTORY;
 use rotabase_engine::db::Db;
 use rotabase_engine::env::Random;
@@ -198,15 +199,16 @@ pub(crate) fn log_contents(data: &Path, was_there: bool, database: &Database) {
     if database.node_type() == crate::cluster::NodeType::Write {
         tracing::info!("opened the write node in \"{data}\", cluster {cluster}");
     } else if was_there {
-        let mut counts = format!("{} events, {} legs", contents.events, contents.legs);
-        if !is_built {
-            "rows not counted during the rebuild".clone_into(&mut counts);
+        let Contents { events, legs, founded: since, .. } = contents;
+        let counts = if !is_built {
+            "rows not counted during the rebuild".to_owned()
         } else if is_member {
             // After a crash, a member applies its last entries only once a leader has confirmed them.
-            counts.push_str(" before catching up with the cluster's log");
-        }
+            format!("{events} events, {legs} legs before catching up with the cluster's log")
+        } else {
+            format!("{events} events, {legs} legs")
+        };
 
-        let since = contents.founded;
         tracing::info!(
             "opened the database in \"{data}\": {counts}, since {since}, cluster {cluster}"
         );
