@@ -14,6 +14,7 @@ use crate::clients::World;
 use crate::faults::restart_failed;
 use crate::history::Answer;
 use crate::host::{Host, Role};
+use crate::log_ends::LogEnds;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
 use crate::workload::Statement;
@@ -200,6 +201,7 @@ impl MajorityCheck<'_> {
     async fn settle(&self) -> Result<(), Stalled> {
         let is_settled = || async {
             self.operator.retire_removed();
+            self.operator.restore_needed_voter().await;
             self.operator.is_settled()
         };
         let settled = self.repeat("settle", is_settled).await;
@@ -208,7 +210,15 @@ impl MajorityCheck<'_> {
         }
 
         // With shrunk batches, a slow disk can store fewer bytes per second than the clients write. A new member then
-        // cannot catch up until its disk is fast again.
+        // cannot catch up until its disk is fast again, but each of its shards must still advance.
+        let before = LogEnds::of(self.world);
+        if self.repeat("settle", is_settled).await.is_ok() {
+            return Ok(());
+        }
+        if let Some((node_id, shard)) = LogEnds::of(self.world).stuck_since(&before) {
+            return Err(format!("advance shard {shard} on node {node_id}"));
+        }
+
         self.running().iter().for_each(|host| host.slow_down(0));
         self.repeat("settle with fast disks", is_settled).await
     }

@@ -54,6 +54,8 @@ pub(crate) struct Operator {
     random: SeededRandom,
     busy: AtomicBool,
     has_lost_members: AtomicBool,
+    /// Whether the operator has tried to remove a member without replacing it.
+    has_shrunk: AtomicBool,
 }
 
 impl Operator {
@@ -64,6 +66,7 @@ impl Operator {
             random,
             busy: AtomicBool::new(false),
             has_lost_members: AtomicBool::new(false),
+            has_shrunk: AtomicBool::new(false),
         })
     }
 
@@ -192,6 +195,27 @@ impl Operator {
             && enough(&status[0].placement)
     }
 
+    /// Restores a drained member if a removal has left too few others to vote. A cluster without write nodes allows
+    /// such a removal, and then keeps two voters per shard. Any other lack of voters is a fault, and must stay visible.
+    pub(crate) async fn restore_needed_voter(&self) {
+        let has_write_node = self.world.hosts().iter().any(|host| host.role == Role::WriteNode);
+        if has_write_node || !self.has_shrunk.load(Ordering::Relaxed) {
+            return;
+        }
+
+        let Some(status) = self.statuses().into_iter().next() else { return };
+        let (drained, undrained): (Vec<_>, Vec<_>) =
+            status.members.iter().partition(|member| member.draining);
+
+        // An operation in progress may still add a member.
+        if let Some(member) = drained.first()
+            && undrained.len() < VOTERS
+            && !self.is_busy()
+        {
+            self.ask(&AdminRequest::Restore(member.node_id)).await;
+        }
+    }
+
     pub(crate) fn statuses(&self) -> Vec<ClusterStatus> {
         let members = self.members();
         let clusters = members.iter().filter_map(|process| process.cluster.as_ref());
@@ -276,6 +300,7 @@ impl Operator {
 
     /// Tries to remove a member, and on success retires its host after a random delay.
     async fn let_go(&self, node_id: NodeId) {
+        self.has_shrunk.store(true, Ordering::Relaxed);
         for _ in 0..ATTEMPTS {
             if self.remove(node_id).await {
                 tokio::time::sleep(self.random.milliseconds(0, 2000)).await;
