@@ -617,11 +617,15 @@ impl Host {
     }
 }
 
-/// Drives the log writer: writes each batch, waits for the simulated latency, and syncs.
+/// Drives the log writer: writes the queued batches, waits for the simulated latency, and syncs.
 async fn write(host: Arc<Host>, writer: Arc<LogWriter>, due: Arc<Notify>) {
     loop {
         due.notified().await;
         while writer.step_write() {
+            // A real sync covers all written batches. One sync per shrunk batch would limit a slow disk to fewer bytes
+            // per second than the clients write.
+            while writer.step_write() {}
+
             let slowest = host.site.shape.sync_milliseconds + host.state().sync_milliseconds;
             let delay = host.state().sync_delay;
             tokio::time::sleep(delay + host.random.milliseconds(1, slowest + 1)).await;

@@ -33,7 +33,6 @@ mod history;
 mod host;
 mod keyed_insert;
 mod late_requests;
-mod log_ends;
 mod majority;
 mod network_conditions;
 mod operator;

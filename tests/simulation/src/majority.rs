@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use rotabase_engine::threshold;
 use rotabase_raft::cluster::{AdminRequest, ClusterStatus};
 use tokio::time::sleep;
 
@@ -14,7 +13,6 @@ use crate::clients::World;
 use crate::faults::restart_failed;
 use crate::history::Answer;
 use crate::host::{Host, Role};
-use crate::log_ends::LogEnds;
 use crate::operator::{AdminOperation, Operator};
 use crate::random::SeededRandom;
 use crate::workload::Statement;
@@ -204,23 +202,7 @@ impl MajorityCheck<'_> {
             self.operator.restore_needed_voter().await;
             self.operator.is_settled()
         };
-        let settled = self.repeat("settle", is_settled).await;
-        if settled.is_ok() || !threshold::are_shrunk() {
-            return settled;
-        }
-
-        // With shrunk batches, a slow disk can store fewer bytes per second than the clients write. A new member then
-        // cannot catch up until its disk is fast again, but each of its shards must still advance.
-        let before = LogEnds::of(self.world);
-        if self.repeat("settle", is_settled).await.is_ok() {
-            return Ok(());
-        }
-        if let Some((node_id, shard)) = LogEnds::of(self.world).stuck_since(&before) {
-            return Err(format!("advance shard {shard} on node {node_id}"));
-        }
-
-        self.running().iter().for_each(|host| host.slow_down(0));
-        self.repeat("settle with fast disks", is_settled).await
+        self.repeat("settle", is_settled).await
     }
 
     async fn join(&self) -> Result<Arc<Host>, Stalled> {
