@@ -19,6 +19,7 @@ use crate::error::WriteError;
 use crate::replica::type_config::{LeaderId, LogId, NodeId, ReplicaId, StoredMembership};
 use crate::shard::{Group, Shard};
 use crate::transport::Replica;
+use crate::transport::raft_state::read_raft_state;
 
 /// Evidence that no leader after `leader` had been elected when a request arrived.
 #[derive(Clone, Copy, Debug)]
@@ -101,7 +102,7 @@ impl<D: Domain> Shard<D> {
         let state = match self.idle_state() {
             Some(state) => state,
             None => {
-                let read = replica.with_raft_state(|state| {
+                let read = read_raft_state(replica, |state| {
                     if !state.server_state.is_leader() {
                         return None;
                     }

@@ -8,6 +8,7 @@
 
 mod archived;
 mod pending_reads;
+pub(crate) mod raft_state;
 pub mod router;
 pub mod simulated;
 pub(crate) mod vote;

@@ -8,6 +8,7 @@ use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
 
 use super::Replica;
+use super::raft_state::read_raft_state;
 use crate::replica::type_config::{LogId, TypeConfig, Vote};
 
 /// A request for a vote or a pre-vote.
@@ -34,7 +35,7 @@ impl PeerVoteRequest {
     ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
         let mut request = VoteRequest::new(self.vote, self.last_log_id);
         if self.is_transfer {
-            let current = voter.with_raft_state(|state| *state.vote_ref()).await?;
+            let current = read_raft_state(voter, |state| *state.vote_ref()).await?;
             request.leadership_transfer_from = self.transferring_leader(current);
         }
         voter.vote(request).await
