@@ -305,7 +305,12 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
         state.vote = Some(*vote);
         if let Some(failures) = state.elections.note_vote(vote, now - started, now) {
             let term = vote.leader_id.term;
-            tracing::info!(shard = self.shard.0, term, failures, "repeating a failed election");
+            tracing::info!(
+                shard = self.shard.0,
+                term,
+                failures,
+                "a new term began before this node saw a commit in the previous one"
+            );
         }
         Ok(())
     }

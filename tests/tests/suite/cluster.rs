@@ -160,6 +160,7 @@ fn single_node_grows_into_a_cluster_and_lost_node_is_replaced() {
     assert!(removed.err.contains("too few for 3 voters per shard"), "{removed:?}");
     assert_eq!(removed.expect_success(), "done\n");
     cluster.add();
+    cluster.node(4).wait_for_log("joined cluster");
     cluster.wait_for_voters(&[1, 3, 4]);
     assert_eq!(cluster.node(4).run(CONTENTS), cluster.node(1).run(CONTENTS));
     let moved = cluster.command(4, &["transfer-leader", "0", "4"]);

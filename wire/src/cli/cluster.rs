@@ -186,7 +186,7 @@ async fn remove(
 
     if members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into() {
         eprintln!(
-            "WARNING: the remaining nodes are too few for {voters} voters per shard. The shards have fewer voters, \
+            "WARNING: the undrained nodes are now too few for {voters} voters per shard. The shards have fewer voters, \
              and a failure can stop them. Add a node, or run `rotabase cluster undrain` for a drained one."
         );
     }

@@ -186,7 +186,7 @@ fn is_within(path: &Path, directory: &Path) -> bool {
 }
 
 /// Logs a summary of the opened database, so that an operator notices a wrong directory immediately.
-pub(crate) fn log_contents(data: &Path, was_there: bool, database: &Database) {
+pub(crate) fn log_contents(data: &Path, was_there: bool, join: Option<&str>, database: &Database) {
     let is_member = crate::cluster::is_member(data);
     let data = std::path::absolute(data).unwrap_or_else(|_| data.to_owned());
     let data = data.display();
@@ -212,6 +212,8 @@ pub(crate) fn log_contents(data: &Path, was_there: bool, database: &Database) {
         tracing::info!(
             "opened the database in \"{data}\": {counts}, since {since}, cluster {cluster}"
         );
+    } else if let Some(member) = join {
+        tracing::info!("joined cluster {cluster} through {member}, with a new copy in \"{data}\"");
     } else {
         tracing::info!("created a new database in \"{data}\", cluster {cluster}");
     }

@@ -68,7 +68,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             opened.close().await;
             return Ok(());
         }
-        directory::log_contents(data, was_there, &opened);
+        directory::log_contents(data, was_there, join.as_deref(), &opened);
         probes.stop().await;
         let listeners = match &only_socket {
             Some(directory) => listen_in(directory, &config).await?,
