@@ -186,8 +186,8 @@ async fn remove(
 
     if members.iter().filter(|it| it.node_id != node_id && !it.draining).count() < voters.into() {
         eprintln!(
-            "WARNING: the undrained nodes are now too few for {voters} voters per shard. The shards have fewer voters, \
-             and a failure can stop them. Add a node, or run `rotabase cluster undrain` for a drained one."
+            "WARNING: the undrained nodes are now too few for {voters} voters per shard. The shards tolerate fewer \
+             failures, and none with two voters or one. Add a node, or run `rotabase cluster undrain` for a drained one."
         );
     }
 

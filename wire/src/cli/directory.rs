@@ -213,7 +213,9 @@ pub(crate) fn log_contents(data: &Path, was_there: bool, join: Option<&str>, dat
             "opened the database in \"{data}\": {counts}, since {since}, cluster {cluster}"
         );
     } else if let Some(member) = join {
-        tracing::info!("joined cluster {cluster} through {member}, with a new copy in \"{data}\"");
+        tracing::info!(
+            "joined cluster {cluster} through {member}, with the new data directory \"{data}\""
+        );
     } else {
         tracing::info!("created a new database in \"{data}\", cluster {cluster}");
     }
