@@ -118,11 +118,21 @@ pub enum Bug {
     ShardsAwaitedAtOnce,
     /// A statement that is decided in one step changes aggregates that other writes have reserved for reading.
     ReadersIgnored,
+    /// A write relies on rows of its own node that no leader has confirmed or validated.
+    WritesTrustLocalRows,
+    /// A read of a point in time does not wait for the outcomes of fully prepared transactions.
+    InstantIgnoresPreparedParts,
+    /// A commit takes no key locks for the ids that its transaction did not find.
+    AbsentIdsUnlocked,
+    /// `SERIALIZABLE` writers of different shards can become visible in an order that contradicts their reads.
+    SerializableWritersUnordered,
+    /// A pipelined statement bypasses transactions at every isolation level.
+    PipelineIgnoresIsolation,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 54] = [
+    pub const ALL: [Self; 59] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -177,6 +187,11 @@ impl Bug {
         Self::ExpectedLegOmitted,
         Self::ShardsAwaitedAtOnce,
         Self::ReadersIgnored,
+        Self::WritesTrustLocalRows,
+        Self::InstantIgnoresPreparedParts,
+        Self::AbsentIdsUnlocked,
+        Self::SerializableWritersUnordered,
+        Self::PipelineIgnoresIsolation,
     ];
 }
 
