@@ -53,8 +53,8 @@ pub enum WriteError<D: Domain> {
     /// The leader's disk is full.
     #[error("the disk is full")]
     DiskFull,
-    /// The deadline passed before the statement was proposed. A storage failure on a remote leader also arrives as this
-    /// error.
+    /// The deadline passed, or the statement was cancelled, before it was proposed. A storage failure on a remote leader
+    /// also arrives as this error.
     #[error("the deadline passed while the command was waiting")]
     Deadline,
     /// Another statement holds an aggregate or row, and this one may not wait for it, for example to avoid a deadlock.

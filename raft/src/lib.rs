@@ -41,6 +41,7 @@
 //! such as `Request`, `Outcome` and `Subscription`. That crate's documentation states the promise for them.
 
 mod announcements;
+mod cancellation;
 mod clock_gap;
 pub mod cluster;
 mod error;
@@ -67,6 +68,7 @@ pub mod torn;
 pub mod transactions;
 pub mod transport;
 
+pub use cancellation::{Cancellation, WaitLimits};
 pub use error::{KeyError, NodeError, WriteError};
 pub use feed::row_subscription::RowSubscription;
 pub use feed::subscription::Subscription;

@@ -146,7 +146,7 @@ pub(super) async fn decide(
         statement.wait(open.write.decide(requests, CHUNK_DEADLINE)).await?
     } else {
         let deadline = running::write_timeouts(statement.timeout()).started;
-        let result = open.write.decide(requests.clone(), deadline).await;
+        let result = statement.wait(open.write.decide(requests.clone(), deadline)).await?;
         match &result {
             Ok(decided) => {
                 if context.database.is_write_node() {
@@ -158,7 +158,7 @@ pub(super) async fn decide(
                 refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
                 ..
             }) => {
-                open = decide_again(context, open, deadline).await?;
+                open = statement.wait(Box::pin(decide_again(context, open, deadline))).await??;
             }
             Err(_) => {}
         }
@@ -308,7 +308,8 @@ async fn commit(
         checked => checked.map_err(unstored)?,
     }
 
-    // The commit can no longer be cancelled, so that the client learns its outcome.
+    // After this check, the commit can no longer be cancelled, so that the client learns its outcome.
+    statement.check().map_err(failed)?;
     let outcome = open.write.commit(deadline).await.map_err(unstored)?;
     note_stored(context, &outcome);
     Ok(())

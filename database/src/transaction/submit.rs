@@ -15,7 +15,7 @@ use rotabase_raft::{Decided, Feature, Outcome, Request, offload};
 
 use super::open_write::{self, Attempt, AttemptResult};
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::node::{COMMAND_DEADLINE, time_zones};
+use crate::state::node::time_zones;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::write_node::refusal::refusal;
@@ -104,12 +104,12 @@ pub(super) async fn dispatch(
     }
 
     let count = requests.len();
-    let timeouts = running::write_timeouts(statement.timeout());
+    let limits = statement.wait_limits();
     let metadata = context.metadata();
     check_metadata(&metadata)?;
 
     let requests = (requests, leg_ids);
-    let outcome = unique_keys::execute(&context.database, requests, metadata, timeouts, computed);
+    let outcome = unique_keys::execute(&context.database, requests, metadata, limits, computed);
     let outcome = outcome.await?;
 
     note_stored(context, &outcome);
@@ -144,8 +144,10 @@ impl Pipeline {
     pub(crate) async fn submit(
         self,
         context: &mut StatementContext,
+        statement: &running::StatementGuard,
     ) -> Vec<Result<(), SubmitError>> {
-        let storing = context.database.node().execute_pipelined(self.statements, COMMAND_DEADLINE);
+        let limits = statement.wait_limits();
+        let storing = context.database.node().execute_pipelined(self.statements, limits);
         let outcomes = storing.await.into_iter().zip(self.admitted);
         let results = outcomes.map(|(outcome, (count, changes_time_zones))| {
             let outcome = outcome?;

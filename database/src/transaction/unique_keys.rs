@@ -14,7 +14,7 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
 use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds, key_lock_aggregate};
 use rotabase_raft::remote::RetryBudget;
-use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, Write, WriteError};
+use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, WaitLimits, Write, WriteError};
 use tokio::time::{Instant, timeout_at};
 
 use crate::state::node::leg_ids::{LegIdSource, wait_for_projections};
@@ -99,24 +99,19 @@ pub(crate) async fn execute(
     database: &Database,
     (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
     metadata: Metadata,
-    timeouts: Timeouts,
+    limits: impl Into<WaitLimits>,
     nowait: bool,
 ) -> Result<Outcome> {
+    let limits: WaitLimits = limits.into();
     let changes = leg_ids::to_check(&requests, ids);
     if changes.additions() > 0 || metadata.idempotency_key.is_some() {
-        return Box::pin(execute_checked(
-            database,
-            (requests, changes),
-            metadata,
-            timeouts,
-            nowait,
-        ))
-        .await;
+        return Box::pin(execute_checked(database, (requests, changes), metadata, &limits, nowait))
+            .await;
     }
     if nowait {
-        database.node().execute_computed(requests, metadata, timeouts).await
+        database.node().execute_computed(requests, metadata, limits).await
     } else {
-        database.node().execute(requests, metadata, timeouts).await
+        database.node().execute(requests, metadata, limits).await
     }
 }
 
@@ -126,7 +121,7 @@ pub(crate) async fn execute_for_node(
     requests: (Vec<Request<Schedule>>, LegIdSource),
     metadata: Metadata,
 ) -> Result<Outcome> {
-    let outcome = execute(database, requests, metadata, COMMAND_DEADLINE.into(), false).await?;
+    let outcome = execute(database, requests, metadata, COMMAND_DEADLINE, false).await?;
     database.shared().acknowledged.note(&outcome.positions);
     Ok(outcome)
 }
@@ -136,10 +131,11 @@ async fn execute_checked(
     database: &Database,
     (requests, changes): (Vec<Request<Schedule>>, LegIdChanges),
     metadata: Metadata,
-    timeouts: Timeouts,
+    limits: &WaitLimits,
     nowait: bool,
 ) -> Result<Outcome> {
     let node = database.node();
+    let timeouts = limits.timeouts;
     let until = Instant::now() + timeouts.started;
 
     if node.is_sole_voter()
@@ -148,7 +144,7 @@ async fn execute_checked(
         && let Ok(ids) = changes.clone().into_new_ids()
     {
         let statement = (requests.as_slice(), &metadata);
-        match execute_in_one_step(database, statement, &ids, (until, timeouts.ended)).await {
+        match execute_in_one_step(database, statement, &ids, (until, limits)).await {
             Ok(Some(outcome)) => return Ok(outcome),
             Ok(None) | Err(WriteError::Conflict) => {}
             Err(error) => return Err(error),
@@ -158,7 +154,7 @@ async fn execute_checked(
     let mut moves = RetryBudget::default();
     loop {
         let mut write = node.begin(metadata.clone()).nowait(nowait);
-        let checked = timeout_at(until, async {
+        let checked = wait_to_start(until, limits, async {
             let decided = write.decide(requests.clone(), timeouts.started).await?;
             let checked = check(&mut write, database, changes.clone()).await;
             checked.map_err(|error| with_request(error, &requests))?;
@@ -166,7 +162,7 @@ async fn execute_checked(
             Ok(decided)
         });
 
-        let error = match checked.await.unwrap_or(Err(WriteError::Deadline)) {
+        let error = match checked.await {
             Ok(decided) => match write.commit(timeouts.ended).await {
                 Ok(outcome) => {
                     return Ok(Outcome {
@@ -196,30 +192,43 @@ async fn execute_in_one_step(
     database: &Database,
     (requests, metadata): (&[Request<Schedule>], &Metadata),
     ids: &NewLegIds,
-    (until, outcome_timeout): (Instant, Duration),
+    (until, limits): (Instant, &WaitLimits),
 ) -> Result<Option<Outcome>> {
     let node = database.node();
-    let locked = timeout_at(until, async {
+    let locked = wait_to_start(until, limits, async {
         let turn = node.key_turn(KeyLocks::new(ids.keys(), key_lock_aggregate)).await?;
         are_free(database, ids).await.map(|are_free| are_free.then_some(turn))
     });
-    let Some(turn) = locked.await.unwrap_or(Err(WriteError::Deadline))? else { return Ok(None) };
+    let Some(turn) = locked.await? else { return Ok(None) };
 
     let node = node.clone();
     let requests = requests.to_vec();
     let metadata = metadata.clone();
     let started = until.saturating_duration_since(Instant::now());
+    let cancellation = limits.cancellation.clone();
     // A separate task keeps the locks until the outcome is final, even if the caller stops waiting.
     let stored = tokio::spawn(rotabase_raft::runtime::controlled(async move {
         let timeouts = Timeouts { started, ended: OUTCOME_TIMEOUT };
-        let outcome = node.execute_computed(requests, metadata, timeouts).await;
+        let limits = WaitLimits { timeouts, cancellation };
+        let outcome = node.execute_computed(requests, metadata, limits).await;
         drop(turn);
         outcome
     }));
-    match timeout_at(until + outcome_timeout, stored).await {
+    match timeout_at(until + limits.timeouts.ended, stored).await {
         Ok(Ok(outcome)) => outcome.map(Some),
         Ok(Err(_)) | Err(_) => Err(WriteError::OutcomeUnknown),
     }
+}
+
+/// Awaits a step that stores nothing. Fails with [`WriteError::Deadline`] at `until`, or if the write is cancelled.
+fn wait_to_start<T>(
+    until: Instant,
+    limits: &WaitLimits,
+    step: impl Future<Output = Result<T>>,
+) -> impl Future<Output = Result<T>> {
+    // Each future that takes the large step by value would store it again.
+    let step = timeout_at(until, limits.unless_cancelled(Box::pin(step)));
+    async { step.await.ok().flatten().unwrap_or(Err(WriteError::Deadline)) }
 }
 
 fn taken(id: LegId) -> WriteError<Schedule> {

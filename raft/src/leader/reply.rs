@@ -269,7 +269,7 @@ impl<T> Reply<T> {
     }
 
     /// Cancels the statement, unless the leader has started on it.
-    pub(crate) fn withdraw(self) -> Withdrawal<T> {
+    pub(crate) fn withdraw(&self) -> Withdrawal<T> {
         let mut slot = self.0.lock();
         if let Some(response) = slot.response.take() {
             return Withdrawal::Responded(response);

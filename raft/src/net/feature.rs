@@ -36,6 +36,8 @@ pub enum Feature {
     AccessLists,
     /// Writes that only one leadership accepts, and the search for their outcomes.
     BoundWrites,
+    /// The request that withdraws a cancelled statement from a remote leader's queue.
+    Withdrawals,
     /// Reservations that the readers of an aggregate share.
     SharedReservations,
 }
@@ -56,6 +58,7 @@ impl Feature {
             | Self::RequiredPositions
             | Self::AccessLists => 8,
             Self::BoundWrites | Self::SharedReservations => 9,
+            Self::Withdrawals => 10,
         }
     }
 }

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::Node;
+use crate::cancellation::{Cancellation, WaitLimits};
 use crate::error::WriteError;
 use crate::leader::reply::{Job, Reply, ShardStatement, StatementReply, Withdrawal, reply_channel};
 use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
@@ -42,36 +43,39 @@ pub(crate) struct QueueOptions {
     pub(crate) leadership: Option<LeaderId>,
 }
 
-/// The timeouts of a [`Timeouts`], as absolute deadlines.
-#[derive(Clone, Copy, Debug)]
+/// A statement's [`WaitLimits`], with absolute deadlines.
+#[derive(Debug)]
 pub(crate) struct Deadlines {
     pub(crate) started: Instant,
     pub(crate) ended: Instant,
+    cancellation: Option<Cancellation>,
 }
 
 impl Deadlines {
-    fn from_now(Timeouts { started, ended }: Timeouts) -> Self {
+    pub(super) fn from_now(WaitLimits { timeouts, cancellation }: WaitLimits) -> Self {
+        let Timeouts { started, ended } = timeouts;
         let now = tokio::time::Instant::now();
-        Self { started: now + started, ended: now + ended.max(started) }
+        Self { started: now + started, ended: now + ended.max(started), cancellation }
     }
 
-    pub(crate) fn left(self) -> Timeouts {
+    pub(crate) fn left(&self) -> WaitLimits {
         let now = tokio::time::Instant::now();
         let left = |until: Instant| until.saturating_duration_since(now);
-        Timeouts { started: left(self.started), ended: left(self.ended) }
+        let timeouts = Timeouts { started: left(self.started), ended: left(self.ended) };
+        WaitLimits { timeouts, cancellation: self.cancellation.clone() }
     }
 }
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement's requests atomically, and waits until their events are durable or `timeouts` expires. If
-    /// the future is dropped, the statement may still commit.
+    /// Executes a statement's requests atomically, and waits until their events are durable or `limits` end the wait.
+    /// If the future is dropped, the statement may still commit.
     pub async fn execute(
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        timeouts: impl Into<Timeouts>,
+        limits: impl Into<WaitLimits>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, timeouts.into(), false).await;
+        let executed = self.execute_in_time(requests, metadata, limits.into(), false).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
@@ -81,9 +85,9 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        timeouts: impl Into<Timeouts>,
+        limits: impl Into<WaitLimits>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, timeouts.into(), true).await;
+        let executed = self.execute_in_time(requests, metadata, limits.into(), true).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
@@ -91,15 +95,18 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         mut metadata: Metadata,
-        timeouts: Timeouts,
+        limits: WaitLimits,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
         if self.inner.follower.is_some() {
             return Err(WriteError::Unavailable { shard: ShardId(0) });
         }
+        if limits.is_cancelled() {
+            return Err(WriteError::Deadline);
+        }
 
         let transaction = self.transaction_of(&mut metadata);
-        let until = Deadlines::from_now(timeouts);
+        let until = &Deadlines::from_now(limits);
         let statement = (requests, metadata, transaction);
 
         if self.inner.config.networked {
@@ -140,15 +147,19 @@ impl<D: Domain> Node<D> {
     pub(crate) async fn execute_in_pieces(
         &self,
         (requests, metadata, transaction): StatementInput<D>,
-        until: Deadlines,
+        until: &Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
         let id = self.next_write();
         let mut write = Write::new(self.clone(), id, metadata, transaction).nowait(nowait);
-        let decided = write.decide(requests, until.left().started).await?;
+
+        let limits = until.left();
+        let deciding = Box::pin(write.decide(requests, limits.timeouts.started));
+        let decided = limits.unless_cancelled(deciding).await.ok_or(WriteError::Deadline)??;
         moves.record_progress();
-        let outcome = write.commit(until.left().ended).await?;
+
+        let outcome = write.commit(until.left().timeouts.ended).await?;
         Ok(Outcome { versions: decided.versions, emitted: decided.emitted, ..outcome })
     }
 
@@ -157,11 +168,11 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         statement: StatementInput<D>,
-        timeouts: Timeouts,
+        limits: WaitLimits,
         options: QueueOptions,
     ) -> Result<StatementReply<D>, WriteError<D>> {
         let reply = self.put(shard, statement, options);
-        self.await_response(shard, reply, timeouts).await
+        self.await_response(shard, reply, limits).await
     }
 
     /// Queues a statement in a local shard. Pipelined statements are decided in submission order. So are statements for
@@ -197,9 +208,10 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         mut reply: Reply<StatementReply<D>>,
-        timeouts: Timeouts,
+        limits: impl Into<WaitLimits>,
     ) -> Result<StatementReply<D>, WriteError<D>> {
-        let all = Deadlines::from_now(timeouts);
+        let limits: WaitLimits = limits.into();
+        let all = Deadlines::from_now(limits.timeouts.into());
         let mut until = all.started;
         let leads = || self.inner.shard(shard).is_some_and(|here| here.leads());
 
@@ -209,7 +221,8 @@ impl<D: Domain> Node<D> {
             let slice =
                 if self.inner.config.networked { left.min(LEADER_WAIT_TIMEOUT) } else { left };
 
-            let error = match tokio::time::timeout(slice, &mut reply).await {
+            let response = tokio::time::timeout(slice, receive(&mut reply, &limits)).await;
+            let error = match response {
                 Ok(Some(response)) => return Ok(response),
                 Err(_) if slice < left && (leads() || !reply.is_queued()) => continue,
                 // The leader has started on the statement, so wait longer for its outcome.
@@ -240,4 +253,21 @@ impl<D: Domain> Node<D> {
     pub fn new_transaction(&self) -> Uuid {
         self.inner.random.uuid_v7(self.inner.clock.now_microseconds())
     }
+}
+
+/// Awaits a statement's reply. A cancellation withdraws the statement, unless the leader has started on it.
+async fn receive<D: Domain>(
+    reply: &mut Reply<StatementReply<D>>,
+    limits: &WaitLimits,
+) -> Option<StatementReply<D>> {
+    if let Some(response) = limits.unless_cancelled(&mut *reply).await {
+        return response;
+    }
+
+    match reply.withdraw() {
+        Withdrawal::InTime => return Some(StatementReply::Done(Err(WriteError::Deadline))),
+        Withdrawal::Responded(response) => return Some(response),
+        Withdrawal::TooLate => {}
+    }
+    reply.await
 }

@@ -14,18 +14,17 @@
 //!
 //! In a cluster, a retry after a leader change could reorder statements, so each waits for its predecessor's response.
 
-use std::time::Duration;
-
 use futures::future::join_all;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 
+use crate::cancellation::WaitLimits;
 use crate::error::WriteError;
 use crate::leader::reply::{Reply, StatementReply};
 use crate::node::Node;
-use crate::node::execute::QueueOptions;
+use crate::node::execute::{Deadlines, QueueOptions};
 use crate::request::{Outcome, Request};
 
 /// A submitted statement's shard and pending reply.
@@ -41,19 +40,20 @@ impl<D: Domain> Node<D> {
     }
 
     /// Executes statements as if by sequential calls of [`Node::execute`], and returns their results in order. Each
-    /// statement's requests must be for one aggregate.
+    /// statement's requests must be for one aggregate. A cancellation applies to all statements.
     pub async fn execute_pipelined(
         &self,
         pipelined: Vec<PipelinedWrite<D>>,
-        deadline: Duration,
+        limits: impl Into<WaitLimits>,
     ) -> Vec<Result<Outcome, WriteError<D>>> {
+        let limits: WaitLimits = limits.into();
         let mut responses = Vec::with_capacity(pipelined.len());
         let mut pipelined = pipelined.into_iter();
-        if self.supports_pipelining() {
-            self.execute_together(&mut pipelined, deadline, &mut responses).await;
+        if self.supports_pipelining() && !limits.is_cancelled() {
+            self.execute_together(&mut pipelined, &limits, &mut responses).await;
         }
         for (requests, metadata) in pipelined {
-            responses.push(self.execute(requests, metadata, deadline).await);
+            responses.push(self.execute(requests, metadata, limits.clone()).await);
         }
         responses
     }
@@ -62,10 +62,10 @@ impl<D: Domain> Node<D> {
     async fn execute_together(
         &self,
         pipelined: &mut std::vec::IntoIter<PipelinedWrite<D>>,
-        deadline: Duration,
+        limits: &WaitLimits,
         responses: &mut Vec<Result<Outcome, WriteError<D>>>,
     ) {
-        let until = tokio::time::Instant::now() + deadline;
+        let until = Deadlines::from_now(limits.clone());
         let shard_of =
             |(requests, _): &PipelinedWrite<D>| Some(self.shard_of(&requests.first()?.id));
         let shards: Vec<ShardId> = pipelined.as_slice().iter().map_while(shard_of).collect();
@@ -81,7 +81,8 @@ impl<D: Domain> Node<D> {
             let is_hop = waiting.last().is_some_and(|(before, _)| *before != shard);
             if is_hop && !planted::has(Bug::PipelinedStatementOvertakes) {
                 let before = waiting[handed_over..].iter_mut().map(|(_, it)| it.handed_over());
-                if tokio::time::timeout_at(until, join_all(before)).await.is_err() {
+                let in_time = tokio::time::timeout_at(until.started, join_all(before));
+                if !matches!(limits.unless_cancelled(in_time).await, Some(Ok(_))) {
                     break;
                 }
                 handed_over = waiting.len();
@@ -96,8 +97,7 @@ impl<D: Domain> Node<D> {
         }
 
         for (shard, reply) in waiting {
-            let left = until.saturating_duration_since(tokio::time::Instant::now());
-            responses.push(match self.await_response(shard, reply, left.into()).await {
+            responses.push(match self.await_response(shard, reply, until.left()).await {
                 Ok(StatementReply::Done(response)) => response,
                 // A request that is too large for an empty entry cannot be stored at all.
                 Ok(StatementReply::TooLong(..)) => Err(WriteError::TooLarge),

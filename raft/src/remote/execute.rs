@@ -11,12 +11,12 @@ use crate::node::execute::{Deadlines, QueueOptions, StatementInput};
 use crate::request::Outcome;
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement. Retries it after a leader change that stored nothing, until the [`RetryBudget`] is spent
-    /// or `until.started` has passed.
+    /// Executes a statement. Retries it after a leader change that stored nothing, until the [`RetryBudget`] is spent,
+    /// `until.started` has passed or the statement is cancelled.
     pub(crate) async fn execute_at_leader(
         &self,
         statement: StatementInput<D>,
-        until: Deadlines,
+        until: &Deadlines,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
         let mut moves = RetryBudget::default();
@@ -25,7 +25,9 @@ impl<D: Domain> Node<D> {
             let is_lost = |error: &WriteError<D>| {
                 moves.explain(error) && !(nowait && matches!(error, WriteError::Conflict))
             };
-            if !result.as_ref().is_err_and(is_lost) || !moves.wait_until(self, until.started).await
+            if !result.as_ref().is_err_and(is_lost)
+                || until.left().is_cancelled()
+                || !moves.wait_until(self, until.started).await
             {
                 return result;
             }
@@ -35,7 +37,7 @@ impl<D: Domain> Node<D> {
     async fn execute_once(
         &self,
         statement: &StatementInput<D>,
-        until: Deadlines,
+        until: &Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
@@ -56,11 +58,14 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         statement: &StatementInput<D>,
-        until: Deadlines,
+        until: &Deadlines,
         nowait: bool,
     ) -> Result<Option<Outcome>, WriteError<D>> {
         let leader_deadline = until.started.min(tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT);
-        let leader = self.inner.find_leader(shard, leader_deadline).await?;
+        let finding = self.inner.find_leader(shard, leader_deadline);
+        let found = until.left().unless_cancelled(finding).await;
+        let leader = found.ok_or(WriteError::Unavailable { shard })??;
+
         let binding = self.inner.bind(shard);
         let leadership = binding.map(|it| it.leadership);
         let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
@@ -80,7 +85,7 @@ impl<D: Domain> Node<D> {
 
         let (requests, _, transaction) = statement;
         let write = (*transaction, requests.as_slice());
-        Box::pin(self.inner.learn_outcome(shard, binding, write, until.left().ended))
+        Box::pin(self.inner.learn_outcome(shard, binding, write, until.left().timeouts.ended))
             .await
             .map(Some)
     }

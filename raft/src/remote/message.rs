@@ -39,6 +39,8 @@ pub(crate) enum LeaderRequest<D: Domain> {
         /// If set, the only leadership that may store the statement.
         leadership: Option<LeaderId>,
     },
+    /// Cancel an `Execute` of the same connection. The response is empty, and that of `Execute` has the outcome.
+    Withdraw { transaction: Uuid },
     /// Reserve aggregates for a write.
     Reserve { shard: ShardId, write: WriteId, may_wait: bool, wanted: Wanted<D::Id> },
     /// Decide part of a statement whose aggregates are reserved.
@@ -242,6 +244,10 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 transaction.put(out);
                 only_waits.put(out);
             }
+            Self::Withdraw { transaction } => {
+                out.push(19);
+                transaction.put(out);
+            }
             Self::Waits => out.push(11),
             Self::Lease { from, granted } => {
                 out.push(12);
@@ -307,6 +313,7 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 votes: Codec::get(from)?,
             },
             15 => Self::Search { shard: Codec::get(from)?, search: Codec::get(from)? },
+            19 => Self::Withdraw { transaction: Codec::get(from)? },
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }

@@ -38,6 +38,7 @@ use uuid::Uuid;
 use self::codec::{Codec, pack, unpack};
 use self::message::{LeaderRequest, OrderMessage, PartRequest};
 pub use self::retry::RetryBudget;
+use crate::cancellation::WaitLimits;
 use crate::error::WriteError;
 use crate::hybrid_clock::HybridClock;
 use crate::leader::reply::{Job, StatementReply};
@@ -45,7 +46,7 @@ use crate::leader::votes::Votes;
 use crate::node::NodeInner;
 use crate::node::execute::{QueueOptions, StatementInput};
 use crate::replica::type_config::NodeId;
-use crate::request::{Outcome, Timeouts};
+use crate::request::Outcome;
 use crate::row_locks::{LockError, Locked, RowLock};
 use crate::shard::Shard;
 use crate::transactions::orders::{
@@ -152,12 +153,12 @@ impl RemoteLeader {
     pub(crate) async fn execute<D: Domain>(
         &self,
         (requests, metadata, transaction): &StatementInput<D>,
-        timeouts: Timeouts,
+        limits: WaitLimits,
         QueueOptions { nowait, leadership, .. }: QueueOptions,
     ) -> Result<Option<Outcome>, WriteError<D>> {
         let statement = LeaderRequest::Execute {
             shard: self.shard,
-            deadline: timeouts.started,
+            deadline: limits.timeouts.started,
             transaction: *transaction,
             metadata: metadata.clone(),
             requests: requests.clone(),
@@ -166,11 +167,29 @@ impl RemoteLeader {
         };
         let asked = self.ask::<D, Result<Option<Outcome>, WriteError<D>>>(&statement);
         drop(statement);
-        match tokio::time::timeout(timeouts.ended + RESPONSE_GRACE, asked).await {
+
+        let timeout = limits.timeouts.ended + RESPONSE_GRACE;
+        let mut asked = std::pin::pin!(tokio::time::timeout(timeout, asked));
+        let response = if let Some(response) = limits.unless_cancelled(&mut asked).await {
+            response
+        } else {
+            self.withdraw::<D>(*transaction);
+            asked.await
+        };
+
+        match response {
             Ok(Ok(response)) => response,
             Ok(Err(CallFailure::Unsent)) => Err(WriteError::Unavailable { shard: self.shard }),
             Ok(Err(CallFailure::TooLong)) => Err(WriteError::TooLarge),
             Ok(Err(CallFailure::Lost)) | Err(_) => Err(WriteError::OutcomeUnknown),
+        }
+    }
+
+    /// Asks the leader to withdraw a queued statement. If the request is lost or late, the statement continues.
+    fn withdraw<D: Domain>(&self, transaction: Uuid) {
+        if self.transport.level() >= crate::Feature::Withdrawals.version() {
+            let ask = LeaderRequest::<D>::Withdraw { transaction };
+            drop(self.transport.call(self.node_id, pack(&ask)));
         }
     }
 

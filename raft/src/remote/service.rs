@@ -1,7 +1,7 @@
 //! The server side of request forwarding: handles other nodes' requests to this node's shard leaders.
 
-use std::collections::BTreeSet;
-use std::sync::Weak;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -20,6 +20,7 @@ use super::barrier::BarrierResponse;
 use super::codec::{pack, unpack};
 use super::message::{LeaderRequest, OrderMessage, PartRequest};
 use super::{OUTCOME_TIMEOUT, decide, outcome_of, refused, wait_for, wait_for_rows};
+use crate::cancellation::{Cancellation, WaitLimits};
 use crate::cluster::early_election::elect_early;
 use crate::cluster::resume_replication::resume_replication;
 use crate::error::WriteError;
@@ -49,6 +50,7 @@ impl<D: Domain> Service for NodeService<D> {
             node: Weak::clone(&self.node),
             touched: Mutex::default(),
             locked: Mutex::default(),
+            executing: Arc::default(),
         })
     }
 
@@ -89,6 +91,8 @@ struct NodeSession<D: Domain> {
     touched: Mutex<BTreeSet<(WriteId, ShardId)>>,
     /// The transactions that have requested row locks over this connection.
     locked: Mutex<BTreeSet<(Uuid, ShardId)>>,
+    /// The connection's statements that await their response, by transaction id. The shards' queues limit their number.
+    executing: Arc<Mutex<BTreeMap<Uuid, Cancellation>>>,
 }
 
 impl<D: Domain> Drop for NodeSession<D> {
@@ -150,7 +154,7 @@ impl<D: Domain> LeaderRequest<D> {
             | Self::Search { shard, .. }
             | Self::Lock { shard, .. }
             | Self::Unlock { shard, .. } => vec![*shard],
-            Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
+            Self::Withdraw { .. } | Self::Waits | Self::Votes | Self::Lease { .. } => Vec::new(),
             Self::ReadIndex { shards, .. } | Self::Barrier { shards, .. } => shards.clone(),
         }
     }
@@ -203,8 +207,14 @@ impl<D: Domain> NodeSession<D> {
                 leadership,
             } => {
                 let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
-                execute(node.clone(), shard, (requests, metadata, transaction), deadline, options)
-                    .boxed()
+                let statement = (requests, metadata, transaction);
+                self.execute(node.clone(), shard, statement, deadline, options)
+            }
+            LeaderRequest::Withdraw { transaction } => {
+                if let Some(cancellation) = self.executing.lock().get(&transaction) {
+                    cancellation.request();
+                }
+                futures::future::ready(Bytes::new()).boxed()
             }
 
             LeaderRequest::Search { shard, search } => {
@@ -270,6 +280,30 @@ impl<D: Domain> NodeSession<D> {
         }
     }
 
+    /// Executes a forwarded statement in the local shard, and returns the encoded result.
+    fn execute(
+        &self,
+        node: Node<D>,
+        shard: ShardId,
+        statement: StatementInput<D>,
+        deadline: Duration,
+        options: QueueOptions,
+    ) -> BoxFuture<'static, Bytes> {
+        // The connection's next request may be the withdrawal, and can precede the first poll of the future.
+        let transaction = statement.2;
+        let cancellation = Cancellation::default();
+        let executing = Arc::clone(&self.executing);
+        executing.lock().insert(transaction, cancellation.clone());
+
+        let timeouts = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
+        let limits = WaitLimits { timeouts, cancellation: Some(cancellation) };
+        Box::pin(async move {
+            let response = node.execute_in(shard, statement, limits, options).await;
+            executing.lock().remove(&transaction);
+            pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
+        })
+    }
+
     /// Passes a remote coordinator's order to the local shard.
     fn run(
         &self,
@@ -325,19 +359,6 @@ impl<D: Domain> NodeSession<D> {
             self.touched.lock().remove(&(write, shard));
         }
     }
-}
-
-/// Executes a forwarded statement in the local shard, and returns the encoded result.
-async fn execute<D: Domain>(
-    node: Node<D>,
-    shard: ShardId,
-    statement: StatementInput<D>,
-    deadline: Duration,
-    options: QueueOptions,
-) -> Bytes {
-    let timeouts = Timeouts { started: deadline, ended: deadline.max(OUTCOME_TIMEOUT) };
-    let response = node.execute_in(shard, statement, timeouts, options).await;
-    pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
 }
 
 /// Queues a part in the local shard, and returns a future of the encoded result.

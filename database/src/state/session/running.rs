@@ -7,13 +7,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
 use std::time::Duration;
 
-use futures::FutureExt as _;
 use parking_lot::Mutex;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Cancel;
-use rotabase_raft::Timeouts;
 use rotabase_raft::runtime::controlled;
-use tokio::sync::Notify;
+use rotabase_raft::{Cancellation, Timeouts, WaitLimits};
 use tokio::time::Instant;
 
 use crate::state::node::COMMAND_DEADLINE;
@@ -50,7 +48,8 @@ pub(crate) struct CancelSignal {
     cancel: Cancel,
     timed_out: AtomicBool,
     is_out_of_memory: AtomicBool,
-    notify: Notify,
+    /// Ends the statement's waits, including those of its writes in the shards' queues.
+    waits: Cancellation,
     /// The id of the blocking thread that works for the statement, or 0.
     thread: AtomicU32,
     /// The growth of the process in bytes that [`crate::state::node::memory_guard`] attributes to the statement.
@@ -120,8 +119,7 @@ impl CancelSignal {
 
     fn stop(&self) {
         self.cancel.cancel();
-        self.notify.notify_waiters();
-        self.notify.notify_one();
+        self.waits.request();
     }
 
     /// Resets the signal for reuse.
@@ -129,8 +127,7 @@ impl CancelSignal {
         self.cancel.renew();
         self.timed_out.store(false, Ordering::Relaxed);
         self.is_out_of_memory.store(false, Ordering::Relaxed);
-        // Consume a leftover permit from a notification that had no waiter.
-        let _ = self.notify.notified().now_or_never();
+        self.waits.reset();
     }
 }
 
@@ -231,11 +228,22 @@ impl StatementGuard {
         self.timeout
     }
 
+    /// Returns the limits for a write that a cancellation of this statement withdraws.
+    pub(crate) fn wait_limits(&self) -> WaitLimits {
+        let cancellation = Some(self.stop.waits.clone());
+        WaitLimits { timeouts: write_timeouts(self.timeout), cancellation }
+    }
+
+    /// Returns whether the statement was stopped for another reason than its timeout.
+    pub(crate) fn is_cancelled(&self) -> bool {
+        self.stop.waits.is_requested() && !self.stop.timed_out.load(Ordering::Relaxed)
+    }
+
     /// Awaits `future`, or drops it and fails if the statement is cancelled. The future must have no side effects.
     pub(crate) async fn wait<T>(&self, future: impl Future<Output = T>) -> Result<T> {
         // The cancellation comes first, so that it also stops a loop whose futures are always ready.
         tokio::select! { biased;
-            () = self.stop.notify.notified() => Err(self.stopped()),
+            () = self.stop.waits.requested() => Err(self.stopped()),
             value = future => Ok(value),
         }
     }

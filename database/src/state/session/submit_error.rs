@@ -30,14 +30,17 @@ impl From<SqlError> for SubmitError {
 }
 
 impl SubmitError {
-    /// Converts to the error for the client. A deadline that came from `statement_timeout` is reported as a statement
-    /// timeout.
+    /// Converts to the error for the client. A wait that a cancellation or `statement_timeout` has ended is reported as
+    /// such.
     pub(crate) fn into_sql_error(self, statement: &running::StatementGuard) -> SqlError {
         let error = match self {
             Self::Write(error) => error,
             Self::Sql(error) => return error,
         };
         match error {
+            WriteError::Deadline if statement.check().is_err() => statement.stopped(),
+            // After a timeout, the missing leader is the more useful cause.
+            error if error.is_retryable(false) && statement.is_cancelled() => statement.stopped(),
             WriteError::Deadline
                 if statement.timeout().is_some_and(|it| it <= COMMAND_DEADLINE) =>
             {

@@ -92,7 +92,7 @@ pub(crate) async fn insert_pipelined(
         rows.push(changes.rows.len());
     }
 
-    let results = pipeline.submit(context).await.into_iter().zip(rows);
+    let results = pipeline.submit(context, statement).await.into_iter().zip(rows);
     let results = results.map(|(result, rows)| match result {
         Ok(()) => Ok(Execution::Done(format!("INSERT 0 {rows}"))),
         Err(error) => Err(row_error(context, error, target, statement)),

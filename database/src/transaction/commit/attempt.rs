@@ -57,10 +57,10 @@ impl CommitAttempt<'_> {
 
         if self.fits_one_step(&requests) {
             statement.check()?;
-            let timeouts = running::write_timeouts(statement.timeout());
+            let limits = statement.wait_limits();
             let requests = (requests, request.leg_ids);
             let stored =
-                unique_keys::execute(&context.database, requests, metadata, timeouts, !may_wait);
+                unique_keys::execute(&context.database, requests, metadata, limits, !may_wait);
             return stored.await.map_err(|error| self.classify(error));
         }
 
