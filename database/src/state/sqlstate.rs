@@ -11,7 +11,7 @@ use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::exec::{AggregateKind, Settings};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::{Datum, PgType};
-use rotabase_raft::net::{Claim, Rollback};
+use rotabase_raft::net::{AddressConflict, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rotabase_raft::{KeyError, WriteError};
 
@@ -137,13 +137,15 @@ pub(crate) fn disk_full() -> SqlError {
 }
 
 /// Returns the error for a node that runs at a cluster member's address without that member's data.
-pub(crate) fn wrong_data_directory(claim: &Claim) -> SqlError {
+pub(crate) fn wrong_data_directory(conflict: &AddressConflict) -> SqlError {
     let message = "node cannot accept statements: its data directory does not belong to the cluster member at this address";
-    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message).with_detail(format!("{claim}.")).with_hint(
-        "The node was started on an empty directory and without --join. Mount its disk. \
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+        .with_detail(format!("{conflict}."))
+        .with_hint(
+            "The node was started on an empty directory and without --join. Mount its disk. \
          If the disk is lost, move this directory aside, and start the node with --join, \
          which replaces the lost member. The directory may hold writes that the cluster lacks.",
-    )
+        )
 }
 
 /// Returns the error for a data directory that is older than the state that the node acknowledged to the cluster.

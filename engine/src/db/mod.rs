@@ -23,11 +23,11 @@
 //! Any other corruption is an error for the read that finds it. RocksDB verifies every block that it reads, and log
 //! records have an additional checksum ([`crate::record`]).
 
-mod claim;
 mod corruption;
 mod directory;
 mod disk_usage;
 mod ingest;
+mod lock;
 mod manifest;
 mod memory;
 mod memory_rows;
@@ -51,8 +51,8 @@ use rocksdb::{
     ReadTier, WriteOptions,
 };
 
-use self::claim::DirectoryClaim;
 use self::directory::with_real_paths;
+use self::lock::DirectoryLock;
 use self::memory::{BatchOperation, MemoryDb};
 use self::options::{database_options, family_options, shared_resources};
 use self::scan_guard::ScanGuard;
@@ -219,8 +219,8 @@ pub struct Db {
     /// The files that were recorded as corrupt at the open. Their column families are not compacted.
     corrupt: Vec<CorruptFile>,
     scan_guard: ScanGuard,
-    /// Declared last, so that the claim is released after RocksDB has closed the directory.
-    claim: Option<DirectoryClaim>,
+    /// Declared last, so that the lock is released after RocksDB has closed the directory.
+    lock: Option<DirectoryLock>,
 }
 
 /// The storage implementation behind a [`Db`].
@@ -252,8 +252,8 @@ impl Db {
             return Ok(Arc::new(Self { reserve: options.reserve.clone(), ..opened }));
         }
 
-        // The claim comes first, because the recovery may truncate the write-ahead log.
-        let claim = DirectoryClaim::new(path)?;
+        // The lock comes first, because the recovery may truncate the write-ahead log.
+        let lock = DirectoryLock::new(path)?;
         manifest::check_length(path)?;
         let torn_tail = wal::recover(path)?;
         let shared = shared_resources(options);
@@ -291,7 +291,7 @@ impl Db {
         let descriptors = known.chain(unknown);
 
         let mut raw =
-            DB::open_cf_descriptors(&database_options(options), claim.stable_path(), descriptors)
+            DB::open_cf_descriptors(&database_options(options), lock.stable_path(), descriptors)
                 .map_err(|error| open_error(path, error))?;
         for name in &stored {
             raw.drop_cf(name)?;
@@ -318,7 +318,7 @@ impl Db {
             reserve,
             corrupt,
             scan_guard,
-            claim: Some(claim),
+            lock: Some(lock),
             ..opened
         });
         if let Some(reserve) = &opened.reserve {
@@ -343,7 +343,7 @@ impl Db {
             reserve: None,
             buffered: AtomicU64::new(0),
             rests: AtomicBool::new(false),
-            claim: None,
+            lock: None,
         }
     }
 
@@ -354,7 +354,7 @@ impl Db {
 
     /// Fails if the directory was moved or deleted since it was opened.
     pub fn check_in_place(&self) -> Result<(), StoreError> {
-        self.claim.as_ref().map_or(Ok(()), DirectoryClaim::check_in_place)
+        self.lock.as_ref().map_or(Ok(()), DirectoryLock::check_in_place)
     }
 
     /// Returns whether the directory contains a database.

@@ -4,19 +4,19 @@ use std::path::Path;
 use std::{fs, io};
 
 use crate::db::StoreError;
-use crate::db::claim::DirectoryClaim;
+use crate::db::lock::DirectoryLock;
 
 /// A copy of a database directory that shares the immutable table files with the original. No process can open the
 /// original until this value is dropped. The caller deletes the copy.
 #[derive(Debug)]
 pub struct WorkingCopy {
-    _original: DirectoryClaim,
+    _original: DirectoryLock,
 }
 
 impl WorkingCopy {
     /// Copies the closed database in `original` to the new directory `copy`.
     pub fn create(original: &Path, copy: &Path) -> Result<Self, StoreError> {
-        let claim = DirectoryClaim::new(original)?;
+        let lock = DirectoryLock::new(original)?;
         fs::create_dir_all(copy).map_err(|error| StoreError::of_file(copy, &error))?;
 
         let failed = |error: io::Error| StoreError::of_file(original, &error);
@@ -33,6 +33,6 @@ impl WorkingCopy {
             };
             copied.map_err(|error| StoreError::of_file(&to, &error))?;
         }
-        Ok(Self { _original: claim })
+        Ok(Self { _original: lock })
     }
 }

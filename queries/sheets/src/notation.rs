@@ -73,7 +73,7 @@ pub(crate) struct Notations<T: 'static> {
 type Filter<'f, T> = &'f dyn Fn(&Notation<T>) -> bool;
 
 /// The notations that can read a column.
-pub(crate) struct Verdict<T: 'static> {
+pub(crate) struct Shortlist<T: 'static> {
     /// The candidates, with the best first.
     pub(crate) candidates: Vec<&'static Notation<T>>,
     /// The index of a cell that shows why the user must decide, if that is so.
@@ -96,7 +96,7 @@ impl<T: PartialEq> Notations<T> {
         cells: &[&str],
         unit: Option<Unit>,
         calendar: &Calendar,
-    ) -> Verdict<T> {
+    ) -> Shortlist<T> {
         let read = |notation: &Notation<T>, at: usize| (notation.read)(cells[at], calendar);
         let readable: Vec<usize> = (0..cells.len())
             .filter(|at| self.all.iter().any(|it| read(it, *at).is_some()))
@@ -125,7 +125,7 @@ impl<T: PartialEq> Notations<T> {
             candidates
                 .retain(|it| it.name == best.name || readable.iter().any(|at| differs(it, *at)));
             candidates.truncate(OFFERED_MAX);
-            return Verdict { candidates, example, is_mixed: false };
+            return Shortlist { candidates, example, is_mixed: false };
         }
         let count = |notation: &Notation<T>| {
             readable
@@ -148,7 +148,7 @@ impl<T: PartialEq> Notations<T> {
             };
             example = readable.iter().copied().find(has_several_values).or(example);
         }
-        Verdict { candidates, example, is_mixed }
+        Shortlist { candidates, example, is_mixed }
     }
 
     /// Reads a cell in the notation with a name, or in any customary one for [`MIXED`].

@@ -302,10 +302,10 @@ impl<'s> Sheet<'s> {
             .map(|it| it.0)
             .collect();
         fields.dedup_by_key(|it| it.at);
-        let verdict = notations.weigh(&texts, unit, &self.calendar);
+        let shortlist = notations.weigh(&texts, unit, &self.calendar);
         let (best, names) =
-            (verdict.candidates.first().filter(|_| !fields.is_empty())?, names(&fields));
-        let Some((field, value)) = verdict.example.map(|at| cells[at]) else {
+            (shortlist.candidates.first().filter(|_| !fields.is_empty())?, names(&fields));
+        let Some((field, value)) = shortlist.example.map(|at| cells[at]) else {
             if fields[0].column().is_none_or(|it| it.kind != Kind::Flight) {
                 let (name, title) = (best.name, best.title);
                 self.state_reading(format!("The notation of {names} is \"{name}\": {title}."));
@@ -328,11 +328,11 @@ impl<'s> Sheet<'s> {
                 &choices,
             )
         };
-        let is_mixed = verdict.is_mixed && notations.customary > 1;
+        let is_mixed = shortlist.is_mixed && notations.customary > 1;
         let mixed = is_mixed.then(|| choice(MIXED, "a mix of notations"));
         let choices = mixed
             .into_iter()
-            .chain(verdict.candidates.iter().map(|it| choice(it.name, it.title)))
+            .chain(shortlist.candidates.iter().map(|it| choice(it.name, it.title)))
             .collect();
         let is_customary =
             is_mixed || notations.all[..notations.customary].iter().any(|it| it.name == best.name);

@@ -289,10 +289,10 @@ impl AdminHandler for AdminService {
 
 impl Inner {
     async fn respond(&self, request: AdminRequest, version: u16) -> Result<AdminResponse, String> {
-        if let Some(claim) = self.claimed.get()
+        if let Some(conflict) = self.address_conflict.get()
             && request != AdminRequest::Status
         {
-            return Err(format!("{claim}, but this node has lost its data: use another node"));
+            return Err(format!("{conflict}, but this node has lost its data: use another node"));
         }
         // The log of a rolled-back node must not serve as the source of a repair.
         if let Some(rollback) = self.network.rollback()

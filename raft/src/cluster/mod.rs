@@ -19,6 +19,7 @@
 //! This module is independent of the data's domain.
 
 mod address_book;
+mod address_conflict;
 mod admin;
 mod catalog;
 pub mod control;
@@ -26,7 +27,6 @@ mod current_state;
 mod discovery;
 pub(crate) mod early_election;
 pub mod fitness;
-mod foreign_claim;
 mod health_poll;
 pub(crate) mod leader_affinity;
 mod log_repair;
@@ -72,7 +72,7 @@ use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
 use crate::net::feature::Feature;
-use crate::net::{AdminHandler, Claim, Members, Rollback, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Members, Rollback, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{NodeAddress, NodeId};
@@ -136,8 +136,8 @@ struct Inner {
     tasks: Mutex<Vec<JoinHandle<()>>>,
     /// Whether this node was removed from the cluster.
     removed: watch::Sender<bool>,
-    /// Another cluster's claim that this node is its member, if that has taken the node out of service.
-    claimed: OnceLock<Claim>,
+    /// The conflict with another cluster that has taken this node out of service, if any.
+    address_conflict: OnceLock<AddressConflict>,
     reporter: OnceLock<report::Reporter>,
     stop: watch::Sender<bool>,
 }
@@ -183,7 +183,7 @@ impl Cluster {
             data: Mutex::default(),
             tasks: Mutex::default(),
             removed: watch::Sender::new(false),
-            claimed: OnceLock::new(),
+            address_conflict: OnceLock::new(),
             reporter: OnceLock::new(),
             stop: watch::Sender::new(false),
         });
@@ -239,7 +239,7 @@ impl Cluster {
     /// Starts managing the membership and leadership of the data node's shards.
     pub fn reconcile<D: Domain>(&self, node: &Node<D>) {
         *self.inner.data.lock() = Some(Arc::new(node.clone()));
-        if self.claimed().is_some() {
+        if self.address_conflict().is_some() {
             self.inner.retire_data();
         }
         let tending = runtime::spawn(Arc::clone(&self.inner).reconcile());

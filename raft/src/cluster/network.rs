@@ -10,7 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{AdminHandler, Claim, Members, Network, Rollback, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Members, Network, Rollback, Traffic};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
@@ -39,7 +39,7 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     fn removal_notice(&self) -> watch::Receiver<bool>;
 
     /// Returns a watch that is set when another cluster contacts this node as one of its members.
-    fn claim(&self) -> watch::Receiver<Option<Claim>>;
+    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>>;
 
     /// The rollback of this node's data directory, if one was detected.
     fn rollback(&self) -> Option<&Rollback> {
@@ -90,8 +90,8 @@ impl ClusterNetwork for Network {
         Self::removal_notice(self)
     }
 
-    fn claim(&self) -> watch::Receiver<Option<Claim>> {
-        Self::claim(self)
+    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
+        Self::address_conflict(self)
     }
 
     fn rollback(&self) -> Option<&Rollback> {

@@ -36,10 +36,11 @@ impl<D: Domain> LeaderTask<D> {
 }
 
 /// Returns the response to a barrier, unless its requester has stopped waiting.
-fn response_to<D: Domain>(barrier: Job<D>) -> Option<Response<D>> {
-    let Job::Statement(ShardStatement { transaction, reply, proven, .. }) = barrier else {
+fn response_to<D: Domain>(job: Job<D>) -> Option<Response<D>> {
+    let Job::Statement(ShardStatement { transaction, reply, barrier, .. }) = job else {
         return None;
     };
-    let verdict = Ok(Accepted { decided: Decided::default(), transaction, last_ordinal: None });
-    reply.take_up().then_some(Response::Statement { reply, verdict, proven })
+    let result = Ok(Accepted { decided: Decided::default(), transaction, last_ordinal: None });
+    let proven = barrier.map(|barrier| barrier.proven);
+    reply.take_up().then_some(Response::Statement { reply, result, proven })
 }

@@ -28,30 +28,30 @@ struct Claimed<D: Domain> {
 
 /// The claims of one leader task.
 #[derive(Debug)]
-pub(super) struct Claims<D: Domain> {
+pub(super) struct DraftClaims<D: Domain> {
     claimed: Arc<Mutex<Claimed<D>>>,
     issued: u64,
 }
 
 /// One part's exclusive right to change some aggregates, and its reliance on others. Dropping it frees them.
 #[derive(Debug)]
-pub(super) struct Claim<D: Domain> {
+pub(super) struct DraftClaim<D: Domain> {
     claimed: Arc<Mutex<Claimed<D>>>,
     number: u64,
     owned: Vec<D::Id>,
     checked: BTreeSet<D::Id>,
 }
 
-impl<D: Domain> Claims<D> {
+impl<D: Domain> DraftClaims<D> {
     pub(super) fn new() -> Self {
         let claimed = Claimed { owners: FxHashMap::default(), readers: FxHashMap::default() };
         Self { claimed: Arc::new(Mutex::new(claimed)), issued: 0 }
     }
 
     /// Returns a claim that has no aggregates yet.
-    pub(super) fn begin(&mut self) -> Claim<D> {
+    pub(super) fn begin(&mut self) -> DraftClaim<D> {
         self.issued += 1;
-        Claim {
+        DraftClaim {
             claimed: Arc::clone(&self.claimed),
             number: self.issued,
             owned: Vec::new(),
@@ -60,7 +60,7 @@ impl<D: Domain> Claims<D> {
     }
 
     /// Claims the aggregates of a recovered prepare. An earlier claim on one of them is no longer intact afterwards.
-    pub(super) fn take_over(&mut self, ids: Vec<D::Id>) -> Claim<D> {
+    pub(super) fn take_over(&mut self, ids: Vec<D::Id>) -> DraftClaim<D> {
         let mut claim = self.begin();
         self.claimed.lock().owners.extend(ids.iter().map(|id| (id.clone(), claim.number)));
         claim.owned = ids;
@@ -90,7 +90,7 @@ impl<D: Domain> Claims<D> {
     }
 }
 
-impl<D: Domain> Claim<D> {
+impl<D: Domain> DraftClaim<D> {
     /// Adds the requests' aggregates. Stops at the first request that another claim excludes.
     pub(super) fn extend(&mut self, requests: &[Request<D>]) -> Result<(), DecideError<D>> {
         let Claimed { owners, readers } = &mut *self.claimed.lock();
@@ -125,7 +125,7 @@ impl<D: Domain> Claim<D> {
     }
 }
 
-impl<D: Domain> Drop for Claim<D> {
+impl<D: Domain> Drop for DraftClaim<D> {
     fn drop(&mut self) {
         let Claimed { owners, readers } = &mut *self.claimed.lock();
         for id in &self.owned {

@@ -27,7 +27,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::planted::{self, Bug};
 use tokio::sync::mpsc;
 
-use super::claims::Claims;
+use super::claims::DraftClaims;
 use super::proposal::Pipeline;
 use super::reply::Job;
 use super::speculation::Speculation;
@@ -106,7 +106,7 @@ impl<D: Domain> LeaderTask<D> {
             releases_seen: 0,
             parts: BTreeMap::new(),
             attempts: Attempts::default(),
-            claims: Claims::new(),
+            claims: DraftClaims::new(),
             entry: EntryBuilder::new(),
             responses: Vec::new(),
             last_batch: 0,

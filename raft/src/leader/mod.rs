@@ -41,7 +41,7 @@ use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use tokio::time::Sleep;
 
-use self::claims::Claims;
+use self::claims::DraftClaims;
 use self::leadership::Metrics;
 use self::parts::StatementPart;
 use self::proposal::{
@@ -109,7 +109,7 @@ pub(crate) struct LeaderTask<D: Domain> {
     /// The two-phase commits in which this shard takes part.
     attempts: Attempts<D>,
     /// The aggregates of `parts` and `attempts`.
-    claims: Claims<D>,
+    claims: DraftClaims<D>,
     /// The entry being built. `responses` holds the responses that wait for it.
     entry: EntryBuilder,
     responses: Vec<Response<D>>,
@@ -392,7 +392,7 @@ impl<D: Domain> LeaderTask<D> {
         );
 
         let ShardStatement { requests, metadata, transaction, reply, .. } = statement;
-        let verdict = match result {
+        let result = match result {
             Ok(decided) => {
                 let emitted = decided.emitted.iter().any(|events| *events > 0);
                 let last_ordinal = if emitted { self.entry.len().checked_sub(1) } else { None };
@@ -405,7 +405,7 @@ impl<D: Domain> LeaderTask<D> {
             }
             Err(undecided) => Err(self.explain(undecided)),
         };
-        self.responses.push(Response::Statement { reply, verdict, proven: None });
+        self.responses.push(Response::Statement { reply, result, proven: None });
     }
 
     /// Returns the error for requests with commands if the disk is full. The error is retryable if another node has

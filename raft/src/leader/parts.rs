@@ -13,7 +13,7 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
 use tokio::sync::oneshot;
 
-use super::claims::Claim;
+use super::claims::DraftClaim;
 use super::part_progress::PartProgress;
 use super::proposal::Response;
 use super::speculation::{DecideError, Draft, PartitionedEntries};
@@ -30,7 +30,7 @@ use crate::transactions::reservation::WriteId;
 /// The decided but uncommitted states and events of a statement in one shard.
 #[derive(Debug)]
 pub(super) struct StatementPart<D: Domain> {
-    pub(super) claim: Claim<D>,
+    pub(super) claim: DraftClaim<D>,
     pub(super) draft: Draft<D>,
     pub(super) entries: PartitionedEntries,
     /// The entries that are already prepared, if the statement is large.
@@ -287,8 +287,8 @@ impl<D: Domain> LeaderTask<D> {
                 // If the attempt had already aborted, the part is still here, and its coordinator may never return.
                 self.drop_parts(last_order_of);
             }
-            Order::Conclude { attempt, write, verdict, reply } => {
-                self.conclude(leader, (attempt, write), verdict, reply).await;
+            Order::Conclude { attempt, write, decision, reply } => {
+                self.conclude(leader, (attempt, write), decision, reply).await;
             }
         }
     }

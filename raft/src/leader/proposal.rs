@@ -39,7 +39,7 @@ pub(crate) enum Response<D: Domain> {
     /// The response to a single-shard statement.
     Statement {
         reply: ReplySender<StatementReply<D>>,
-        verdict: Result<Accepted, WriteError<D>>,
+        result: Result<Accepted, WriteError<D>>,
         /// The leadership that has been proven since the request arrived, if any.
         proven: Option<LeaderId>,
     },
@@ -51,7 +51,7 @@ pub(crate) enum Response<D: Domain> {
     /// The result of one entry of a multi-shard statement.
     Part(Arc<PartProgress>),
     /// The response to a request for a transaction's commit decision.
-    Decision { verdict: CommitDecision, reply: oneshot::Sender<DecisionResponse> },
+    Decision { decision: CommitDecision, reply: oneshot::Sender<DecisionResponse> },
 }
 
 /// A statement whose commands were all accepted.
@@ -102,9 +102,9 @@ impl<D: Domain> Response<D> {
     fn give(self, shard: ShardId, ending: &ProposalOutcome) {
         match self {
             Self::Part(progress) => progress.entry_ended(ending),
-            Self::Decision { verdict, reply } => {
+            Self::Decision { decision, reply } => {
                 // The requester may have gone, which does not affect the decision.
-                let _ = reply.send(decision_response(verdict, ending));
+                let _ = reply.send(decision_response(decision, ending));
             }
             Self::RefusedPart { failure, reply } => {
                 let failure = match ending {
@@ -116,14 +116,14 @@ impl<D: Domain> Response<D> {
                 // The coordinator may have stopped waiting.
                 let _ = reply.send(Err(failure));
             }
-            Self::Statement { reply, verdict, .. } => {
-                reply.send(StatementReply::Done(Self::conclude(verdict, shard, ending)));
+            Self::Statement { reply, result, .. } => {
+                reply.send(StatementReply::Done(Self::conclude(result, shard, ending)));
             }
         }
     }
 
     fn conclude(
-        verdict: Result<Accepted, WriteError<D>>,
+        result: Result<Accepted, WriteError<D>>,
         shard: ShardId,
         ending: &ProposalOutcome,
     ) -> Result<Outcome, WriteError<D>> {
@@ -137,7 +137,7 @@ impl<D: Domain> Response<D> {
             }
             // A statement without events stored nothing, so its outcome is never unknown.
             ProposalOutcome::Unknown => {
-                let emitted = verdict.is_ok_and(|accepted| accepted.last_ordinal.is_some());
+                let emitted = result.is_ok_and(|accepted| accepted.last_ordinal.is_some());
                 return Err(if emitted && !planted::has(Bug::UnknownReportedAsRefused) {
                     WriteError::OutcomeUnknown
                 } else {
@@ -147,7 +147,7 @@ impl<D: Domain> Response<D> {
         };
 
         // The entry's outcome comes first: a refusal may rest on speculative events that were never committed.
-        let accepted = verdict?;
+        let accepted = result?;
         let mut positions = Positions::default();
         let own = accepted.last_ordinal.map(|ordinal| Position::new(position.index(), ordinal));
         assert!(own.is_none_or(|own| own <= position), "a statement ends within its entry");
@@ -159,14 +159,14 @@ impl<D: Domain> Response<D> {
     }
 }
 
-fn decision_response(verdict: CommitDecision, ending: &ProposalOutcome) -> DecisionResponse {
+fn decision_response(decision: CommitDecision, ending: &ProposalOutcome) -> DecisionResponse {
     match ending {
         ProposalOutcome::Committed { index, events, .. } => {
             let position = Position::new(*index, events.saturating_sub(1));
-            DecisionResponse::Decided { verdict, position }
+            DecisionResponse::Decided { decision, position }
         }
         ProposalOutcome::Read { index, .. } => {
-            DecisionResponse::Decided { verdict, position: Position::end_of(*index) }
+            DecisionResponse::Decided { decision, position: Position::end_of(*index) }
         }
         ProposalOutcome::Refused(leader) => DecisionResponse::Refused(leader.clone()),
         ProposalOutcome::Unknown => DecisionResponse::Unknown,
@@ -451,7 +451,7 @@ mod tests {
             last_ordinal: Some(0),
         };
         let responses =
-            vec![Response::Statement { reply: sender, verdict: Ok(accepted), proven: None }];
+            vec![Response::Statement { reply: sender, result: Ok(accepted), proven: None }];
         let timestamp = Timestamp(1);
         let content = ProposalContent { sequence, events: 1, timestamp, responses };
         (Box::new(pipeline.begin(content, true).0), reply)

@@ -15,6 +15,7 @@ use std::task::{Context, Poll, Waker};
 use parking_lot::Mutex;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::threshold::Threshold;
 use tokio::sync::mpsc;
 use uuid::Uuid;
@@ -54,13 +55,22 @@ pub(crate) struct ShardStatement<D: Domain> {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether to fail instead of waiting when other statements hold its aggregates.
     pub(crate) nowait: bool,
-    /// Set only for a barrier: the leadership that has been proven since its request arrived.
-    pub(crate) proven: Option<LeaderId>,
+    /// Set only for a barrier.
+    pub(crate) barrier: Option<QueuedBarrier>,
     /// If set, the only leadership that may store the statement.
     pub(crate) leadership: Option<LeaderId>,
     /// The statement's queued reservation, while it waits for its aggregates.
     pub(crate) pending: Option<PendingReservation<D>>,
     pub(crate) reply: ReplySender<StatementReply<D>>,
+}
+
+/// The properties of a statement that represents a [barrier](crate::node::barrier).
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct QueuedBarrier {
+    /// The leadership that has been proven since the request arrived.
+    pub(crate) proven: LeaderId,
+    /// The response covers all events up to this timestamp.
+    pub(crate) instant: Timestamp,
 }
 
 /// The reply to a [`ShardStatement`].
@@ -87,7 +97,7 @@ impl<D: Domain> Job<D> {
 
     /// Returns whether the job is a barrier's statement, which has no commands.
     pub(crate) fn is_barrier(&self) -> bool {
-        matches!(self, Self::Statement(statement) if statement.proven.is_some())
+        matches!(self, Self::Statement(statement) if statement.barrier.is_some())
     }
 
     /// Returns whether later pipelined statements wait for this job to reach the log writer.

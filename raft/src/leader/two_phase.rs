@@ -17,7 +17,7 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::threshold::Threshold;
 use tokio::sync::oneshot;
 
-use super::claims::Claim;
+use super::claims::DraftClaim;
 use super::part_progress::PartProgress;
 use super::parts::{EarlyPrepares, StatementPart};
 use super::proposal::Response;
@@ -55,7 +55,7 @@ pub(super) struct Attempts<D: Domain> {
 #[derive(Debug)]
 struct PreparedPart<D: Domain> {
     write: WriteId,
-    claim: Claim<D>,
+    claim: DraftClaim<D>,
     /// The shard that logs the commit decision.
     deciding: ShardId,
     /// The states after a commit, or `None` if the part should only abort. A recovered part has none if its abort has
@@ -117,7 +117,7 @@ impl<D: Domain> Attempts<D> {
     }
 
     /// Schedules abort outcomes for a statement's early prepares, to be logged once these have finished.
-    pub(super) fn end_later(&mut self, write: WriteId, claim: Claim<D>, early: EarlyPrepares) {
+    pub(super) fn end_later(&mut self, write: WriteId, claim: DraftClaim<D>, early: EarlyPrepares) {
         let EarlyPrepares { attempt, deciding, progress, events } = early;
         let prepares = Prepares::Proposed(progress);
         self.aborted.push((
@@ -311,10 +311,10 @@ impl<D: Domain> LeaderTask<D> {
         while let Some(at) = self.attempts.aborted.iter().position(|(_, part)| part.is_quiet()) {
             let (attempt, part) = self.attempts.aborted.swap_remove(at);
             self.attempts.prepared.insert(attempt, part);
-            let verdict = CommitDecision::abort(self.shard.clock.tick());
+            let decision = CommitDecision::abort(self.shard.clock.tick());
             // The reply has no recipient.
             let (reply, _) = oneshot::channel();
-            self.conclude(leader, (attempt, None), verdict, reply).await;
+            self.conclude(leader, (attempt, None), decision, reply).await;
         }
     }
 
@@ -345,14 +345,14 @@ impl<D: Domain> LeaderTask<D> {
         reply: oneshot::Sender<DecisionResponse>,
     ) {
         let known = match self.attempts.decisions.get(&attempt) {
-            Some((_, verdict)) => Ok(Some(verdict.clone())),
+            Some((_, decision)) => Ok(Some(decision.clone())),
             None => self.shard.stored_decision(attempt),
         };
         match known {
             Ok(None) => self.propose_decision(leader, attempt, if_undecided, reply).await,
-            Ok(Some(verdict)) => {
+            Ok(Some(decision)) => {
                 let timestamp = self.shard.clock.tick();
-                self.confirm(leader, timestamp, vec![Response::Decision { verdict, reply }]);
+                self.confirm(leader, timestamp, vec![Response::Decision { decision, reply }]);
             }
             Err(error) => {
                 tracing::error!(shard = self.shard.id.0, %attempt, %error, "could not read a transaction decision");
@@ -376,7 +376,7 @@ impl<D: Domain> LeaderTask<D> {
             timestamp = self.shard.clock.tick_after(own.unwrap_or_default().max(*after));
         }
 
-        let mut verdict = CommitDecision::abort(timestamp);
+        let mut decision = CommitDecision::abort(timestamp);
         let mut entry = EntryBuilder::new();
         if let IfUndecided::Commit { write, parts, own_part, .. } = if_undecided {
             let own = if own_part { self.take_only_entry(write, timestamp) } else { Some(entry) };
@@ -391,14 +391,17 @@ impl<D: Domain> LeaderTask<D> {
                 return;
             };
             entry = own;
-            verdict = CommitDecision { commit: true, timestamp, parts };
+            decision = CommitDecision { commit: true, timestamp, parts };
         }
 
-        let step =
-            CommitStep::Decision { attempt, commit: verdict.commit, parts: verdict.parts.clone() };
-        self.remember_decision(attempt, &verdict);
+        let step = CommitStep::Decision {
+            attempt,
+            commit: decision.commit,
+            parts: decision.parts.clone(),
+        };
+        self.remember_decision(attempt, &decision);
         let events = entry.len();
-        let responses = vec![Response::Decision { verdict, reply }];
+        let responses = vec![Response::Decision { decision, reply }];
         self.propose_step(leader, timestamp, entry, (&step, events), responses).await;
     }
 
@@ -417,14 +420,14 @@ impl<D: Domain> LeaderTask<D> {
         Some(entry)
     }
 
-    fn remember_decision(&mut self, attempt: Attempt, verdict: &CommitDecision) {
+    fn remember_decision(&mut self, attempt: Attempt, decision: &CommitDecision) {
         let decisions = &mut self.attempts.decisions;
         if decisions.len() >= DECISIONS_MAX.get() {
             // Applied decisions can be found in the index.
             let applied = self.shard.applied.lock().entries;
             decisions.retain(|_, (sequence, _)| *sequence >= applied);
         }
-        let earlier = decisions.insert(attempt, (self.speculation.sequence(), verdict.clone()));
+        let earlier = decisions.insert(attempt, (self.speculation.sequence(), decision.clone()));
         assert!(earlier.is_none(), "an attempt is decided only once");
     }
 
@@ -434,10 +437,10 @@ impl<D: Domain> LeaderTask<D> {
         &mut self,
         leader: LeaderId,
         (attempt, write): (Attempt, Option<WriteId>),
-        verdict: CommitDecision,
+        decision: CommitDecision,
         reply: oneshot::Sender<PartOutcome>,
     ) {
-        self.shard.clock.observe(verdict.timestamp);
+        self.shard.clock.observe(decision.timestamp);
 
         let prepared = self.attempts.prepared.get(&attempt);
         if prepared.is_some_and(|part| !part.is_quiet()) {
@@ -481,7 +484,7 @@ impl<D: Domain> LeaderTask<D> {
         if draft.is_some() && !claim.is_intact() {
             draft = None;
         }
-        if verdict.commit && draft.is_none() {
+        if decision.commit && draft.is_none() {
             // An earlier release let another write overtake the prepare. The decision is final, and withholding its outcome
             // would block the shard's barriers for good. The index will mark the aggregates as damaged.
             tracing::error!(shard = self.shard.id.0, %attempt, "a committed transaction was prepared on other versions of its aggregates");
@@ -491,16 +494,16 @@ impl<D: Domain> LeaderTask<D> {
         assert!(prepares.len() <= events.len(), "every committed prepare gets an outcome");
         debug_assert!(prepares.is_sorted(), "outcomes keep the order of their prepares");
         if let Some(draft) = draft
-            && verdict.commit
+            && decision.commit
         {
             assert_eq!(prepares.len(), events.len(), "a committing transaction is fully prepared");
             let others = u64::try_from(prepares.len() - 1).expect("a usize fits 64 bits");
             let sequence = self.speculation.sequence() + others;
-            self.note_times(verdict.timestamp, sequence, draft.ids().into_iter());
+            self.note_times(decision.timestamp, sequence, draft.ids().into_iter());
             self.speculation.accept(draft, sequence);
         }
 
-        let CommitDecision { commit, timestamp, parts } = verdict;
+        let CommitDecision { commit, timestamp, parts } = decision;
         // An aborted attempt has no commit timestamp.
         let timestamp = if commit { timestamp } else { self.shard.clock.tick() };
         for (prepared, events) in prepares.into_iter().zip(events) {

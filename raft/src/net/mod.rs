@@ -16,7 +16,7 @@
 //! - Every queue is bounded, and every call returns on a timeout or a lost connection.
 //! - The requests on one connection are delivered in order and at most once.
 
-mod claim;
+mod address_conflict;
 pub mod feature;
 pub mod frame;
 #[cfg(any(fuzzing, clippy))]
@@ -55,7 +55,7 @@ use tokio::sync::{Semaphore, mpsc, watch};
 use tokio::task::JoinHandle;
 use uuid::Uuid;
 
-pub use self::claim::{CALLED_WITHIN, Claim};
+pub use self::address_conflict::{AddressConflict, CALLED_WITHIN};
 use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection, STREAM_WINDOW, Streaming};
@@ -175,8 +175,8 @@ struct NetworkState {
     last: AtomicU32,
     /// Whether a peer has reported that this node was removed.
     removal_notice: watch::Sender<bool>,
-    /// The first claim by another cluster that this node is its member.
-    claim: watch::Sender<Option<Claim>>,
+    /// The first attempt of another cluster to reach this node as its member.
+    address_conflict: watch::Sender<Option<AddressConflict>>,
     stop: watch::Sender<bool>,
 }
 
@@ -221,7 +221,7 @@ impl Network {
             pending_reads: PendingReads::default(),
             last: AtomicU32::new(0),
             removal_notice: watch::Sender::new(false),
-            claim: watch::Sender::new(None),
+            address_conflict: watch::Sender::new(None),
             stop: watch::Sender::new(false),
         });
 
@@ -277,8 +277,8 @@ impl Network {
     }
 
     /// Returns a watch that is set when another cluster contacts this node as one of its members.
-    pub fn claim(&self) -> watch::Receiver<Option<Claim>> {
-        self.shared.claim.subscribe()
+    pub fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
+        self.shared.address_conflict.subscribe()
     }
 
     /// Returns the cluster ID and the number of data shards.
@@ -399,7 +399,7 @@ impl NetworkState {
         let last = self.last.load(Ordering::Acquire);
         let mut removed = false;
         let reason = if theirs != ours {
-            self.note_claim(hello);
+            self.note_address_conflict(hello);
             format!("this node belongs to cluster {ours}, not {theirs}")
         } else if hello.shards != self.shards {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)

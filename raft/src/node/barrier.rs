@@ -12,6 +12,7 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use uuid::Uuid;
 
 use crate::error::WriteError;
+use crate::leader::reply::QueuedBarrier;
 use crate::leader::votes::Votes;
 use crate::node::Node;
 use crate::node::execute::{QueueOptions, StatementInput};
@@ -260,10 +261,10 @@ impl<D: Domain> Node<D> {
             return Ok(here.applied_index());
         }
         let proof = here.prove_leadership(votes).await?;
-        if barrier.instant.is_none() {
-            return Ok(proof.index);
-        }
-        let options = QueueOptions { proven: Some(proof.leader), ..QueueOptions::default() };
+        let Some(instant) = barrier.instant else { return Ok(proof.index) };
+
+        let queued = QueuedBarrier { proven: proof.leader, instant };
+        let options = QueueOptions { barrier: Some(queued), ..QueueOptions::default() };
         let reply = self.put(shard, barrier.statement(shard), options);
         let response = self.await_response(shard, reply, barrier.timeouts()).await;
         Ok(Barrier::index_of(shard, outcome_of(response))?.max(proof.index))

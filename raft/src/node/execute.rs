@@ -14,7 +14,9 @@ use uuid::Uuid;
 use super::Node;
 use crate::cancellation::{Cancellation, WaitLimits};
 use crate::error::WriteError;
-use crate::leader::reply::{Job, Reply, ShardStatement, StatementReply, Withdrawal, reply_channel};
+use crate::leader::reply::{
+    Job, QueuedBarrier, Reply, ShardStatement, StatementReply, Withdrawal, reply_channel,
+};
 use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request, Timeouts};
@@ -37,8 +39,8 @@ pub(crate) struct QueueOptions {
     pub(crate) pipeline_id: Option<WriteId>,
     /// Whether later statements wait for this one to reach the log writer.
     pub(crate) has_followers: bool,
-    /// Set only for a barrier: the leadership that has been proven since its request arrived.
-    pub(crate) proven: Option<LeaderId>,
+    /// Set only for a barrier.
+    pub(crate) barrier: Option<QueuedBarrier>,
     /// If set, the only leadership that may store the statement.
     pub(crate) leadership: Option<LeaderId>,
 }
@@ -181,7 +183,7 @@ impl<D: Domain> Node<D> {
         &self,
         shard: ShardId,
         (requests, metadata, transaction): StatementInput<D>,
-        QueueOptions { pipeline_id, has_followers, nowait, proven, leadership }: QueueOptions,
+        QueueOptions { pipeline_id, has_followers, nowait, barrier, leadership }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         let job = Job::Statement(ShardStatement {
@@ -190,7 +192,7 @@ impl<D: Domain> Node<D> {
             transaction,
             pipeline_id,
             nowait,
-            proven,
+            barrier,
             leadership,
             pending: None,
             reply: sender,

@@ -361,9 +361,9 @@ impl Codec for IfUndecided {
 impl Codec for DecisionResponse {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Decided { verdict, position } => {
+            Self::Decided { decision, position } => {
                 out.push(0);
-                verdict.put(out);
+                decision.put(out);
                 position.put(out);
             }
             Self::Refused(leader) => {
@@ -376,7 +376,7 @@ impl Codec for DecisionResponse {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         match from.byte()? {
-            0 => Ok(Self::Decided { verdict: Codec::get(from)?, position: Codec::get(from)? }),
+            0 => Ok(Self::Decided { decision: Codec::get(from)?, position: Codec::get(from)? }),
             1 => Ok(Self::Refused(Codec::get(from)?)),
             2 => Ok(Self::Unknown),
             kind => Err(from.error(format!("unknown decision response type {kind}"))),

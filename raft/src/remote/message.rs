@@ -86,7 +86,7 @@ pub(crate) enum OrderMessage {
     Store { write: WriteId, leadership: Option<LeaderId> },
     Prepare { write: WriteId, attempt: Attempt, deciding: ShardId },
     Decide { attempt: Attempt, if_undecided: IfUndecided },
-    Conclude { attempt: Attempt, write: Option<WriteId>, verdict: CommitDecision },
+    Conclude { attempt: Attempt, write: Option<WriteId>, decision: CommitDecision },
 }
 
 impl<D: Domain> Codec for Request<D> {
@@ -424,11 +424,11 @@ impl Codec for OrderMessage {
                 attempt.put(out);
                 if_undecided.put(out);
             }
-            Self::Conclude { attempt, write, verdict } => {
+            Self::Conclude { attempt, write, decision } => {
                 out.push(4);
                 attempt.put(out);
                 write.put(out);
-                verdict.put(out);
+                decision.put(out);
             }
         }
     }
@@ -445,7 +445,7 @@ impl Codec for OrderMessage {
             4 => Self::Conclude {
                 attempt: Codec::get(from)?,
                 write: Codec::get(from)?,
-                verdict: Codec::get(from)?,
+                decision: Codec::get(from)?,
             },
             kind => return Err(from.error(format!("unknown order type {kind}"))),
         })

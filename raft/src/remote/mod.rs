@@ -228,9 +228,9 @@ impl RemoteLeader {
                     refused,
                 );
             }
-            Order::Conclude { attempt, write, verdict, reply } => {
+            Order::Conclude { attempt, write, decision, reply } => {
                 self.send_order::<D, _>(
-                    OrderMessage::Conclude { attempt, write, verdict },
+                    OrderMessage::Conclude { attempt, write, decision },
                     reply,
                     refused,
                 );

@@ -336,8 +336,8 @@ impl<D: Domain> NodeSession<D> {
                     OrderMessage::Prepare { write, attempt, deciding } => {
                         Order::Prepare { write, attempt, deciding, reply }
                     }
-                    OrderMessage::Conclude { attempt, write, verdict } => {
-                        Order::Conclude { attempt, write, verdict, reply }
+                    OrderMessage::Conclude { attempt, write, decision } => {
+                        Order::Conclude { attempt, write, decision, reply }
                     }
                     OrderMessage::Decide { .. } => unreachable!("this request is handled above"),
                 };

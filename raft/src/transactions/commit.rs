@@ -154,8 +154,8 @@ impl<D: Domain> Commit<D> {
         // Release the shards that were only read. They log nothing for this abort, but adopt its timestamp, so that
         // later changes to the aggregates that were read get later timestamps than this statement.
         let stored = result.as_ref().map_or(Timestamp::default(), |outcome| outcome.timestamp);
-        let verdict = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
-        self.conclude_in(&readers, attempt, &verdict).await;
+        let decision = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
+        self.conclude_in(&readers, attempt, &decision).await;
         result
     }
 
@@ -182,11 +182,11 @@ impl<D: Domain> Commit<D> {
         let if_undecided =
             IfUndecided::Commit { write: self.write, after: prepared_at, parts, own_part };
         let decided = self.decide(attempt, deciding, if_undecided).await?;
-        let (verdict, position) = match decided {
+        let (decision, position) = match decided {
             Ok(decided) => decided,
             Err(error) => return Err(self.give_up(&others, attempt, deciding, error).await),
         };
-        if !verdict.commit {
+        if !decision.commit {
             let error = WriteError::Unavailable { shard: deciding };
             return Err(self.give_up(&others, attempt, deciding, error).await);
         }
@@ -201,7 +201,7 @@ impl<D: Domain> Commit<D> {
         let (writers, readers): (Vec<ShardId>, Vec<ShardId>) =
             others.iter().partition(|shard| own_part || self.entries[shard] > 0);
         for shards in [writers, readers] {
-            let concluded = self.conclude_in(&shards, attempt, &verdict).await;
+            let concluded = self.conclude_in(&shards, attempt, &decision).await;
             for (shard, part) in shards.iter().zip(concluded) {
                 let position = match part {
                     Ok(part) if !part.refused && !part.unknown => part.position,
@@ -213,7 +213,7 @@ impl<D: Domain> Commit<D> {
 
         Ok(Outcome {
             positions,
-            timestamp: verdict.timestamp,
+            timestamp: decision.timestamp,
             transaction: self.transaction,
             ..Outcome::default()
         })
@@ -270,8 +270,8 @@ impl<D: Domain> Commit<D> {
             }
 
             match response.await {
-                Ok(DecisionResponse::Decided { verdict, position }) => {
-                    return Ok(Ok((verdict, position)));
+                Ok(DecisionResponse::Decided { decision, position }) => {
+                    return Ok(Ok((decision, position)));
                 }
                 Ok(DecisionResponse::Refused(leader)) if certain => {
                     return Ok(Err(WriteError::not_led(deciding, leader)));
@@ -303,8 +303,8 @@ impl<D: Domain> Commit<D> {
         if !others.contains(&deciding) {
             self.leader_of(deciding).abort(self.write);
         }
-        let verdict = CommitDecision::abort(self.node.inner.clock.tick());
-        self.conclude_in(others, attempt, &verdict).await;
+        let decision = CommitDecision::abort(self.node.inner.clock.tick());
+        self.conclude_in(others, attempt, &decision).await;
         error
     }
 
@@ -312,7 +312,7 @@ impl<D: Domain> Commit<D> {
         &self,
         shards: &[ShardId],
         attempt: Attempt,
-        verdict: &CommitDecision,
+        decision: &CommitDecision,
     ) -> Vec<Part> {
         let write = Some(self.write);
         let responses =
@@ -320,7 +320,7 @@ impl<D: Domain> Commit<D> {
         self.order(&shards[..responses], |reply| Order::Conclude {
             attempt,
             write,
-            verdict: verdict.clone(),
+            decision: decision.clone(),
             reply,
         })
         .await

@@ -75,7 +75,7 @@ pub(crate) enum Order {
         attempt: Attempt,
         /// The write whose reservations to release. `None` if recovery sent the order.
         write: Option<WriteId>,
-        verdict: CommitDecision,
+        decision: CommitDecision,
         reply: oneshot::Sender<PartOutcome>,
     },
 }
@@ -158,7 +158,7 @@ impl CommitDecision {
 #[derive(Debug)]
 pub(crate) enum DecisionResponse {
     /// The decision is committed, at this position of the deciding shard.
-    Decided { verdict: CommitDecision, position: Position },
+    Decided { decision: CommitDecision, position: Position },
     /// This request logged no decision, although an earlier one may have. Carries the leader if it is another node.
     Refused(Option<NodeAddress>),
     /// The decision may or may not have been logged.

@@ -72,10 +72,10 @@ async fn resolve<D: Domain>(
     attempt: Attempt,
     deciding: ShardId,
 ) -> bool {
-    let Some(verdict) = ask(node, deciding, attempt).await else { return false };
-    tracing::info!(shard = shard.id.0, %attempt, commit = verdict.commit, "resolved a prepared transaction");
+    let Some(decision) = ask(node, deciding, attempt).await else { return false };
+    tracing::info!(shard = shard.id.0, %attempt, commit = decision.commit, "resolved a prepared transaction");
     let (reply, ended) = oneshot::channel();
-    shard.order(Order::Conclude { attempt, write: None, verdict, reply });
+    shard.order(Order::Conclude { attempt, write: None, decision, reply });
     let ended = ended.await.is_ok_and(|outcome| !outcome.refused && !outcome.unknown);
     if !ended {
         // The next leader will list it as an orphan again.
@@ -98,9 +98,9 @@ async fn ask<D: Domain>(
     }
 
     // A locally applied decision is final, so there is no need to ask the leader.
-    if let Some(Ok(Some(verdict))) = node.shard(deciding).map(|here| here.stored_decision(attempt))
+    if let Some(Ok(Some(decision))) = node.shard(deciding).map(|here| here.stored_decision(attempt))
     {
-        return Some(verdict);
+        return Some(decision);
     }
     let (reply, response) = oneshot::channel();
     node.known_leader(deciding)?.order(Order::Decide {
@@ -109,7 +109,7 @@ async fn ask<D: Domain>(
         reply,
     });
     match response.await {
-        Ok(DecisionResponse::Decided { verdict, .. }) => Some(verdict),
+        Ok(DecisionResponse::Decided { decision, .. }) => Some(decision),
         Ok(DecisionResponse::Refused(_) | DecisionResponse::Unknown) | Err(_) => None,
     }
 }

@@ -100,7 +100,7 @@ pub(crate) async fn open(
     if store.began_empty().map_err(SqlError::from)? {
         // A node that began without events may be a member of another cluster that was started without its
         // disk mounted. Watch for that cluster's attempts to reach it.
-        cluster.watch_foreign_claims().await;
+        cluster.watch_address_conflicts().await;
     }
     Ok((store, cluster))
 }

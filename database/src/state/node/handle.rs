@@ -23,7 +23,7 @@ use rotabase_queries::relation::Relation;
 use rotabase_queries::types::context::Cancel;
 use rotabase_queries::undo;
 use rotabase_raft::cluster::Cluster;
-use rotabase_raft::net::{Claim, Traffic};
+use rotabase_raft::net::{AddressConflict, Traffic};
 use rotabase_raft::{Node, ShardStatus, Subscription, offload};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -313,8 +313,8 @@ impl Database {
         if let Some(rollback) = self.rollback() {
             return Err(sqlstate::rolled_back(rollback));
         }
-        match self.claimed() {
-            Some(claim) => Err(sqlstate::wrong_data_directory(&claim)),
+        match self.address_conflict() {
+            Some(conflict) => Err(sqlstate::wrong_data_directory(&conflict)),
             None => Ok(()),
         }
     }
@@ -331,9 +331,9 @@ impl Database {
         Ok(is_repaired)
     }
 
-    /// Returns another cluster's claim that this node is one of its members, if that claim is blocking statements.
-    pub(crate) fn claimed(&self) -> Option<Claim> {
-        self.shared.membership().and_then(Cluster::claimed)
+    /// Returns the conflict with another cluster over this node's address, if it is blocking statements.
+    pub(crate) fn address_conflict(&self) -> Option<AddressConflict> {
+        self.shared.membership().and_then(Cluster::address_conflict)
     }
 
     /// Waits until a read replica has the data that its upstream had at the first connection. Any other node has caught up

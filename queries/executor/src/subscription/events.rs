@@ -39,7 +39,7 @@ impl EventRows {
         out: &mut Batch,
     ) -> Result<Option<usize>> {
         let after = self.after.get(committed.shard);
-        let mut verdict = Vec::with_capacity(1);
+        let mut evaluated = Vec::with_capacity(1);
         for (looked_at, (position, _)) in committed.events().skip(from).enumerate() {
             if looked_at == rows_max {
                 return Ok(Some(position.ordinal()));
@@ -50,9 +50,9 @@ impl EventRows {
             let start = out.values.len();
             event_row(committed, position.ordinal(), timeline, &mut out.values)?;
             if let Some(condition) = &self.condition {
-                verdict.clear();
-                condition.evaluate(&out.values[start..], &mut verdict)?;
-                if !matches!(verdict.first(), Some(Datum::Bool(true))) {
+                evaluated.clear();
+                condition.evaluate(&out.values[start..], &mut evaluated)?;
+                if !matches!(evaluated.first(), Some(Datum::Bool(true))) {
                     out.values.truncate(start);
                     continue;
                 }

@@ -14,7 +14,7 @@ use super::super::assignment::assignments_of;
 use super::super::count::Count;
 use super::super::history::Subject;
 use super::super::history::state::{
-    AirplaneWithRotations, AirportWithRules, Claims, HistoricalState, NamedRotation,
+    AirplaneWithRotations, AirportWithRules, HistoricalState, LegClaims, NamedRotation,
 };
 use super::super::key::Key;
 use super::super::row::LegRow;
@@ -63,7 +63,7 @@ impl<R: WriteRows> Fold<R> {
     }
 
     /// Replaces all claims on a leg with `then`.
-    fn restore_leg(&mut self, id: LegId, then: &Claims) -> Result<()> {
+    fn restore_leg(&mut self, id: LegId, then: &LegClaims) -> Result<()> {
         let now = claims_of(&self.rows, id)?;
         if now.len() != 1 || !now.keys().eq(then.keys()) {
             for owner in now.into_keys() {
@@ -133,11 +133,11 @@ impl<R: WriteRows> Fold<R> {
 }
 
 /// Returns all claims on a leg.
-pub(crate) fn claims_of(rows: &impl ReadRows, id: LegId) -> Result<Claims> {
+pub(crate) fn claims_of(rows: &impl ReadRows, id: LegId) -> Result<LegClaims> {
     let key = Key::leg(id);
     let claim = |row: LegRow| (row.owner, (row.claimed, row.leg));
     let shown = rows.get(&key, |value| LegRow::decode(&key, value))?;
-    let mut claims: Claims = shown.map(claim).into_iter().collect();
+    let mut claims: LegClaims = shown.map(claim).into_iter().collect();
     if shown.is_some_and(|row| row.rivals > 0) {
         rows.visit(&Range::prefix(Key::rivals(id)), Direction::Forward, &mut |key, value| {
             claims.extend([claim(LegRow::decode(&key[..17], value)?)]);

@@ -13,7 +13,7 @@ use super::{Record, Subject};
 
 /// The aggregates that hold a leg, each with the time at which it acquired the leg and the leg's fields in that
 /// aggregate.
-pub(crate) type Claims = BTreeMap<LegOwner, (Timestamp, Leg)>;
+pub(crate) type LegClaims = BTreeMap<LegOwner, (Timestamp, Leg)>;
 
 /// A rotation's own fields, without its legs.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub enum HistoricalState {
     Airport(Option<AirportWithRules>),
     Airplane(Registration, Option<AirplaneWithRotations>),
     Rotation(Option<NamedRotation>),
-    Leg(Claims),
+    Leg(LegClaims),
     Filing(Filing),
 }
 
@@ -55,7 +55,7 @@ impl HistoricalState {
             Subject::Airport(_) => Self::Airport(None),
             Subject::Airplane(registration) => Self::Airplane(registration, None),
             Subject::Rotation(_) => Self::Rotation(None),
-            Subject::Leg(_) => Self::Leg(Claims::new()),
+            Subject::Leg(_) => Self::Leg(LegClaims::new()),
             Subject::Filing(_) => Self::Filing(Filing::default()),
         }
     }
@@ -94,7 +94,7 @@ impl HistoricalState {
 
 /// Applies a leg event to the claims on that leg.
 pub(crate) fn claim(
-    claims: &mut Claims,
+    claims: &mut LegClaims,
     aggregate: &AggregateId,
     timestamp: Timestamp,
     event: &Event,
@@ -120,7 +120,7 @@ pub(crate) fn claim(
 }
 
 /// Returns the newest claim, which is the visible one.
-pub fn newest(claims: &Claims) -> Option<(LegOwner, Timestamp, Leg)> {
+pub fn newest(claims: &LegClaims) -> Option<(LegOwner, Timestamp, Leg)> {
     let newest = claims.iter().max_by_key(|(owner, (claimed, _))| (*claimed, **owner));
     newest.map(|(owner, (claimed, leg))| (*owner, *claimed, *leg))
 }

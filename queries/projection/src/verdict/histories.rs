@@ -12,7 +12,7 @@ use rotabase_values::error::Result;
 
 use super::super::fold::designators::Sharing;
 use super::super::history::airplanes::AirplaneEvent;
-use super::super::history::state::{Claims, claim, newest, until};
+use super::super::history::state::{LegClaims, claim, newest, until};
 use super::super::history::{EventPlace, Row, Subject};
 use super::super::key::{DESIGNATOR_BYTES, Key};
 use super::super::row::{Fields, RotationLeg, corrupted, undecoded};
@@ -198,7 +198,7 @@ impl Histories {
         visit: &mut LegVisitor<'_>,
     ) -> Result<()> {
         let mut current = None;
-        let mut claims = Claims::new();
+        let mut claims = LegClaims::new();
         self.events(ids.map(Subject::Leg), &mut |subject, it| {
             let Subject::Leg(id) = subject else { return Ok(()) };
             if current.replace(id) != Some(id) {

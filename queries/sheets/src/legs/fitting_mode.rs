@@ -30,7 +30,7 @@ impl Evidence {
         self.only_utc.max(self.only_local) + self.both
     }
 
-    fn verdict(&self) -> Option<TimeMode> {
+    fn implied_mode(&self) -> Option<TimeMode> {
         let prevails =
             |own: usize, other: usize| own > other * ROWS_PER_MISTAKE_MIN && own > self.neither;
         if prevails(self.only_local, self.only_utc) {
@@ -84,10 +84,11 @@ pub(super) fn find<'z>(
         }
         evidence
     };
-    // The block times can have several notations. Those that explain most rows must have the same verdict.
+    // The block times can have several notations. Those that explain most rows must imply the same mode.
     let notations: Vec<Evidence> = sheet.readings(field, &BLOCK_TIMES).iter().map(weigh).collect();
     let most = notations.iter().map(Evidence::explained).max()?;
-    let mut verdicts = notations.iter().filter(|it| it.explained() == most).map(Evidence::verdict);
-    let first = verdicts.next()??;
-    verdicts.all(|it| it == Some(first)).then_some(first)
+    let mut modes =
+        notations.iter().filter(|it| it.explained() == most).map(Evidence::implied_mode);
+    let first = modes.next()??;
+    modes.all(|it| it == Some(first)).then_some(first)
 }

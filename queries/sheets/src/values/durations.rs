@@ -118,9 +118,9 @@ mod tests {
     use super::*;
 
     fn read(notations: &Notations<i64>, cells: &[&str]) -> String {
-        let verdict = notations.weigh(cells, None, &Calendar::default());
+        let shortlist = notations.weigh(cells, None, &Calendar::default());
         let value = |name| notations.read_as(name, cells[0], &Calendar::default()).map(clock_text);
-        verdict.candidates.iter().filter_map(|it| value(it.name)).collect::<Vec<_>>().join(" or ")
+        shortlist.candidates.iter().filter_map(|it| value(it.name)).collect::<Vec<_>>().join(" or ")
     }
 
     #[test]

@@ -368,10 +368,10 @@ mod tests {
             (&["0.340277778", "0.5"], None, "day_fraction"),
             (&["2215", "1275"], None, "minutes or hhmm"),
         ] {
-            let verdict = TIMES.weigh(cells, unit, &Calendar::default());
-            let names: Vec<&str> = verdict.candidates.iter().map(|it| it.name).collect();
+            let shortlist = TIMES.weigh(cells, unit, &Calendar::default());
+            let names: Vec<&str> = shortlist.candidates.iter().map(|it| it.name).collect();
             assert_eq!(names.join(" or "), expected, "{cells:?}");
-            assert_eq!(verdict.example.is_some(), names.len() > 1, "{cells:?}");
+            assert_eq!(shortlist.example.is_some(), names.len() > 1, "{cells:?}");
         }
     }
 }

@@ -16,9 +16,9 @@ struct Waiting {
     onward: Option<usize>,
 }
 
-/// The claim of a waiting airplane on a departure. The smallest one wins.
+/// The priority of a waiting airplane for a departure. The smallest one wins.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-enum Claim {
+enum Priority {
     Linked,
     /// The airplane has no onward flight. The one that has waited longest departs, which evens out the ground times.
     Unlinked {
@@ -52,15 +52,15 @@ pub(super) fn distribute(
 
     for flight in (0..flights.len()).filter(remains) {
         let (first, last) = (flights[flight].first(), flights[flight].last());
-        let claim = |airplane: &Waiting| match airplane.onward.filter(remains) {
-            Some(onward) if onward == flight => Claim::Linked,
-            Some(onward) if onward > flight => Claim::LinkedLater { onward: Reverse(onward) },
-            _ => Claim::Unlinked { ready: airplane.ready },
+        let priority = |airplane: &Waiting| match airplane.onward.filter(remains) {
+            Some(onward) if onward == flight => Priority::Linked,
+            Some(onward) if onward > flight => Priority::LinkedLater { onward: Reverse(onward) },
+            _ => Priority::Unlinked { ready: airplane.ready },
         };
 
         let waiting = &mut airports[usize::from(first.from)];
         let ready = (0..waiting.len()).filter(|at| waiting[*at].ready <= first.departure);
-        let Some(chosen) = ready.min_by_key(|at| claim(&waiting[*at])) else { continue };
+        let Some(chosen) = ready.min_by_key(|at| priority(&waiting[*at])) else { continue };
         let slot = waiting[chosen].slot;
         if slots[slot].can_fly(&flights[flight]) {
             waiting.remove(chosen);

@@ -31,7 +31,7 @@ use uuid::Uuid;
 
 use crate::cluster::{AdminRequest, AdminResponse, ClusterNetwork, DATA_SPACE};
 use crate::net::handshake::PROTOCOL_VERSION;
-use crate::net::{AdminHandler, Claim, Members, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
 use crate::remote::codec::{pack, unpack};
 use crate::remote::deciding_shard;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
@@ -331,8 +331,8 @@ impl ClusterNetwork for Attachment {
         self.network.with(self.node_id, subscribe).expect("the requesting node is running")
     }
 
-    fn claim(&self) -> watch::Receiver<Option<Claim>> {
-        // The simulation has only one cluster, so there are no claims.
+    fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>> {
+        // The simulation has only one cluster, so there are no conflicts.
         watch::channel(None).1
     }
 

@@ -33,7 +33,7 @@ pub(super) type PlacedLeg = (Leg, Option<RotationId>);
 
 /// The effect of an event on its aggregate's claim.
 #[derive(Clone, Copy, Debug)]
-enum ClaimChange {
+enum LegClaimChange {
     Add(Leg),
     Amend(Leg),
     Remove,
@@ -45,7 +45,7 @@ pub(super) struct LegEvent {
     pub(super) id: LegId,
     pub(super) place: EventPlace,
     owner: LegOwner,
-    change: ClaimChange,
+    change: LegClaimChange,
 }
 
 impl LegEvent {
@@ -62,9 +62,9 @@ impl LegEvent {
         let event = Schedule::decode_event(stored.kind, stored.payload)
             .map_err(|error| undecoded(committed, &error))?;
         let change = match (&event, event.leg()) {
-            (Event::LegAdded(leg) | Event::OpenLegScheduled(leg), _) => ClaimChange::Add(**leg),
-            (_, Some(leg)) => ClaimChange::Amend(*leg),
-            (_, None) => ClaimChange::Remove,
+            (Event::LegAdded(leg) | Event::OpenLegScheduled(leg), _) => LegClaimChange::Add(**leg),
+            (_, Some(leg)) => LegClaimChange::Amend(*leg),
+            (_, None) => LegClaimChange::Remove,
         };
         let id = event.leg_id().ok_or_else(other_event)?;
         Ok(Self { id, place: EventPlace::of(committed, ordinal), owner, change })
@@ -72,7 +72,7 @@ impl LegEvent {
 
     /// Returns whether the event can reveal or hide another aggregate's claim.
     pub(super) fn needs_all_claims(&self) -> bool {
-        !matches!(self.change, ClaimChange::Amend(_))
+        !matches!(self.change, LegClaimChange::Amend(_))
     }
 }
 
@@ -95,7 +95,7 @@ pub(super) fn fetch_events(feed: &dyn Feed, mut places: Vec<EventPlace>) -> Resu
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Claim {
+struct LegClaim {
     owner: LegOwner,
     since: Timestamp,
     leg: Leg,
@@ -104,7 +104,7 @@ struct Claim {
 /// The state of one leg.
 #[derive(Debug, Default)]
 pub(super) struct LegState {
-    claims: SmallVec<[Claim; 1]>,
+    claims: SmallVec<[LegClaim; 1]>,
     /// Whether the claims result from all delivered events. Otherwise, they result from the newest change only.
     is_complete: bool,
     /// The timestamp of the newest applied event.
@@ -125,15 +125,17 @@ impl LegState {
         self.newest = self.newest.max(since);
         let own = self.claims.iter().position(|claim| claim.owner == owner);
         match (event.change, own) {
-            (ClaimChange::Add(leg), Some(own)) => self.claims[own] = Claim { owner, since, leg },
-            (ClaimChange::Add(leg), None) => self.claims.push(Claim { owner, since, leg }),
-            (ClaimChange::Amend(leg), Some(own)) => self.claims[own].leg = leg,
-            // The event that added the claim was not read.
-            (ClaimChange::Amend(leg), None) if self.claims.is_empty() => {
-                self.claims.push(Claim { owner, since: Timestamp::default(), leg });
+            (LegClaimChange::Add(leg), Some(own)) => {
+                self.claims[own] = LegClaim { owner, since, leg }
             }
-            (ClaimChange::Remove, Some(own)) => _ = self.claims.remove(own),
-            (ClaimChange::Amend(_) | ClaimChange::Remove, None) => {}
+            (LegClaimChange::Add(leg), None) => self.claims.push(LegClaim { owner, since, leg }),
+            (LegClaimChange::Amend(leg), Some(own)) => self.claims[own].leg = leg,
+            // The event that added the claim was not read.
+            (LegClaimChange::Amend(leg), None) if self.claims.is_empty() => {
+                self.claims.push(LegClaim { owner, since: Timestamp::default(), leg });
+            }
+            (LegClaimChange::Remove, Some(own)) => _ = self.claims.remove(own),
+            (LegClaimChange::Amend(_) | LegClaimChange::Remove, None) => {}
         }
     }
 }

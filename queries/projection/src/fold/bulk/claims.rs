@@ -59,12 +59,12 @@ pub(super) struct IndexChanges {
 
 /// All claims on a leg. The newest one is visible.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Claims {
+struct LegClaims {
     shown: Option<LegRow>,
     rivals: SmallVec<[LegRow; 1]>,
 }
 
-impl Claims {
+impl LegClaims {
     fn apply(&mut self, owner: LegOwner, timestamp: Timestamp, event: &Event) {
         match event {
             Event::LegAdded(leg) | Event::OpenLegScheduled(leg) => {
@@ -128,7 +128,7 @@ impl Claims {
 
 /// The row changes that one work item of leg events produces.
 #[derive(Debug, Default)]
-struct ClaimChanges {
+struct LegClaimChanges {
     legs: SortedChanges,
     rivals: SortedChanges,
     // `more` is the net change in the number of legs. `more_named` is the net change in the number of legs with
@@ -148,11 +148,11 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         let base = &self.rows.base;
         let crew = threads_for(events.len());
         let pieces = events.pieces(EVENTS_AT_ONCE.get().min(events.len().div_ceil(crew.threads())));
-        let claimed = crew.each(pieces, |piece| ClaimChanges::of(base, entries, piece));
-        let claimed = claimed.into_iter().collect::<Result<Vec<ClaimChanges>>>()?;
+        let claimed = crew.each(pieces, |piece| LegClaimChanges::of(base, entries, piece));
+        let claimed = claimed.into_iter().collect::<Result<Vec<LegClaimChanges>>>()?;
         let mut follows =
             IndexChanges::with_capacity(claimed.iter().map(|claimed| &claimed.follows));
-        for ClaimChanges { legs, rivals, more, more_named, follows: of_piece } in claimed {
+        for LegClaimChanges { legs, rivals, more, more_named, follows: of_piece } in claimed {
             self.rows.batch.push_run(legs);
             self.rows.batch.push_run(rivals);
             self.count(Count::Legs, more);
@@ -163,7 +163,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 }
 
-impl ClaimChanges {
+impl LegClaimChanges {
     fn of(rows: &impl ReadRows, entries: &[CommittedEntry], events: &[EventRef]) -> Result<Self> {
         let legs: Vec<LegEvents<'_>> = by_subject(events).map(LegEvents::new).collect();
         let room = SortedChanges::with_capacity(
@@ -183,7 +183,7 @@ impl ClaimChanges {
             }
 
             let row = stored.next_if(|(of, _)| *of == number).map(|(_, row)| row);
-            let mut before = Claims { shown: row, rivals: SmallVec::new() };
+            let mut before = LegClaims { shown: row, rivals: SmallVec::new() };
             while let Some((_, rival)) = rivals.next_if(|(of, _)| *of == number) {
                 before.rivals.push(rival);
             }
@@ -202,7 +202,7 @@ impl ClaimChanges {
         Ok(claimed)
     }
 
-    fn change(&mut self, leg: &LegEvents<'_>, before: &Claims, after: &Claims) {
+    fn change(&mut self, leg: &LegEvents<'_>, before: &LegClaims, after: &LegClaims) {
         let was = before.row();
         let is = after.row();
         match &is {
@@ -219,7 +219,7 @@ impl ClaimChanges {
         self.follows.change(was.as_ref(), is.as_ref());
     }
 
-    fn change_rivals(&mut self, leg: LegId, before: &Claims, after: &Claims) {
+    fn change_rivals(&mut self, leg: LegId, before: &LegClaims, after: &LegClaims) {
         if before.rivals == after.rivals {
             return;
         }

@@ -4,8 +4,8 @@
 //! when the process closes any descriptor of the lock file. This module therefore tracks the directories that this
 //! process has open, and never touches their lock files.
 //!
-//! An embedding program can still release that lock, for example by copying its directory. A claim therefore also holds
-//! an `flock` on the directory, which belongs to one descriptor.
+//! An embedding program can still release that lock, for example by copying its directory. A [`DirectoryLock`] therefore
+//! also holds an `flock` on the directory, which belongs to one descriptor.
 
 use std::collections::BTreeSet;
 use std::fs::OpenOptions;
@@ -23,24 +23,24 @@ use crate::db::{Db, StoreError};
 const LOCK_FILE: &str = "LOCK";
 
 /// The directories that this process has open.
-static CLAIMED: Mutex<BTreeSet<FileId>> = Mutex::new(BTreeSet::new());
+static LOCKED: Mutex<BTreeSet<FileId>> = Mutex::new(BTreeSet::new());
 
 impl Db {
     /// Returns whether this process has the database in `path` open.
     pub fn is_open_in_this_process(path: &Path) -> bool {
-        matches!(FileId::at(path), Ok(Some(id)) if CLAIMED.lock().contains(&id))
+        matches!(FileId::at(path), Ok(Some(id)) if LOCKED.lock().contains(&id))
     }
 }
 
-/// This process's exclusive claim on a directory, released on drop.
+/// This process's exclusive lock on a directory, released on drop.
 #[derive(Debug)]
-pub(crate) struct DirectoryClaim {
+pub(crate) struct DirectoryLock {
     directory: OpenDirectory,
     lock_file: Option<FileId>,
 }
 
-impl DirectoryClaim {
-    /// Claims the directory, creating it if it is missing. Fails if any process, including this one, has it open.
+impl DirectoryLock {
+    /// Locks the directory, creating it if it is missing. Fails if any process, including this one, has it open.
     pub(crate) fn new(path: &Path) -> Result<Self, StoreError> {
         let failed = |error: Error| StoreError::of_file(path, &error);
         match std::fs::create_dir(path) {
@@ -49,22 +49,22 @@ impl DirectoryClaim {
         }
         let directory = OpenDirectory::open(path).map_err(failed)?;
         let locked = || StoreError::Locked(path.display().to_string());
-        if !CLAIMED.lock().insert(directory.id()) {
+        if !LOCKED.lock().insert(directory.id()) {
             return Err(locked());
         }
-        let mut claim = Self { directory, lock_file: None };
+        let mut lock = Self { directory, lock_file: None };
 
         // Some network file systems cannot lock a directory. They still have the POSIX lock.
-        let taken = flock(claim.directory.descriptor(), FlockOperation::NonBlockingLockExclusive);
+        let taken = flock(lock.directory.descriptor(), FlockOperation::NonBlockingLockExclusive);
         if taken == Err(Errno::WOULDBLOCK) {
             return Err(locked());
         }
 
-        let lock_path = claim.stable_path().join(LOCK_FILE);
+        let lock_path = lock.stable_path().join(LOCK_FILE);
         let file = OpenOptions::new().append(true).create(true).open(&lock_path).map_err(failed)?;
         fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| locked())?;
-        claim.lock_file = FileId::at(&lock_path).map_err(failed)?;
-        Ok(claim)
+        lock.lock_file = FileId::at(&lock_path).map_err(failed)?;
+        Ok(lock)
     }
 
     /// Returns the path with which RocksDB must open the directory.
@@ -89,10 +89,10 @@ impl DirectoryClaim {
     }
 }
 
-impl Drop for DirectoryClaim {
+impl Drop for DirectoryLock {
     fn drop(&mut self) {
         // Closing is not enough while a forked child process shares the descriptor.
         let _ = flock(self.directory.descriptor(), FlockOperation::Unlock);
-        CLAIMED.lock().remove(&self.directory.id());
+        LOCKED.lock().remove(&self.directory.id());
     }
 }

@@ -15,9 +15,9 @@ use crate::replica::type_config::NodeId;
 /// The time within which running peers connect to a newly started node: one reconnect delay plus one attempt.
 pub const CALLED_WITHIN: Duration = Duration::from_millis(1200);
 
-/// Another cluster's claim that this node's address belongs to one of its members.
+/// Another cluster's attempt to reach one of its members at this node's address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Claim {
+pub struct AddressConflict {
     /// The other cluster's ID.
     pub cluster: Uuid,
     /// The member that the other cluster expects at this address.
@@ -26,7 +26,7 @@ pub struct Claim {
     pub caller: NodeId,
 }
 
-impl fmt::Display for Claim {
+impl fmt::Display for AddressConflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { cluster, node_id, caller } = self;
         write!(f, "node {caller} of cluster {cluster} expects node {node_id} at this address")
@@ -35,11 +35,12 @@ impl fmt::Display for Claim {
 
 impl NetworkState {
     /// Records a connection from another cluster, unless one is already recorded.
-    pub(super) fn note_claim(&self, hello: &Hello) {
-        let claim = Claim { cluster: hello.cluster, node_id: hello.to, caller: hello.from };
-        self.claim.send_if_modified(|noted| {
+    pub(super) fn note_address_conflict(&self, hello: &Hello) {
+        let conflict =
+            AddressConflict { cluster: hello.cluster, node_id: hello.to, caller: hello.from };
+        self.address_conflict.send_if_modified(|noted| {
             let is_first = noted.is_none();
-            noted.get_or_insert(claim);
+            noted.get_or_insert(conflict);
             is_first
         });
     }
