@@ -18,6 +18,7 @@ use super::embedded::Reply;
 use crate::state::session::api::{
     CopyOut, CopySource, CopyStep, ExecuteOptions, Execution, Notice, SessionApi,
 };
+use crate::state::session::outcome::{ChangedFlight, Listed};
 
 /// The options for the last statement of an implicit transaction.
 const LAST: ExecuteOptions = ExecuteOptions { row_limit: 0, ends_transaction: true };
@@ -163,5 +164,9 @@ impl CopySource for WatchedOutput {
 
     fn take_notices(&mut self) -> Vec<Notice> {
         self.source.take_notices()
+    }
+
+    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
+        self.source.take_changed_flights()
     }
 }

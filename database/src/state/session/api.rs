@@ -22,6 +22,7 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::sql::Effect;
 use rotabase_queries::types::{Datum, PgType, text};
 
+use super::outcome::{ChangedFlight, Listed};
 use super::portals::{Formats, Portals};
 use super::wakeup::Wakeup;
 use crate::state::scram::ScramVerifier;
@@ -358,6 +359,11 @@ pub trait CopySource: Send {
     /// Takes the notices to send to the client after the last row.
     fn take_notices(&mut self) -> Vec<Notice> {
         Vec::new()
+    }
+
+    /// Takes the flights that an export of schedule messages changes, after its last row.
+    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
+        Listed::default()
     }
 }
 

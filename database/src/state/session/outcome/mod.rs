@@ -311,6 +311,24 @@ pub struct ImportOutcome {
     pub unassigned_registrations: Listed<String>,
 }
 
+/// The days of origin of one flight that an export of schedule messages changes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct ChangedFlight {
+    /// The flight, such as `RB100`.
+    pub flight: String,
+    /// The first of the days, as `2026-03-29`.
+    pub first_day: String,
+    /// The last of the days.
+    pub last_day: String,
+    /// The number of days on which the flight is new.
+    pub added: u64,
+    /// The number of days on which it has other legs or values.
+    pub changed: u64,
+    /// The number of days on which it no longer operates.
+    pub cancelled: u64,
+}
+
 /// The numbers of legs and violations that an import has affected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
