@@ -33,7 +33,8 @@
 //!
 //! # Boundaries
 //!
-//! This crate is generic over the domain, except for [`schedule_node`]. It does not depend on SQL, projections or the domain's rules.
+//! This crate is generic over the domain, except for [`schedule_node`] and [`schedule_locks`]. It does not depend on SQL,
+//! projections or the domain's rules.
 //!
 //! # Stability
 //!
@@ -60,6 +61,7 @@ pub mod replica;
 pub mod request;
 mod row_locks;
 pub mod runtime;
+pub mod schedule_locks;
 pub mod schedule_node;
 mod shard;
 mod steady_clock;

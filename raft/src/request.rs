@@ -40,6 +40,16 @@ impl<D: Domain> Request<D> {
         Self { id, expected_version: Some(version), command: None }
     }
 
+    /// Creates a request that only needs the reservation of an aggregate.
+    pub(crate) fn lock(id: D::Id) -> Self {
+        Self { id, expected_version: None, command: None }
+    }
+
+    /// Returns whether the request has neither a command nor a version to check.
+    pub(crate) fn is_lock(&self) -> bool {
+        self.command.is_none() && self.expected_version.is_none()
+    }
+
     /// Returns the aggregate and the row that the request changes.
     pub fn subject(&self) -> Subject<D> {
         (self.id.clone(), self.command.as_ref().and_then(D::changed_part))

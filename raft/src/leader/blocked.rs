@@ -7,6 +7,7 @@ use super::LeaderTask;
 use super::reply::{Job, ShardStatement};
 use crate::error::WriteError;
 use crate::metrics::add;
+use crate::request::Request;
 use crate::shard::Shard;
 use crate::transactions::reservation::PendingReservation;
 
@@ -28,8 +29,7 @@ impl<D: Domain> LeaderTask<D> {
         }
     }
 
-    /// Returns whether a job is blocked by a reservation, a row lock, an earlier pipelined statement or a recovered
-    /// prepare.
+    /// Returns whether a job is blocked by a reservation, a row lock, an earlier pipelined statement or a prepare.
     pub(super) fn must_wait(&self, job: &mut Job<D>) -> bool {
         let pipeline_id = job.pipeline_id();
         if pipeline_id.is_some() && self.waiting.iter().any(|it| it.pipeline_id() == pipeline_id) {
@@ -37,8 +37,11 @@ impl<D: Domain> LeaderTask<D> {
         }
 
         let reservations = &self.shard.reservations;
-        let Job::Statement(statement) = job else { return false };
-        let ShardStatement { requests, nowait, pending, transaction, .. } = statement;
+        let Job::Statement(statement) = job else {
+            // The log does not show which locks the write of a recovered prepare held, so it counts as holding all.
+            return self.attempts.has_recovered() && job.requests().iter().any(Request::is_lock);
+        };
+        let ShardStatement { requests, nowait, pending, transaction, barrier, .. } = statement;
         if self.shard.row_locks.blocks(*transaction, requests) {
             *pending = None;
             return true;
@@ -49,6 +52,11 @@ impl<D: Domain> LeaderTask<D> {
         let is_barrier = !*nowait && requests.iter().all(|request| request.command.is_none());
         if is_barrier && self.attempts.has_recovered() {
             *pending = None;
+            return true;
+        }
+
+        // A prepared part gets the timestamp of its decision, which another shard may have logged already.
+        if barrier.is_some_and(|barrier| self.attempts.may_commit_by(barrier.instant)) {
             return true;
         }
 

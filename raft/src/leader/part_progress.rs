@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, Position};
 use tokio::sync::oneshot;
 
 use super::proposal::ProposalOutcome;
-use crate::transactions::orders::PartOutcome;
+use crate::transactions::orders::{PartOutcome, PartReceipt};
 
 /// Collects the results of a part's entries, and replies when all have finished.
 #[derive(Debug)]
@@ -23,6 +24,12 @@ struct PartState {
     reply: Option<oneshot::Sender<PartOutcome>>,
 }
 
+impl PartState {
+    fn add(&mut self, result: PartOutcome) {
+        self.outcome = self.outcome.clone().and(result);
+    }
+}
+
 impl PartProgress {
     /// Creates a tracker for a known number of entries.
     pub(crate) fn new(entries: usize, reply: oneshot::Sender<PartOutcome>) -> Arc<Self> {
@@ -36,7 +43,7 @@ impl PartProgress {
     }
 
     fn waiting_for(unfinished: usize, reply: Option<oneshot::Sender<PartOutcome>>) -> Arc<Self> {
-        let outcome = PartOutcome::default();
+        let outcome = PartOutcome::Confirmed(PartReceipt::default());
         let indexes = Vec::new();
         Arc::new(Self(Mutex::new(PartState { unfinished, outcome, indexes, reply })))
     }
@@ -46,6 +53,12 @@ impl PartProgress {
         let mut state = self.0.lock();
         assert!(state.reply.is_none(), "a complete part gets no further entry");
         state.unfinished += 1;
+    }
+
+    /// Makes the reply report at least `timestamp`. The entries that it waits for can be older.
+    pub(crate) fn report_at_least(&self, timestamp: Timestamp) {
+        let receipt = PartReceipt { position: Position::default(), timestamp };
+        self.0.lock().add(PartOutcome::Confirmed(receipt));
     }
 
     /// Marks the set of entries as complete. `reply` receives the outcome when all have finished.
@@ -75,23 +88,18 @@ impl PartProgress {
         match ending {
             ProposalOutcome::Committed { index, events, timestamp } => {
                 let position = Position::new(*index, events.saturating_sub(1));
-                state.outcome.timestamp = state.outcome.timestamp.max(*timestamp);
-                state.outcome.position = state.outcome.position.max(position);
-                state.outcome.committed = true;
+                state.add(PartOutcome::Logged(PartReceipt { position, timestamp: *timestamp }));
 
                 let at = state.indexes.partition_point(|before| before < index);
                 assert_ne!(state.indexes.get(at), Some(index), "each entry has its own index");
                 state.indexes.insert(at, *index);
             }
             ProposalOutcome::Read { index, timestamp } => {
-                state.outcome.timestamp = state.outcome.timestamp.max(*timestamp);
-                state.outcome.position = state.outcome.position.max(Position::end_of(*index));
+                let position = Position::end_of(*index);
+                state.add(PartOutcome::Confirmed(PartReceipt { position, timestamp: *timestamp }));
             }
-            ProposalOutcome::Refused(leader) => {
-                state.outcome.refused = true;
-                state.outcome.leader.clone_from(leader);
-            }
-            ProposalOutcome::Unknown => state.outcome.unknown = true,
+            ProposalOutcome::Refused(leader) => state.add(PartOutcome::Refused(leader.clone())),
+            ProposalOutcome::Unknown => state.add(PartOutcome::Unknown),
         }
 
         assert!(state.unfinished > 0, "each entry completes only once");

@@ -190,8 +190,8 @@ impl<D: Domain> LeaderTask<D> {
         });
         early.events.extend(full.iter().map(EntryBuilder::len));
         let progress = Arc::clone(&early.progress);
-        let after = part.after;
-        self.propose_prepares(leader, (attempt, deciding), (full, after), &progress).await;
+        let prepared_at = self.shard.clock.tick_after(part.after);
+        self.propose_prepares(leader, (attempt, deciding), (full, prepared_at), &progress).await;
     }
 
     /// Discards the parts of aborted statements and releases their aggregates. Prepared entries first get an outcome in
@@ -215,6 +215,7 @@ impl<D: Domain> LeaderTask<D> {
         &mut self,
         leader: LeaderId,
         write: WriteId,
+        reads_confirmed_at: Timestamp,
         reply: oneshot::Sender<PartOutcome>,
     ) {
         let Some(StatementPart { draft, entries, early, after, .. }) = self.take_part_to_log(write)
@@ -222,7 +223,10 @@ impl<D: Domain> LeaderTask<D> {
             return self.refuse_part(write, reply);
         };
         assert!(early.is_none(), "a prepared part is decided and concluded");
-        let timestamp = self.shard.clock.tick_after(after);
+
+        self.shard.clock.observe(reads_confirmed_at);
+        let timestamp = self.shard.clock.tick_after(after.max(reads_confirmed_at));
+
         let mut entries = entries.into_entries().into_iter();
         let response = Response::Part(PartProgress::new(1, reply));
         match entries.next() {
@@ -241,13 +245,8 @@ impl<D: Domain> LeaderTask<D> {
 
     pub(super) fn refuse_part(&self, write: WriteId, reply: oneshot::Sender<PartOutcome>) {
         self.release_unless_prepared(write);
-        let outcome = PartOutcome {
-            refused: true,
-            leader: self.shard.leader_elsewhere(),
-            ..PartOutcome::default()
-        };
         // The client may have disconnected. This shard stored nothing.
-        let _ = reply.send(outcome);
+        let _ = reply.send(PartOutcome::Refused(self.shard.leader_elsewhere()));
     }
 
     /// Processes the queued aborts and orders from the coordinators of multi-shard statements.
@@ -272,11 +271,11 @@ impl<D: Domain> LeaderTask<D> {
 
     async fn follow_order(&mut self, leader: LeaderId, order: Order) {
         match order {
-            Order::Store { write, leadership, reply } => {
+            Order::Store { write, leadership, after, reply } => {
                 if !may_store(leader, leadership) {
                     self.drop_parts([write]);
                 }
-                self.store_part(leader, write, reply).await;
+                self.store_part(leader, write, after.unwrap_or_default(), reply).await;
             }
             Order::Prepare { write, attempt, deciding, reply } => {
                 self.prepare(leader, (write, attempt), deciding, reply).await;

@@ -19,7 +19,9 @@ use crate::remote::message::PartRequest;
 use crate::router::Router;
 use crate::shard::Shard;
 use crate::storage::memory::{MemoryLog, MemoryStore};
-use crate::transactions::orders::{IfUndecided, Order, PartDecided, PartFailure, PartOutcome};
+use crate::transactions::orders::{
+    CommitDecision, IfUndecided, Order, PartDecided, PartFailure, PartOutcome,
+};
 use crate::transactions::reservation::{Wanted, WriteId};
 use crate::{Environment, Node, NodeConfig, Request, RowLock, WriteError};
 
@@ -88,7 +90,10 @@ impl Leader {
         })
     }
 
-    async fn order(&self, order: fn(oneshot::Sender<PartOutcome>) -> Order) -> PartOutcome {
+    async fn order(
+        &self,
+        order: impl FnOnce(oneshot::Sender<PartOutcome>) -> Order,
+    ) -> PartOutcome {
         let (reply, outcome) = oneshot::channel();
         self.shard.order(order(reply));
         outcome.await.unwrap()
@@ -100,7 +105,7 @@ fn attempt() -> Attempt {
 }
 
 fn store(reply: oneshot::Sender<PartOutcome>) -> Order {
-    Order::Store { write: WRITE, leadership: None, reply }
+    Order::Store { write: WRITE, leadership: None, after: None, reply }
 }
 
 fn prepare(reply: oneshot::Sender<PartOutcome>) -> Order {
@@ -133,7 +138,7 @@ async fn statement_waits_for_a_reservation_that_is_granted_within_its_batch() {
 
     assert_eq!(version(first).await.unwrap(), Version(2));
     assert_eq!(part.await.unwrap().versions, [Version(2), Version(3)]);
-    assert!(leader.order(store).await.committed);
+    assert!(matches!(leader.order(store).await, PartOutcome::Logged(_)));
     assert_eq!(version(last).await.unwrap(), Version(3));
 }
 
@@ -153,7 +158,7 @@ async fn undecided_write_excludes_others_after_losing_its_reservation() {
         leader.shard.reserve(WRITE, vec![A], true);
         leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
         if is_prepared {
-            assert!(leader.order(prepare).await.committed);
+            assert!(matches!(leader.order(prepare).await, PartOutcome::Logged(_)));
         }
         leader.shard.reservations.release(WRITE);
 
@@ -213,7 +218,7 @@ async fn failed_part_is_neither_stored_nor_prepared() {
         let refused = Request::new(B, Command::CreateRotation(None));
         leader.queue_part(WRITE, vec![rename(A, "part"), refused]).await.unwrap_err();
 
-        assert!(leader.order(order).await.refused);
+        assert_eq!(leader.order(order).await, PartOutcome::Refused(None));
         assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(2));
     }
 }
@@ -255,7 +260,7 @@ async fn repeated_first_piece_is_not_decided_twice() {
 
     let again = leader.queue_part(WRITE, vec![rename(A, "again")]).await;
     assert!(matches!(again, Err(PartFailure::Other(WriteError::Unavailable { .. }))), "{again:?}");
-    assert!(leader.order(store).await.committed);
+    assert!(matches!(leader.order(store).await, PartOutcome::Logged(_)));
     assert_eq!(version(leader.queue_statement(rename(A, "next"))).await.unwrap(), Version(3));
 }
 
@@ -299,4 +304,41 @@ async fn commit_without_requests_releases_the_held_aggregates() {
 
     let next = leader.node.execute(vec![rename(A, "next")], Metadata::default(), DEADLINE).await;
     assert_eq!(next.unwrap().versions, [Version(2)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn timestamp_barrier_waits_only_for_parts_that_were_prepared_before_its_timestamp() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(WRITE, vec![A], true);
+    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+    let before = leader.shard.clock.tick();
+    leader.order(prepare).await.receipt().unwrap();
+    leader.node.timestamp_barrier(before, DEADLINE).await.unwrap();
+
+    let timestamp = leader.shard.clock.tick();
+    let decision = CommitDecision { commit: true, timestamp, parts: EntryCounts(vec![(SHARD, 1)]) };
+    let conclude = async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let write = Some(WRITE);
+        leader.order(|reply| Order::Conclude { attempt: attempt(), write, decision, reply }).await
+    };
+    let barrier = leader.node.timestamp_barrier(timestamp, DEADLINE);
+    let (covered, outcome) = futures::future::join(barrier, conclude).await;
+
+    assert!(covered.unwrap().get(SHARD) >= outcome.receipt().unwrap().position);
+}
+
+#[tokio::test(start_paused = true)]
+async fn stored_entry_and_its_successors_are_later_than_the_confirmed_reads() {
+    let leader = Leader::open().await;
+    leader.shard.reserve(WRITE, vec![A], true);
+    leader.queue_part(WRITE, vec![rename(A, "part")]).await.unwrap();
+
+    let confirmed_at = Timestamp::from_microseconds(1_000_000);
+    let after = Some(confirmed_at);
+    let store = |reply| Order::Store { write: WRITE, leadership: None, after, reply };
+    let stored_at = leader.order(store).await.receipt().unwrap().timestamp;
+
+    assert!(stored_at > confirmed_at);
+    assert!(leader.shard.clock.tick() > stored_at);
 }

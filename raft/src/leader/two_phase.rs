@@ -64,6 +64,8 @@ struct PreparedPart<D: Domain> {
     /// The number of events in each prepare.
     events: Vec<usize>,
     prepares: Prepares,
+    /// A lower bound of the commit timestamp.
+    prepared_at: Timestamp,
 }
 
 #[derive(Debug)]
@@ -120,9 +122,10 @@ impl<D: Domain> Attempts<D> {
     pub(super) fn end_later(&mut self, write: WriteId, claim: DraftClaim<D>, early: EarlyPrepares) {
         let EarlyPrepares { attempt, deciding, progress, events } = early;
         let prepares = Prepares::Proposed(progress);
+        let prepared_at = Timestamp::default();
         self.aborted.push((
             attempt,
-            PreparedPart { write, claim, deciding, draft: None, events, prepares },
+            PreparedPart { write, claim, deciding, draft: None, events, prepares, prepared_at },
         ));
     }
 
@@ -143,6 +146,12 @@ impl<D: Domain> Attempts<D> {
     /// Whether a part that an earlier leader prepared still waits for its outcome.
     pub(super) fn has_recovered(&self) -> bool {
         self.prepared.values().any(|part| matches!(part.prepares, Prepares::Recovered(_)))
+    }
+
+    /// Whether a fully prepared part can still commit with a timestamp up to `instant`.
+    pub(super) fn may_commit_by(&self, instant: Timestamp) -> bool {
+        self.prepared.values().any(|part| part.prepared_at < instant)
+            && !planted::has(Bug::InstantIgnoresPreparedParts)
     }
 
     fn knows(&self, attempt: Attempt) -> bool {
@@ -229,6 +238,7 @@ impl<D: Domain> LeaderTask<D> {
             draft,
             events: entries.iter().map(|entry| entry.events.len()).collect(),
             prepares: Prepares::Recovered(open.prepares.iter().copied().collect()),
+            prepared_at: Timestamp::default(),
         };
         self.attempts.prepared.insert(attempt, part);
         self.shard.orphans.lock().insert(attempt, open.deciding);
@@ -254,11 +264,9 @@ impl<D: Domain> LeaderTask<D> {
         if entries.is_empty() && early.is_none() {
             // The statement only read this shard. Its coordinator releases the reservations when it ends.
             let timestamp = self.shard.clock.tick();
-            return self.confirm(
-                leader,
-                timestamp,
-                vec![Response::Part(PartProgress::new(1, reply))],
-            );
+            let progress = PartProgress::new(1, reply);
+            progress.report_at_least(timestamp);
+            return self.confirm(leader, timestamp, vec![Response::Part(progress)]);
         }
 
         let (progress, mut events) = match early {
@@ -266,24 +274,26 @@ impl<D: Domain> LeaderTask<D> {
             None => (PartProgress::open(), Vec::new()),
         };
         events.extend(entries.iter().map(EntryBuilder::len));
+        let prepared_at = self.shard.clock.tick_after(after);
+        progress.report_at_least(prepared_at);
+
         let prepares = Prepares::Proposed(Arc::clone(&progress));
-        let part = PreparedPart { write, claim, deciding, draft: Some(draft), events, prepares };
+        let draft = Some(draft);
+        let part = PreparedPart { write, claim, deciding, draft, events, prepares, prepared_at };
         self.attempts.prepared.insert(attempt, part);
 
-        self.propose_prepares(leader, (attempt, deciding), (entries, after), &progress).await;
+        self.propose_prepares(leader, (attempt, deciding), (entries, prepared_at), &progress).await;
         progress.finish(reply);
     }
 
-    /// Proposes prepare entries with a timestamp later than `after`. `progress` reports that timestamp to the
-    /// coordinator.
+    /// Proposes prepare entries with a timestamp, which `progress` reports to the coordinator.
     pub(super) async fn propose_prepares(
         &mut self,
         leader: LeaderId,
         (attempt, deciding): (Attempt, ShardId),
-        (entries, after): (Vec<EntryBuilder>, Timestamp),
+        (entries, timestamp): (Vec<EntryBuilder>, Timestamp),
         progress: &Arc<PartProgress>,
     ) {
-        let timestamp = self.shard.clock.tick_after(after);
         add(&self.shard.metrics.prepares, entries.len());
         let step = CommitStep::Prepare { attempt, deciding };
         for entry in entries {
@@ -551,15 +561,11 @@ impl<D: Domain> LeaderTask<D> {
             self.shard.reservations.release(write);
         }
         // The client may be gone.
-        let _ = reply.send(PartOutcome {
-            refused: true,
-            leader: self.shard.leader_elsewhere(),
-            ..PartOutcome::default()
-        });
+        let _ = reply.send(PartOutcome::Refused(self.shard.leader_elsewhere()));
     }
 }
 
 fn refuse(reply: oneshot::Sender<PartOutcome>) {
     // The client may be gone.
-    let _ = reply.send(PartOutcome { refused: true, ..PartOutcome::default() });
+    let _ = reply.send(PartOutcome::Refused(None));
 }

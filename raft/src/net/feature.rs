@@ -40,6 +40,8 @@ pub enum Feature {
     Withdrawals,
     /// Reservations that the readers of an aggregate share.
     SharedReservations,
+    /// The order to store an entry with a timestamp after the confirmation of its reads.
+    OrderedCommits,
 }
 
 impl Feature {
@@ -58,7 +60,7 @@ impl Feature {
             | Self::RequiredPositions
             | Self::AccessLists => 8,
             Self::BoundWrites | Self::SharedReservations => 9,
-            Self::Withdrawals => 10,
+            Self::Withdrawals | Self::OrderedCommits => 10,
         }
     }
 }

@@ -24,7 +24,8 @@ use crate::transactions::key_locks::FENCE_TIMEOUT;
 /// writes.
 #[derive(Debug)]
 pub(crate) struct Barrier<D: Domain> {
-    /// If set, the leader waits for its proposals to commit, and gives later timestamps to later events.
+    /// If set, the leader waits for its proposals to commit, and for the outcomes of the parts that were fully prepared
+    /// before this timestamp. It gives later timestamps to later events.
     pub(crate) instant: Option<Timestamp>,
     /// The aggregates whose reservations must end first. They require an `instant`.
     pub(crate) fences: Vec<D::Id>,
@@ -52,9 +53,7 @@ impl<D: Domain> Barrier<D> {
     /// proposals have committed.
     pub(crate) fn statement(&self, shard: ShardId) -> StatementInput<D> {
         let fences = if self.own_shards.contains(&shard) { &[][..] } else { &self.fences };
-        let request =
-            |id: &D::Id| Request { id: id.clone(), expected_version: None, command: None };
-        (fences.iter().map(request).collect(), Metadata::default(), Uuid::nil())
+        (fences.iter().cloned().map(Request::lock).collect(), Metadata::default(), Uuid::nil())
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {
@@ -237,6 +236,8 @@ impl<D: Domain> Node<D> {
         barrier: &Barrier<D>,
         votes: &Votes,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
+        self.note_key_locks(&barrier.fences);
+
         // Advance the clock, so that later decisions get later timestamps. This fails if the requester's clock is known
         // to be wrong.
         if barrier.instant.is_some_and(|instant| !self.inner.clock.observe(instant)) {

@@ -46,7 +46,9 @@ impl RemoteLeader {
             let statement = barrier.statement(shard);
             Barrier::index_of(
                 shard,
-                leader.execute(&statement, barrier.timeouts(), QueueOptions::default()).await,
+                leader
+                    .execute(&statement, barrier.timeouts().into(), QueueOptions::default())
+                    .await,
             )
         });
         try_join_all(probes).await

@@ -16,7 +16,7 @@ use uuid::Uuid;
 use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
 use crate::request::{Decided, Outcome};
 use crate::transactions::orders::{
-    CommitDecision, DecisionResponse, IfUndecided, PartDecided, PartOutcome,
+    CommitDecision, DecisionResponse, IfUndecided, PartDecided, PartOutcome, PartReceipt,
 };
 use crate::transactions::reservation::WriteId;
 
@@ -115,9 +115,37 @@ encoded_below_the_end! {
 encoded_by_fields! {
     NodeAddress { id, address }
     CommitDecision { commit, timestamp, parts }
-    PartOutcome { position, timestamp, committed, refused, leader, unknown }
+    PartReceipt { position, timestamp }
     PartDecided { versions, emitted, bytes, entries, prepared }
     Decided { versions, emitted }
+}
+
+/// A receipt, three flags and a leader. Releases up to 0.1.3 can set several flags, of which the least certain one counts.
+impl Codec for PartOutcome {
+    fn put(&self, out: &mut Vec<u8>) {
+        let leader = if let Self::Refused(leader) = self { leader.clone() } else { None };
+
+        self.receipt().unwrap_or_default().put(out);
+        matches!(self, Self::Logged(_)).put(out);
+        matches!(self, Self::Refused(_)).put(out);
+        leader.put(out);
+        matches!(self, Self::Unknown).put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Read<Self> {
+        let receipt = PartReceipt::get(from)?;
+        let is_logged = bool::get(from)?;
+        let is_refused = bool::get(from)?;
+        let leader = Codec::get(from)?;
+        let is_unknown = bool::get(from)?;
+
+        Ok(match (is_unknown, is_refused, is_logged) {
+            (true, _, _) => Self::Unknown,
+            (false, true, _) => Self::Refused(leader),
+            (false, false, true) => Self::Logged(receipt),
+            (false, false, false) => Self::Confirmed(receipt),
+        })
+    }
 }
 
 /// Omits `stored_key`, which only the coordinator of a write sets.

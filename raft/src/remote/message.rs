@@ -83,7 +83,7 @@ pub(crate) struct PartRequest<D: Domain> {
 /// An [`Order`](crate::transactions::orders::Order) without its reply channel.
 #[derive(Clone, Debug)]
 pub(crate) enum OrderMessage {
-    Store { write: WriteId, leadership: Option<LeaderId> },
+    Store { write: WriteId, leadership: Option<LeaderId>, after: Option<Timestamp> },
     Prepare { write: WriteId, attempt: Attempt, deciding: ShardId },
     Decide { attempt: Attempt, if_undecided: IfUndecided },
     Conclude { attempt: Attempt, write: Option<WriteId>, decision: CommitDecision },
@@ -408,9 +408,12 @@ fn get_ids<D: Domain>(from: &mut Reader<'_>) -> Read<Vec<D::Id>> {
 impl Codec for OrderMessage {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
-            Self::Store { write, leadership } => {
-                out.push(1);
+            Self::Store { write, leadership, after } => {
+                out.push(if after.is_some() { 5 } else { 1 });
                 write.put(out);
+                if let Some(after) = after {
+                    after.put(out);
+                }
                 put_leadership(*leadership, out);
             }
             Self::Prepare { write, attempt, deciding } => {
@@ -435,7 +438,11 @@ impl Codec for OrderMessage {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         Ok(match from.byte()? {
-            1 => Self::Store { write: Codec::get(from)?, leadership: get_leadership(from)? },
+            kind @ (1 | 5) => Self::Store {
+                write: Codec::get(from)?,
+                after: (kind == 5).then(|| Timestamp::get(from)).transpose()?,
+                leadership: get_leadership(from)?,
+            },
             2 => Self::Prepare {
                 write: Codec::get(from)?,
                 attempt: Codec::get(from)?,
@@ -558,7 +565,7 @@ mod tests {
 
     use super::*;
     use crate::remote::codec::{pack, unpack};
-    use crate::transactions::orders::DecisionResponse;
+    use crate::transactions::orders::{DecisionResponse, PartOutcome, PartReceipt};
 
     /// Checks that a value survives its encoding, and that an unknown type number is an error.
     fn check<T: Codec + std::fmt::Debug>(value: T) {
@@ -575,9 +582,32 @@ mod tests {
         check(WriteError::<Schedule>::Removed);
         check(LockError::<Schedule>::Deadlock);
         check(DecisionResponse::Unknown);
-        check(OrderMessage::Store { write: WriteId(1), leadership: None });
+        check(OrderMessage::Store {
+            write: WriteId(1),
+            leadership: None,
+            after: Some(Timestamp(7)),
+        });
         check(SearchResult::Failed);
         check(LeaderRequest::<Schedule>::ReadIndex { shards: vec![ShardId(3)], instant: None });
+    }
+
+    #[test]
+    fn part_outcomes_keep_their_released_encoding() {
+        let receipt = PartReceipt::default();
+        let encodings = [
+            (PartOutcome::Confirmed(receipt), [0, 0, 0, 0, 0, 0]),
+            (PartOutcome::Logged(receipt), [0, 0, 1, 0, 0, 0]),
+            (PartOutcome::Refused(None), [0, 0, 0, 1, 0, 0]),
+            (PartOutcome::Unknown, [0, 0, 0, 0, 0, 1]),
+        ];
+        for (outcome, bytes) in encodings {
+            assert_eq!(pack(&outcome)[..], bytes);
+            assert_eq!(unpack::<PartOutcome>(&bytes).unwrap(), outcome);
+        }
+
+        // An older leader sets one flag for each result among a part's entries.
+        assert_eq!(unpack::<PartOutcome>(&[0, 0, 1, 1, 0, 0]).unwrap(), PartOutcome::Refused(None));
+        assert_eq!(unpack::<PartOutcome>(&[0, 0, 1, 1, 0, 1]).unwrap(), PartOutcome::Unknown);
     }
 
     #[test]

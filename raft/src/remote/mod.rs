@@ -210,8 +210,12 @@ impl RemoteLeader {
 
     fn order<D: Domain>(&self, order: Order) {
         match order {
-            Order::Store { write, leadership, reply } => {
-                self.send_order::<D, _>(OrderMessage::Store { write, leadership }, reply, refused);
+            Order::Store { write, leadership, after, reply } => {
+                self.send_order::<D, _>(
+                    OrderMessage::Store { write, leadership, after },
+                    reply,
+                    refused,
+                );
             }
             Order::Prepare { write, attempt, deciding, reply } => {
                 self.send_order::<D, _>(
@@ -271,7 +275,7 @@ pub(crate) fn deciding_shard<D: Domain>(request: &[u8]) -> Option<ShardId> {
 }
 
 fn refused() -> PartOutcome {
-    PartOutcome { refused: true, ..PartOutcome::default() }
+    PartOutcome::Refused(None)
 }
 
 impl<D: Domain> LeaderHandle<D> {

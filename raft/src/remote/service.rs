@@ -330,8 +330,8 @@ impl<D: Domain> NodeSession<D> {
             order => {
                 let (reply, response) = oneshot::channel();
                 let order = match order {
-                    OrderMessage::Store { write, leadership } => {
-                        Order::Store { write, leadership, reply }
+                    OrderMessage::Store { write, leadership, after } => {
+                        Order::Store { write, leadership, after, reply }
                     }
                     OrderMessage::Prepare { write, attempt, deciding } => {
                         Order::Prepare { write, attempt, deciding, reply }

@@ -30,13 +30,14 @@ use uuid::Uuid;
 
 use crate::error::WriteError;
 use crate::metrics::add;
+use crate::net::feature::Feature;
 use crate::node::Node;
 use crate::node_type::NodeType;
 use crate::remote::LeaderHandle;
 use crate::remote::lost_response::SEARCH_TIMEOUT;
 use crate::request::Outcome;
 use crate::transactions::orders::{
-    CommitDecision, DecisionResponse, IfUndecided, Order, PartOutcome,
+    CommitDecision, DecisionResponse, IfUndecided, Order, PartOutcome, PartReceipt,
 };
 use crate::transactions::reservation::WriteId;
 
@@ -58,8 +59,6 @@ pub(crate) struct Commit<D: Domain> {
     pub(crate) deciding: Option<ShardId>,
 }
 
-type Part = Result<PartOutcome, oneshot::error::RecvError>;
-
 impl<D: Domain> Commit<D> {
     /// Runs the commit and returns its outcome.
     pub(crate) async fn run(self) -> Result<Outcome, WriteError<D>> {
@@ -69,7 +68,7 @@ impl<D: Domain> Commit<D> {
         let result = match parts.as_slice() {
             [] => self.confirm_reads().await,
             [(shard, 1)] if self.deciding.is_none() => match self.entries.len() {
-                1 => self.store_in(*shard).await,
+                1 => self.store_in(*shard, None).await,
                 _ => self.store_beside_reads(*shard).await,
             },
             _ => self.commit_parts(EntryCounts(parts)).await,
@@ -92,32 +91,37 @@ impl<D: Domain> Commit<D> {
         &self,
         shards: &[ShardId],
         order: impl Fn(oneshot::Sender<PartOutcome>) -> Order,
-    ) -> Vec<Part> {
+    ) -> Vec<PartOutcome> {
         let mut replies = Vec::with_capacity(shards.len());
         for shard in shards {
             let (reply, response) = oneshot::channel();
             self.leader_of(*shard).order(order(reply));
             replies.push(response);
         }
-        join_all(replies).await
+        let responses = join_all(replies).await;
+        responses.into_iter().map(|response| response.unwrap_or(PartOutcome::Unknown)).collect()
     }
 
     /// Confirms the reads of a statement without events. Its outcome is never unknown, because it stores nothing.
     async fn confirm_reads(&self) -> Result<Outcome, WriteError<D>> {
         let shards = self.shards();
-        let confirm = |reply| Order::Store { write: self.write, leadership: None, reply };
+        let confirm =
+            |reply| Order::Store { write: self.write, leadership: None, after: None, reply };
         let parts = self.order(&shards, confirm).await;
 
         let mut outcome = Outcome { transaction: self.transaction, ..Outcome::default() };
         for (shard, part) in shards.into_iter().zip(parts) {
-            let part = part.ok().filter(|part| !part.unknown);
-            add_part(&mut outcome, shard, part.ok_or(WriteError::Unavailable { shard })?)?;
+            add_part(&mut outcome, shard, part)?;
         }
         Ok(outcome)
     }
 
-    /// Stores a statement that has only one entry.
-    async fn store_in(&self, shard: ShardId) -> Result<Outcome, WriteError<D>> {
+    /// Stores a statement that has only one entry, with a timestamp later than `after`.
+    async fn store_in(
+        &self,
+        shard: ShardId,
+        after: Option<Timestamp>,
+    ) -> Result<Outcome, WriteError<D>> {
         debug_assert_eq!(
             self.entries.values().sum::<u32>(),
             1,
@@ -128,8 +132,8 @@ impl<D: Domain> Commit<D> {
         let leadership = binding.map(|it| it.leadership);
 
         let (reply, response) = oneshot::channel();
-        self.leader_of(shard).order(Order::Store { write: self.write, leadership, reply });
-        let Some(part) = response.await.ok().filter(|part| !part.unknown) else {
+        self.leader_of(shard).order(Order::Store { write: self.write, leadership, after, reply });
+        let Some(part) = response.await.ok().filter(|part| *part != PartOutcome::Unknown) else {
             let write = (self.transaction, [].as_slice());
             return Box::pin(node.learn_outcome(shard, binding, write, SEARCH_TIMEOUT)).await;
         };
@@ -145,7 +149,11 @@ impl<D: Domain> Commit<D> {
         let attempt = self.attempt;
         let prepared = self.prepare(&readers, attempt, shard).await;
         let result = match prepared {
-            Ok(_) => self.store_in(shard).await,
+            Ok((_, confirmed_at)) => {
+                let is_ordered = self.node.supports(Feature::OrderedCommits)
+                    && !planted::has(Bug::SerializableWritersUnordered);
+                self.store_in(shard, is_ordered.then_some(confirmed_at)).await
+            }
             Err(error) => {
                 self.leader_of(shard).abort(self.write);
                 Err(error)
@@ -203,9 +211,11 @@ impl<D: Domain> Commit<D> {
         for shards in [writers, readers] {
             let concluded = self.conclude_in(&shards, attempt, &decision).await;
             for (shard, part) in shards.iter().zip(concluded) {
-                let position = match part {
-                    Ok(part) if !part.refused && !part.unknown => part.position,
-                    _ => self.wait_until_concluded(*shard, attempt, prepared.get(*shard)).await?,
+                let position = match part.receipt() {
+                    Some(receipt) => receipt.position,
+                    None => {
+                        self.wait_until_concluded(*shard, attempt, prepared.get(*shard)).await?
+                    }
                 };
                 positions.advance(*shard, position);
             }
@@ -232,16 +242,13 @@ impl<D: Domain> Commit<D> {
         let parts =
             self.order(shards, |reply| Order::Prepare { write, attempt, deciding, reply }).await;
         for (shard, part) in shards.iter().zip(parts) {
-            match part {
-                _ if planted::has(Bug::DecisionBeforePrepares) => {}
-                Ok(part) if part.refused => return Err(WriteError::not_led(*shard, part.leader)),
-                Ok(part) if !part.unknown => {
-                    prepared_at = prepared_at.max(part.timestamp);
-                    positions.advance(*shard, part.position);
-                }
-                // No decision is logged yet, so the prepared entries will have no effect.
-                Ok(_) | Err(_) => return Err(WriteError::Unavailable { shard: *shard }),
+            if planted::has(Bug::DecisionBeforePrepares) {
+                continue;
             }
+            // No decision is logged yet, so the prepared entries will have no effect after a failure.
+            let receipt = receipt_of::<D>(*shard, part)?;
+            prepared_at = prepared_at.max(receipt.timestamp);
+            positions.advance(*shard, receipt.position);
         }
         Ok((positions, prepared_at))
     }
@@ -313,7 +320,7 @@ impl<D: Domain> Commit<D> {
         shards: &[ShardId],
         attempt: Attempt,
         decision: &CommitDecision,
-    ) -> Vec<Part> {
+    ) -> Vec<PartOutcome> {
         let write = Some(self.write);
         let responses =
             if planted::has(Bug::DroppedOutcome) { shards.len().min(1) } else { shards.len() };
@@ -373,10 +380,18 @@ fn add_part<D: Domain>(
     shard: ShardId,
     part: PartOutcome,
 ) -> Result<(), WriteError<D>> {
-    if part.refused {
-        return Err(WriteError::not_led(shard, part.leader));
-    }
-    outcome.positions.advance(shard, part.position);
-    outcome.timestamp = outcome.timestamp.max(part.timestamp);
+    let receipt = receipt_of::<D>(shard, part)?;
+    outcome.positions.advance(shard, receipt.position);
+    outcome.timestamp = outcome.timestamp.max(receipt.timestamp);
     Ok(())
+}
+
+/// Returns an order's receipt, or a retryable error. If the order can commit events, the caller must first handle an
+/// unknown outcome.
+fn receipt_of<D: Domain>(shard: ShardId, part: PartOutcome) -> Result<PartReceipt, WriteError<D>> {
+    match part {
+        PartOutcome::Logged(receipt) | PartOutcome::Confirmed(receipt) => Ok(receipt),
+        PartOutcome::Refused(leader) => Err(WriteError::not_led(shard, leader)),
+        PartOutcome::Unknown => Err(WriteError::Unavailable { shard }),
+    }
 }

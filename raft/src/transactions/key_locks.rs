@@ -53,7 +53,7 @@ pub(crate) const FENCE_TIMEOUT: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub struct KeyLocks<D: Domain> {
     pub(super) queue: Vec<D::Id>,
-    fences: Vec<D::Id>,
+    pub(super) fences: Vec<D::Id>,
 }
 
 impl<D: Domain> KeyLocks<D> {
@@ -79,7 +79,8 @@ fn bucket_of(key: u128) -> u32 {
 }
 
 impl<D: Domain> Write<D> {
-    /// Locks the keys that this write introduces, until the write ends. Call it once, after the last [`Write::decide`].
+    /// Locks the keys that this write introduces or has found absent, until the write ends. Call it once, after the last
+    /// [`Write::decide`].
     ///
     /// Any other write that has locked one of the keys and commits before this one is covered by the returned positions.
     /// The caller must read up to them, and drop this write if a key exists there.

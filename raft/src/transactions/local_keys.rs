@@ -33,6 +33,7 @@ impl<D: Domain> Node<D> {
     pub async fn key_turn(&self, locks: KeyLocks<D>) -> Result<KeyTurn<D>, WriteError<D>> {
         let mut queue = self.begin(Metadata::default());
         queue.reserve_only(QUEUE_SHARD, &locks.queue).await?;
+        self.note_key_locks(&locks.fences);
         Ok(KeyTurn(queue))
     }
 

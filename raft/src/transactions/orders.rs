@@ -57,9 +57,15 @@ pub(crate) enum PartFailure<D: Domain> {
 /// A commit protocol step that the coordinator or recovery asks a leader task to perform.
 #[derive(Debug)]
 pub(crate) enum Order {
-    /// Commit in one phase: store the statement's only entry, or confirm the part's reads if it has no events. If
-    /// `leadership` is set, any other one rejects the order.
-    Store { write: WriteId, leadership: Option<LeaderId>, reply: oneshot::Sender<PartOutcome> },
+    /// Commit in one phase: store the statement's only entry, or confirm the part's reads if it has no events.
+    Store {
+        write: WriteId,
+        /// If set, any other leadership rejects the order.
+        leadership: Option<LeaderId>,
+        /// The latest timestamp at which another shard has confirmed the statement's reads. The entry gets a later one.
+        after: Option<Timestamp>,
+        reply: oneshot::Sender<PartOutcome>,
+    },
     /// Log the part as prepared, or confirm its reads if it has no events. Its aggregates stay reserved until the
     /// outcome.
     Prepare {
@@ -101,20 +107,53 @@ impl PartOrders {
 }
 
 /// The result of an order for one part of a statement.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct PartOutcome {
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PartOutcome {
+    /// All entries of the order are committed.
+    Logged(PartReceipt),
+    /// The order needed no entry, and the leader has proven its leadership.
+    Confirmed(PartReceipt),
+    /// The order was rejected, or an entry is void or not in the log. Carries the leader if it is another node.
+    Refused(Option<NodeAddress>),
+    /// An entry may or may not commit.
+    Unknown,
+}
+
+/// The position and the time at which a shard has carried out an order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct PartReceipt {
     /// The log position that covers the part.
     pub(crate) position: Position,
-    /// The timestamp of the part's events, or of its confirmation.
+    /// The timestamp of the part's entries, or of its confirmation.
     pub(crate) timestamp: Timestamp,
-    /// At least one entry is committed.
-    pub(crate) committed: bool,
-    /// The order was rejected, or at least one entry is void or not in the log.
-    pub(crate) refused: bool,
-    /// The shard's current leader, if a leader change caused the rejection.
-    pub(crate) leader: Option<NodeAddress>,
-    /// The outcome of at least one entry is unknown.
-    pub(crate) unknown: bool,
+}
+
+impl PartOutcome {
+    /// Returns the receipt of an order that is known to have succeeded.
+    pub(crate) fn receipt(&self) -> Option<PartReceipt> {
+        match self {
+            Self::Logged(receipt) | Self::Confirmed(receipt) => Some(*receipt),
+            Self::Refused(_) | Self::Unknown => None,
+        }
+    }
+
+    /// Combines the results of two entries of one order.
+    pub(crate) fn and(self, other: Self) -> Self {
+        use PartOutcome::{Confirmed, Logged, Refused, Unknown};
+
+        let later = |one: PartReceipt, other: PartReceipt| PartReceipt {
+            position: one.position.max(other.position),
+            timestamp: one.timestamp.max(other.timestamp),
+        };
+        match (self, other) {
+            (Unknown, _) | (_, Unknown) => Unknown,
+            (_, Refused(leader)) | (Refused(leader), _) => Refused(leader),
+            (Confirmed(one), Confirmed(other)) => Confirmed(later(one, other)),
+            (Logged(one) | Confirmed(one), Logged(other) | Confirmed(other)) => {
+                Logged(later(one, other))
+            }
+        }
+    }
 }
 
 /// The decision to log for a transaction that has none yet.

@@ -76,7 +76,7 @@ async fn resolve<D: Domain>(
     tracing::info!(shard = shard.id.0, %attempt, commit = decision.commit, "resolved a prepared transaction");
     let (reply, ended) = oneshot::channel();
     shard.order(Order::Conclude { attempt, write: None, decision, reply });
-    let ended = ended.await.is_ok_and(|outcome| !outcome.refused && !outcome.unknown);
+    let ended = ended.await.is_ok_and(|outcome| outcome.receipt().is_some());
     if !ended {
         // The next leader will list it as an orphan again.
         tracing::debug!(shard = shard.id.0, %attempt, "could not resolve a prepared transaction");

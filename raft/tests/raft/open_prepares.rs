@@ -11,7 +11,7 @@ use rotabase_engine::log::{LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::writer::WriteTask;
 use rotabase_raft::storage::memory::{MemoryLog, MemoryStore};
-use rotabase_raft::{Node, WriteError};
+use rotabase_raft::{Node, Request, WriteError};
 
 use crate::accounts::{Accounts, Event};
 use crate::history::{check, current_entries, happened};
@@ -130,6 +130,20 @@ async fn later_of_two_prepares_keeps_the_aggregate() {
         log.append(&undecided, &[(2, 3)]);
         assert_account_is_reserved(log.open().await).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lock_waits_for_a_recovered_prepare_but_a_version_check_does_not() {
+    let log = StoppedLog::new().await;
+    log.append(&CommitStep::Prepare { attempt: attempt(1), deciding: ShardId(1) }, &[(2, 2)]);
+    let node = log.open().await;
+
+    let check = Request::check(ACCOUNT + 1, Version(0));
+    let lock = check.clone().expecting(None);
+    let mut write = node.begin(Metadata::default());
+    write.decide(vec![check], DEADLINE).await.unwrap();
+    assert!(matches!(write.decide(vec![lock], BLOCKED).await, Err(WriteError::Deadline)));
+    node.shutdown().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
