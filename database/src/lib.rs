@@ -121,7 +121,9 @@ pub mod unstable {
     pub use crate::api::backup::run::take_and_reread;
     pub use crate::api::open::simulated::open_simulated;
     pub use crate::session::connect::role_identity;
+    pub use crate::session::transaction_control::pin_read_only;
     pub use crate::state::node::files::unopened_log;
+    pub use crate::transaction::rehearsals::{record_rehearsals, take_rehearsals};
 }
 
 /// Runs the README's Rust example as a documentation test.

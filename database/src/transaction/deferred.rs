@@ -7,9 +7,10 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::remote::RetryBudget;
+use rotabase_raft::schedule_locks::Sentinel;
 use rotabase_raft::{Decided, Request, WriteError, offload};
 
-use super::commit::sentinel_request;
+use super::commit::Sentinels;
 use super::submit::{Commands, dispatch};
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
@@ -26,16 +27,24 @@ pub(super) async fn commit(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let node = context.database.node();
-    let mut requests = txn.deferred().to_vec();
-    if txn.is_serializable()
-        && let Some(first) = requests.first()
-    {
-        // The sentinel orders this commit with the SERIALIZABLE commits that check predicates.
-        requests.push(sentinel_request(node, &first.id));
-    }
+    let sentinels = match txn.deferred().first() {
+        Some(first) if txn.is_serializable() => Sentinels::of_serializable(node, &first.id),
+        _ => Sentinels::None,
+    };
+
+    // The sentinels come first, because only the first piece of a large write can wait in every shard.
+    let mut requests: Vec<_> = sentinels.each(node).map(Sentinel::request).collect();
+    let first_command = requests.len();
+    requests.extend_from_slice(txn.deferred());
     requests.extend(super::commit::pending_check(context));
+
     let stored = dispatch(context, Commands { requests, ..Commands::default() }, statement).await;
-    stored.map(drop).map_err(|error| client_error(error, txn.deferred(), statement))
+    stored.map(drop).map_err(|mut error| {
+        if let SubmitError::Write(WriteError::Refused { request, .. }) = &mut error {
+            *request = request.saturating_sub(first_command);
+        }
+        client_error(error, txn.deferred(), statement)
+    })
 }
 
 /// Returns the versions that the transaction's last `count` commands would produce now, for RETURNING. The shards decide

@@ -1,18 +1,21 @@
-//! Gives a new id to each leg that an older release stored under the id of another leg.
+//! Gives a new id to each leg that is hidden by another leg with the same id.
 //!
-//! Every node but a read replica does this when it starts. In a rolling upgrade, the last node to restart therefore repairs
-//! any duplicate that an old node stored meanwhile. The repair is an ordinary change, so replicas and backups receive it.
+//! Older releases stored such legs. A write can also still take an id that an open transaction has generated, if that
+//! transaction's node does not see its key lock in time. Every full node repairs them when it starts, and whenever its
+//! projections show one. The repair is an ordinary change, so replicas and backups receive it.
 
 use std::time::Duration;
 
 use futures::future::BoxFuture;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Leg, LegId, Schedule};
 use rotabase_queries::projection::HiddenLeg;
 use rotabase_queries::tables::legs::{add_leg, change_leg, remove_leg};
 use rotabase_raft::{Request, WriteError};
 use tokio::sync::{oneshot, watch};
 
+use crate::state::blocking::blocking;
 use crate::state::node::leg_ids::{LegIdSource, Result, wait_for_projections};
 use crate::state::node::{COMMAND_DEADLINE, Database};
 use crate::transaction::unique_keys;
@@ -22,6 +25,9 @@ const BATCH_LEGS_MAX: usize = 4096;
 
 /// The pause after a failed attempt, for example while a cluster has no quorum.
 const RETRY: Duration = Duration::from_secs(1);
+
+/// The interval at which a running node looks for hidden legs.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long the repair may delay the start of a single node. It takes longer only while large projections are rebuilt.
 const START_DELAY_MAX: Duration = Duration::from_secs(2);
@@ -43,26 +49,56 @@ pub(crate) fn start(database: &Database) -> BoxFuture<'_, ()> {
             return;
         }
         let (running, ended) = oneshot::channel::<()>();
-        database.spawn_task(|database, stop| async move {
-            retry_until_repaired(database, stop).await;
-            drop(running);
-        });
+        database.spawn_task(|database, stop| keep_repairing(database, running, stop));
         if database.shared().is_single_node() {
             let _ = tokio::time::timeout(START_DELAY_MAX, ended).await;
         }
     })
 }
 
-async fn retry_until_repaired(database: Database, mut stop: watch::Receiver<bool>) {
+/// Repairs hidden legs until `stop` is signalled. Drops `first_run` once those of the existing log are repaired.
+async fn keep_repairing(
+    database: Database,
+    first_run: oneshot::Sender<()>,
+    mut stop: watch::Receiver<bool>,
+) {
     let repairing = async {
-        while let Err(error) = repair_all(&database).await {
-            tracing::debug!(%error, "could not check for duplicate leg ids; retrying");
-            tokio::time::sleep(RETRY).await;
+        retry_until_repaired(&database).await;
+        drop(first_run);
+
+        loop {
+            wait_for_hidden_leg(&database).await;
+            retry_until_repaired(&database).await;
         }
     };
     tokio::select! { biased;
         () = repairing => {}
         _ = stop.wait_for(|stop| *stop) => {}
+    }
+}
+
+/// Waits until the projections have a hidden leg. This sends no message, and does not count as a reader.
+async fn wait_for_hidden_leg(database: &Database) {
+    let mut searched = Positions::default();
+    loop {
+        tokio::time::sleep(WATCH_INTERVAL).await;
+        let snapshot = database.projections().snapshot();
+        if searched.covers(snapshot.positions()) {
+            continue;
+        }
+
+        searched.merge(snapshot.positions());
+        let hidden = blocking(move || Ok(snapshot.hidden_legs(1)?)).await;
+        if !hidden.is_ok_and(|legs| legs.is_empty()) {
+            return;
+        }
+    }
+}
+
+async fn retry_until_repaired(database: &Database) {
+    while let Err(error) = repair_all(database).await {
+        tracing::debug!(%error, "could not check for duplicate leg ids; retrying");
+        tokio::time::sleep(RETRY).await;
     }
 }
 

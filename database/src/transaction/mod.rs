@@ -15,6 +15,7 @@ mod new_leg_ids;
 pub(crate) mod open;
 pub(crate) mod open_write;
 pub(crate) mod pending_catalog;
+pub(crate) mod rehearsals;
 pub(crate) mod row_locks;
 mod snapshot;
 pub(crate) mod store;

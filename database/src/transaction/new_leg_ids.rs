@@ -1,5 +1,5 @@
 //! Enforces the primary key of `legs` at COMMIT. A transaction does not lock the ids of its new legs while it runs, so
-//! only this check detects a concurrent insert of the same id.
+//! only this check detects a concurrent insert of the same id. It also covers the ids that the transaction did not find.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +7,7 @@ use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{Event, LegId, Refusal, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::LegIdChanges;
-use rotabase_raft::{Write, WriteError};
+use rotabase_raft::{KeyLocks, Write, WriteError, offload};
 
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids;
@@ -18,8 +18,8 @@ use crate::transaction::StatementContext;
 use crate::transaction::open::{CommitRequest, PendingEvent};
 use crate::transaction::unique_keys;
 
-/// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts. The outer error ends the
-/// transaction. The inner one is handled like any other failure of the write.
+/// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts or did not find. The
+/// outer error ends the transaction. The inner one is handled like any other failure of the write.
 pub(super) async fn check(
     context: &StatementContext,
     finished: &CommitRequest,
@@ -28,7 +28,13 @@ pub(super) async fn check(
 ) -> Result<std::result::Result<(), WriteError<Schedule>>> {
     let changes =
         if finished.leg_ids.needs_check() { changes_of(finished) } else { LegIdChanges::default() };
-    let checked = unique_keys::check(write, &context.database, changes);
+    let absent = if inserts_absent_legs(finished) || planted::has(Bug::AbsentIdsUnlocked) {
+        Vec::new()
+    } else {
+        finished.reads.absent_legs().iter().copied().collect()
+    };
+
+    let checked = unique_keys::check_with_absent(write, &context.database, changes, absent);
     match statement.wait(checked).await? {
         Err(error) if leg_ids::is_taken(&error) && inserts_unconditionally(finished) => {
             Err(sqlstate::write_error(error))
@@ -58,9 +64,34 @@ pub(super) async fn report_taken(
     taken.await?.map_or(Ok(()), |id| Err(sqlstate::refused(&Refusal::LegExists(id))))
 }
 
-/// Returns whether the transaction inserts every leg that it did not find. [`check`] then proves under their key locks that
-/// those legs are still absent.
-pub(super) fn locks_absent_legs(finished: &CommitRequest) -> bool {
+/// Returns whether another write may have taken an id that the server has generated for a transaction since `started`. The
+/// client can have read the id and passed it on. [`super::leg_id_repair`] handles the writes that this node has not seen.
+pub(super) fn may_have_lost_generated_id(
+    context: &StatementContext,
+    finished: &CommitRequest,
+    started: i64,
+) -> bool {
+    if finished.leg_ids.needs_check() {
+        return false;
+    }
+
+    let inserted =
+        offload::run_if_large(finished.events.len(), || changes_of(finished).into_new_ids());
+    inserted.is_ok_and(|ids| {
+        context.database.node().has_seen_key_locks(&KeyLocks::for_keys(ids.keys()), started)
+    })
+}
+
+/// Returns whether the transaction relies on an id being free, but may leave no row that fails a concurrent insert of it.
+pub(super) fn leaves_ids_absent(finished: &CommitRequest) -> bool {
+    !inserts_absent_legs(finished) || has_transient_ids(finished)
+}
+
+/// Returns whether the transaction inserts every leg that it did not find.
+fn inserts_absent_legs(finished: &CommitRequest) -> bool {
+    if finished.reads.absent_legs().is_empty() {
+        return true;
+    }
     // A large transaction gains little, and would sort its ids on a runtime worker.
     if !finished.leg_ids.needs_check() || finished.events.len() > unique_keys::INLINE_IDS_MAX {
         return false;
@@ -119,6 +150,6 @@ fn removed_leg(event: &Event) -> Option<LegId> {
 }
 
 /// Returns whether an id to check belongs to a leg that the transaction inserts and deletes again.
-pub(super) fn has_transient_ids(finished: &CommitRequest) -> bool {
+fn has_transient_ids(finished: &CommitRequest) -> bool {
     finished.leg_ids.needs_check() && !transient_legs(&finished.events).is_empty()
 }

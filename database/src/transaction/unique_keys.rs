@@ -12,7 +12,7 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
-use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds, key_lock_aggregate};
+use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, WaitLimits, Write, WriteError};
 use tokio::time::{Instant, timeout_at};
@@ -39,15 +39,26 @@ pub(crate) async fn check(
     database: &Database,
     changes: LegIdChanges,
 ) -> Result<()> {
-    let is_large = changes.additions() > INLINE_IDS_MAX;
-    let ids = run(is_large, move || changes.into_new_ids()).await?.map_err(taken)?;
+    check_with_absent(write, database, changes, Vec::new()).await
+}
+
+/// Like [`check`], for a write that also relies on the absence of legs. Their ids are treated like those of its new legs.
+pub(super) async fn check_with_absent(
+    write: &mut Write<Schedule>,
+    database: &Database,
+    changes: LegIdChanges,
+    absent: Vec<LegId>,
+) -> Result<()> {
+    let is_large = changes.additions() + absent.len() > INLINE_IDS_MAX;
+    let ids = run(is_large, move || changes.into_new_ids().map(|ids| ids.with(absent)));
+    let ids = ids.await?.map_err(taken)?;
     let key = if write.has_events() { IdempotencyKey::of(write.metadata()) } else { None };
     if ids.is_empty() && key.is_none() {
         return Ok(());
     }
 
     let hash = key.as_ref().map(IdempotencyKey::lock_hash);
-    let locks = KeyLocks::new(hash.into_iter().chain(ids.keys()), key_lock_aggregate);
+    let locks = KeyLocks::for_keys(hash.into_iter().chain(ids.keys()));
     let is_local = !is_large && key.is_none() && write.node().is_sole_voter();
     let positions = if is_local {
         write.lock_keys_locally(locks).await?
@@ -90,7 +101,7 @@ fn are_free_at(database: &Database, ids: &NewLegIds, positions: &Positions) -> R
 /// a write if it is still in doubt.
 pub(crate) async fn settle(node: &Node<Schedule>, key: &IdempotencyKey) -> Result<Positions> {
     let mut write = node.begin(Metadata::default());
-    write.lock_keys(KeyLocks::new([key.lock_hash()], key_lock_aggregate)).await
+    write.lock_keys(KeyLocks::for_keys([key.lock_hash()])).await
 }
 
 /// Stores one statement as [`Node::execute`] does, with its keys checked. With `nowait` it fails with
@@ -196,7 +207,7 @@ async fn execute_in_one_step(
 ) -> Result<Option<Outcome>> {
     let node = database.node();
     let locked = wait_to_start(until, limits, async {
-        let turn = node.key_turn(KeyLocks::new(ids.keys(), key_lock_aggregate)).await?;
+        let turn = node.key_turn(KeyLocks::for_keys(ids.keys())).await?;
         are_free(database, ids).await.map(|are_free| are_free.then_some(turn))
     });
     let Some(turn) = locked.await? else { return Ok(None) };

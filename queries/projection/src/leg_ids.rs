@@ -1,5 +1,5 @@
 //! Enforces the primary key of `legs`: finds the ids that a write introduces, checks whether they are taken, and lists
-//! duplicates from older releases.
+//! duplicates.
 //!
 //! An aggregate knows only its own legs. A write that introduces leg ids therefore locks them across the shards, and
 //! then looks them up in the projections with this module. Releases up to commit 25ba2c2 had no such check, so their
@@ -8,7 +8,7 @@
 
 use std::ops::ControlFlow;
 
-use rotabase_engine::schedule::{AggregateId, Command, Event, LegId, RotationId};
+use rotabase_engine::schedule::{Command, Event, LegId};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
@@ -16,10 +16,6 @@ use super::key::{Key, table};
 use super::row::LegRow;
 use super::rows::{Direction, Range, ReadRows, Result};
 use super::snapshot::Snapshot;
-
-/// The first of the reserved rotation ids that represent locks on leg ids. All nodes of a cluster must use the same
-/// value.
-const KEY_LOCK_ROTATIONS: u128 = 0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 
 /// The number of ids that are looked up in one pass over the store.
 const LOOKUP_BATCH: Threshold = Threshold::new(1 << 14, 1);
@@ -30,11 +26,6 @@ const SINGLE_LOOKUPS_MAX: Threshold = Threshold::new(64, 0);
 
 /// The length of a leg's key in bytes: the table prefix and the id.
 const LEG_KEY_BYTES: usize = 17;
-
-/// Returns the reserved rotation aggregate that represents key lock `number`. This aggregate never has events.
-pub fn key_lock_aggregate(number: u32) -> AggregateId {
-    AggregateId::Rotation(RotationId(Uuid::from_u128(KEY_LOCK_ROTATIONS + u128::from(number))))
-}
 
 /// The leg ids that one write adds to aggregates and removes from them, in any order.
 #[derive(Clone, Debug, Default)]
@@ -96,6 +87,12 @@ impl NewLegIds {
     /// The ids as keys to lock.
     pub fn keys(&self) -> impl Iterator<Item = u128> {
         self.0.iter().copied()
+    }
+
+    /// Adds ids that must also be free, although the write does not introduce them.
+    #[must_use]
+    pub fn with(self, absent: Vec<LegId>) -> Self {
+        if absent.is_empty() { self } else { self.keys().map(leg_id).chain(absent).collect() }
     }
 
     /// Returns the lowest of the new ids that a leg in `snapshot` already has, if any.

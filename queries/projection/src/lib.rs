@@ -140,7 +140,7 @@ pub use deprecated::LegEdit;
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
-pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds, key_lock_aggregate};
+pub use leg_ids::{HiddenLeg, LegIdChanges, NewLegIds};
 pub use log_check::entry_missing_from_log;
 pub use lookup::DesignatorLegs;
 pub use maintenance::{AirplaneLegs, MaintenanceProblem, MaintenanceViolation, Period};

@@ -2,7 +2,7 @@
 //! key locks in between. Other clients change the same rotations meanwhile.
 
 use rotabase_engine::schedule::Schedule;
-use rotabase_queries::projection::{LegIdChanges, key_lock_aggregate};
+use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{KeyLocks, Outcome, WriteError};
 use uuid::Uuid;
@@ -50,7 +50,7 @@ async fn insert(
         let mut write = process.node.begin(metadata(transaction));
         let decided =
             write.decide(requests(statement.clone()), DEADLINE).await.map_err(write_failed)?;
-        let locking = write.lock_keys(KeyLocks::new(ids.keys(), key_lock_aggregate));
+        let locking = write.lock_keys(KeyLocks::for_keys(ids.keys()));
         let positions = match tokio::time::timeout_at(until, locking).await.map_err(refused)? {
             Ok(positions) => positions,
             Err(error) => {

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures::future::join_all;
 use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
-use rotabase_tests::cluster::Cluster;
+use rotabase_tests::cluster::{Cluster, eventually};
 use rotabase_tests::command::offline;
 use rotabase_tests::files::unpack;
 use rotabase_tests::schedule::uuid;
@@ -284,6 +284,54 @@ async fn an_ssim_load_picks_another_id_for_a_renumbered_leg() {
         let legs = talk.one("SELECT count(*) FROM legs").await;
         assert_legs(&talk, legs.parse().unwrap()).await;
     }
+}
+
+/// Inserts a leg under the id that an open transaction has generated, and returns the result of that transaction's COMMIT.
+async fn take_generated_id(
+    generating: &TestClient,
+    taking: &TestClient,
+    number: usize,
+) -> Result<u64, String> {
+    let generate = insert(number, 0).replacen("id, ", "", 1);
+    let generate = generate.replace(&format!("'{}', ", leg_id(number)), "");
+    generating.run("BEGIN").await;
+    let id = generating.one(&format!("{generate} RETURNING id")).await;
+
+    taking.run(&insert(number, 1).replace(&leg_id(number), &id)).await;
+    outcome(generating, "COMMIT").await
+}
+
+#[tokio::test]
+async fn commit_fails_if_its_generated_id_was_taken() {
+    for server in [Server::start(), Server::start_sharded()] {
+        let (generating, taking) = (TestClient::to(&server).await, TestClient::to(&server).await);
+        create_rotations(&taking).await;
+
+        assert_eq!(take_generated_id(&generating, &taking, 1).await, Err("40001".to_owned()));
+        assert_legs(&taking, 1).await;
+    }
+}
+
+/// Only one of the nodes leads a shard. The commits of the others miss the key lock, and need the repair.
+#[tokio::test]
+async fn generated_id_that_another_node_takes_hides_no_leg() {
+    let cluster = Cluster::start_with_shards(3, 1);
+    create_rotations(&TestClient::to(cluster.node(1)).await).await;
+
+    let mut stored = 0;
+    for node in 1..=3 {
+        let generating = TestClient::strong(cluster.node(node)).await;
+        let taking = TestClient::strong(cluster.node(node % 3 + 1)).await;
+        let committed = take_generated_id(&generating, &taking, node).await;
+        assert!(committed.as_ref().err().is_none_or(|state| state == "40001"), "{committed:?}");
+        stored += 1 + usize::from(committed.is_ok());
+    }
+
+    eventually("all stored legs are visible", || {
+        let visible = cluster.node(1).run("SELECT count(*) FROM legs;");
+        (visible.trim() == stored.to_string()).then_some(()).ok_or(visible)
+    });
+    assert_legs(&TestClient::to(cluster.node(1)).await, stored).await;
 }
 
 /// The fixture is described in `tests/data/released/README.md`.

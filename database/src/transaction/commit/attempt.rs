@@ -2,13 +2,15 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Command, Schedule};
+use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, Request, Write, WriteError};
 
 use super::checks::{CommitFailure, refusal_error, serialization_failure};
+use super::invariants::{Coverage, emits_event};
+use super::sentinel::Sentinels;
 use crate::state::blocking::blocking;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -31,11 +33,12 @@ pub(super) struct CommitAttempt<'a> {
     pub(super) request: &'a Arc<CommitRequest>,
     pub(super) moves: &'a mut RetryBudget,
     pub(super) statement: &'a running::StatementGuard,
+    pub(super) coverage: Coverage,
 }
 
 impl CommitAttempt<'_> {
     /// Stores the transaction if it is valid on this node's snapshot, and the shards have no later change that affects it.
-    pub(super) async fn fast(self, may_wait: bool) -> Attempted<Outcome> {
+    pub(super) async fn fast(mut self, may_wait: bool) -> Attempted<Outcome> {
         let Self { context, request, statement, .. } = self;
         let node = context.database.node();
         assert!(!request.needs_check(), "versions and key locks cover all reads of the fast path");
@@ -44,6 +47,7 @@ impl CommitAttempt<'_> {
         let newest = context.database.projections().snapshot();
         let is_newer = newest.positions().covers(request.base.positions());
         let snapshot = if is_newer { newest } else { request.base.clone() };
+        let sentinels = request.fast_sentinels(node);
         let requests = request.offload_if_large(move || -> Attempted<_> {
             let checked = request.check_without_reservations(&snapshot, &statement.cancel());
             checked.map_err(|error| match error.state {
@@ -51,11 +55,14 @@ impl CommitAttempt<'_> {
                 SqlState::SERIALIZATION_FAILURE => CommitFailure::Changed(error),
                 _ => CommitFailure::Failed(statement.explain(error)),
             })?;
-            Ok(request.fast_requests(node, &snapshot)?)
+            Ok(request.fast_requests(node, sentinels, &snapshot)?)
         })?;
         let metadata = request.metadata(context);
 
         if self.fits_one_step(&requests) {
+            self.coverage.add(&requests);
+            self.coverage.assert_complete(request, node, sentinels);
+
             statement.check()?;
             let limits = statement.wait_limits();
             let requests = (requests, request.leg_ids);
@@ -64,17 +71,19 @@ impl CommitAttempt<'_> {
             return stored.await.map_err(|error| self.classify(error));
         }
 
-        let mut write = node.begin(metadata).only_reading(request.only_read());
+        let mut write = node.begin(metadata).only_reading(request.only_read(node, sentinels));
         self.decide(&mut write, requests).await?;
-        self.store(write).await
+        self.store(write, sentinels).await
     }
 
     /// Returns whether one shard can decide and store the requests in one log entry.
     fn fits_one_step(&self, requests: &[Request<Schedule>]) -> bool {
         let context = self.context;
         let node = context.database.node();
-        let locks_keys_locally =
-            node.is_sole_voter() && context.settings.idempotency_key().is_none();
+        // The single step locks only the ids that its commands introduce.
+        let locks_keys_locally = node.is_sole_voter()
+            && context.settings.idempotency_key().is_none()
+            && !new_leg_ids::leaves_ids_absent(self.request);
         let shard = node.shard_of(&requests[0].id);
 
         requests.len() <= STEP_REQUESTS_MAX
@@ -84,13 +93,15 @@ impl CommitAttempt<'_> {
     }
 
     /// Stores the transaction unless it conflicts with the current state, even if versions differ.
-    pub(super) async fn checked(self) -> Attempted<Outcome> {
+    pub(super) async fn checked(mut self) -> Attempted<Outcome> {
         let Self { context, request, statement, .. } = self;
         let node = context.database.node();
 
-        let reserved = request.to_reserve(node);
+        let sentinels = request.checked_sentinels(node);
+        let reserved = request.to_reserve(node, sentinels);
         let subjects = reserved.iter().map(|id| (*id, None)).collect();
-        let mut write = node.begin(request.metadata(context)).only_reading(request.only_read());
+        let mut write =
+            node.begin(request.metadata(context)).only_reading(request.only_read(node, sentinels));
         let held = statement.wait(write.hold(&subjects)).await?;
         context
             .visibility
@@ -119,7 +130,7 @@ impl CommitAttempt<'_> {
             let indexes = request.indexes().skip(first).take(CHUNK_REQUESTS);
             self.decide(&mut write, request.commands(indexes, &newest)?).await?;
         }
-        self.store(write).await
+        self.store(write, sentinels).await
     }
 
     /// Looks for conflicts with the changes in `newest`, and rehearses the commands there.
@@ -135,13 +146,12 @@ impl CommitAttempt<'_> {
 
     /// Has the shards decide requests, and checks that each command has emitted its one event.
     async fn decide(
-        &self,
+        &mut self,
         write: &mut Write<Schedule>,
         requests: Vec<Request<Schedule>>,
     ) -> Attempted<()> {
-        let has_event =
-            |it: &Request<Schedule>| !matches!(it.command, None | Some(Command::RequireRotation));
-        let expected: Vec<u32> = requests.iter().map(|it| u32::from(has_event(it))).collect();
+        self.coverage.add(&requests);
+        let expected: Vec<u32> = requests.iter().map(|it| u32::from(emits_event(it))).collect();
 
         let decided = self.statement.wait(write.decide(requests, CHUNK_DEADLINE)).await?;
         if decided.map_err(|error| self.classify(error))?.emitted != expected {
@@ -154,7 +164,11 @@ impl CommitAttempt<'_> {
     }
 
     /// Checks the catalog change and the unique keys of a decided transaction, and commits it.
-    async fn store(self, mut write: Write<Schedule>) -> Attempted<Outcome> {
+    async fn store(
+        mut self,
+        mut write: Write<Schedule>,
+        sentinels: Sentinels,
+    ) -> Attempted<Outcome> {
         let Self { context, request, statement, .. } = self;
         self.moves.record_progress();
 
@@ -175,6 +189,9 @@ impl CommitAttempt<'_> {
                 Box::pin(new_leg_ids::check(context, request, &mut write, statement)).await?;
             checked.map_err(|error| self.classify(error))?;
         }
+
+        self.coverage.assert_complete(request, context.database.node(), sentinels);
+        assert!(write.has_events(), "the shards hold the decided events");
 
         // After this check, the commit can no longer be cancelled, so that the client learns its outcome.
         statement.check()?;

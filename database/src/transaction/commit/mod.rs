@@ -9,7 +9,7 @@
 //! [expect a leg](expected_legs) instead of a version.
 //!
 //! The checked path runs if the fast path fails, or if the transaction has reads that no version or key lock covers, such
-//! as predicates or the absence of a leg that it does not insert. [Sentinels](sentinel) protect those reads.
+//! as predicates. [Sentinels](sentinel) protect those reads.
 //!
 //! Both paths first *rehearse* the commands: they decide them locally, on the state whose versions or legs the shards will
 //! require. The commit fails unless that produces the events that the transaction saw.
@@ -20,6 +20,7 @@
 mod attempt;
 mod checks;
 mod expected_legs;
+mod invariants;
 mod requests;
 mod sentinel;
 
@@ -30,14 +31,16 @@ pub(super) use checks::conflict_error;
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, offload};
-pub(super) use sentinel::sentinel_request;
+pub(super) use sentinel::Sentinels;
 
 use self::attempt::{CHUNK_REQUESTS, CommitAttempt};
 use self::checks::CommitFailure;
-use super::new_leg_ids;
+use self::invariants::Coverage;
 use super::row_locks::{lock_rows, read_newest};
 use super::submit::note_stored;
+use super::{new_leg_ids, rehearsals};
 use crate::state::blocking::blocking;
+use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -98,12 +101,17 @@ pub(crate) async fn commit_transaction(
     }
 
     let in_scenario = txn.in_scenario();
+    let started = txn.started;
     let Some(mut request) = finish(context, txn, statement).await? else { return Ok(()) };
     if request.events.is_empty() {
         return Box::pin(validate_without_events(context, &request, statement)).await;
     }
     request.adds_rotations &= context.cluster_supports_planning();
     super::text_limits::check_metadata(&request.metadata(context))?;
+
+    if new_leg_ids::may_have_lost_generated_id(context, &request, started) {
+        request.leg_ids = LegIdSource::FoundFree;
+    }
 
     let request = Arc::new(request);
     let stored = store(context, &request, statement).await;
@@ -112,7 +120,9 @@ pub(crate) async fn commit_transaction(
         new_leg_ids::report_taken(context, &request, statement).await?;
     }
 
-    note_stored(context, &stored?);
+    let outcome = stored?;
+    rehearsals::note(outcome.transaction, &request.events);
+    note_stored(context, &outcome);
     if in_scenario && context.take_stored().is_some() {
         let message = "rotabase.verdict does not report the effects of a change in a scenario";
         context.notices.warn(SqlState::WARNING, message);
@@ -184,7 +194,8 @@ async fn store(
     let mut stage = Stage::first(request);
     let mut moves = RetryBudget::default();
     loop {
-        let attempt = CommitAttempt { context, request, moves: &mut moves, statement };
+        let coverage = Coverage::default();
+        let attempt = CommitAttempt { context, request, moves: &mut moves, statement, coverage };
         let stored = match stage {
             Stage::Fast | Stage::FastWithLocks => attempt.fast(stage == Stage::FastWithLocks).await,
             Stage::Checked { .. } => attempt.checked().await,

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::Metadata;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
+use rotabase_raft::schedule_locks::{Sentinel, may_be_lock};
 use rotabase_raft::{Node, Request, RowLock};
 
-use super::sentinel::{all_sentinels, may_be_sentinel, sentinel_request};
+use super::sentinel::Sentinels;
 use crate::transaction::open::{CommitRequest, PendingEvent, command_of};
 use crate::transaction::{StatementContext, new_leg_ids};
 
@@ -23,7 +25,9 @@ impl CommitRequest {
 
     /// Returns whether the commit must lock an idempotency key or leg ids.
     pub(super) fn has_unique_keys(&self, context: &StatementContext) -> bool {
-        self.leg_ids.needs_check() || context.settings.idempotency_key().is_some()
+        self.leg_ids.needs_check()
+            || !self.reads.absent_legs().is_empty()
+            || context.settings.idempotency_key().is_some()
     }
 
     /// Returns the number of requests, including the version checks of its reads.
@@ -41,6 +45,11 @@ impl CommitRequest {
         self.bases.contains_key(id)
     }
 
+    /// Returns whether the commit sends a command to the aggregate `id`.
+    fn has_command_for(&self, id: &AggregateId) -> bool {
+        self.writes(id) || self.required.iter().any(|it| AggregateId::Rotation(*it) == *id)
+    }
+
     /// Returns whether the fast path cannot validate the transaction.
     pub(super) fn needs_check(&self) -> bool {
         self.has_unprotected_reads() || self.removes_rotations()
@@ -48,23 +57,52 @@ impl CommitRequest {
 
     /// Returns whether the transaction has reads that neither a version nor a key lock protects.
     fn has_unprotected_reads(&self) -> bool {
-        // A leg that is inserted and deleted again relies on its id being free, but leaves no row that would fail a
-        // concurrent insert of that id.
-        if self.reads.has_coarse_reads() || new_leg_ids::has_transient_ids(self) {
-            return true;
-        }
-        !self.reads.absent_legs().is_empty()
-            && (self.serializable || !new_leg_ids::locks_absent_legs(self))
+        self.reads.has_coarse_reads()
+            || (self.serializable && !self.reads.absent_legs().is_empty())
+            || (planted::has(Bug::AbsentIdsUnlocked) && new_leg_ids::leaves_ids_absent(self))
     }
 
-    /// Returns the aggregates that get a version check, but no command. Their reservations are shared, so this omits
-    /// sentinels, even if the transaction has looked one up.
-    pub(super) fn only_read(&self) -> BTreeSet<AggregateId> {
+    /// Returns the sentinels of the fast path.
+    pub(super) fn fast_sentinels(&self, node: &Node<Schedule>) -> Sentinels {
+        let written = &self.events[0].0;
+        if self.serializable {
+            Sentinels::of_serializable(node, written)
+        } else if new_leg_ids::leaves_ids_absent(self) {
+            // The holder of all sentinels validates its reads before it locks its keys. This commit must not come between.
+            Sentinels::Shared(node.shard_of(written))
+        } else {
+            Sentinels::None
+        }
+    }
+
+    /// Returns the sentinels of the checked path.
+    pub(super) fn checked_sentinels(&self, node: &Node<Schedule>) -> Sentinels {
+        if self.serializable || self.has_unprotected_reads() {
+            Sentinels::All
+        } else {
+            self.fast_sentinels(node)
+        }
+    }
+
+    /// Returns the aggregates whose reservations the commit shares, because it sends them no command. Looking up the id of
+    /// a lock does not make that lock shared.
+    pub(super) fn only_read(
+        &self,
+        node: &Node<Schedule>,
+        sentinels: Sentinels,
+    ) -> BTreeSet<AggregateId> {
         let mut ids: BTreeSet<_> =
             self.seen_versions().into_keys().filter(|id| !self.writes(id)).collect();
-        ids.retain(|id| !may_be_sentinel(id));
+        ids.retain(|id| !may_be_lock(id));
         for rotation in &self.required {
             ids.remove(&AggregateId::Rotation(*rotation));
+        }
+
+        if let Sentinels::Shared(shard) = sentinels {
+            let sentinel = Sentinel::of(node, shard).id();
+            if !self.has_command_for(&sentinel) {
+                ids.insert(sentinel);
+            }
         }
         ids
     }
@@ -74,6 +112,7 @@ impl CommitRequest {
     pub(super) fn fast_requests(
         &self,
         node: &Node<Schedule>,
+        sentinels: Sentinels,
         validated: &Snapshot,
     ) -> Result<Vec<Request<Schedule>>> {
         let mut requests = self.commands(self.indexes(), validated)?;
@@ -82,9 +121,7 @@ impl CommitRequest {
         for id in self.seen_versions().into_keys().filter(|id| !self.writes(id)) {
             requests.push(Request::check(id, validated.version(&id)?));
         }
-        if self.serializable {
-            requests.push(sentinel_request(node, &self.events[0].0));
-        }
+        requests.extend(sentinels.each(node).map(Sentinel::request));
 
         // The sort is stable, so the commands for one aggregate keep their order.
         requests.sort_by_cached_key(|request| node.shard_of(&request.id));
@@ -131,13 +168,15 @@ impl CommitRequest {
     }
 
     /// Returns the aggregates to reserve on the checked path.
-    pub(super) fn to_reserve(&self, node: &Node<Schedule>) -> BTreeSet<AggregateId> {
+    pub(super) fn to_reserve(
+        &self,
+        node: &Node<Schedule>,
+        sentinels: Sentinels,
+    ) -> BTreeSet<AggregateId> {
         let mut ids: BTreeSet<_> = self.seen_versions().into_keys().collect();
         ids.extend(self.bases.keys());
         ids.extend(self.required.iter().copied().map(AggregateId::Rotation));
-        if self.serializable || self.has_unprotected_reads() {
-            ids.extend(all_sentinels(node));
-        }
+        ids.extend(sentinels.each(node).map(Sentinel::id));
         ids
     }
 }

@@ -1,40 +1,42 @@
-//! Sentinels: one aggregate per shard that never has events, and whose reservation protects reads that neither a version
-//! nor a key lock covers. Below SERIALIZABLE, a key lock covers an absent leg id that the transaction inserts and keeps.
+//! Chooses the [sentinels](Sentinel) that a commit holds. Each shard has one.
 //!
-//! On the checked path, a commit that has such reads or is SERIALIZABLE reserves the sentinels of all shards. Any other
-//! SERIALIZABLE commit requests one sentinel, in the shard of its first event. The two therefore never overlap.
+//! A commit that compares predicates or coarse reads with concurrent changes holds them all, so it overlaps no other commit
+//! that holds any. `docs/internals/decisions/0020-row-level-conflicts.md` has the safety argument.
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::ShardId;
-use rotabase_engine::schedule::{AggregateId, RotationId, Schedule};
-use rotabase_raft::{Node, Request};
-use uuid::Uuid;
+use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_raft::Node;
+use rotabase_raft::schedule_locks::Sentinel;
 
-/// A shard's sentinel is the first rotation id from this one on that hashes to the shard.
-const FIRST_SENTINEL: u128 = 0x7fb1_c9a5_0d3e_4a62_9b57_0000_0000_0000;
-
-/// The number of ids from which sentinels are chosen.
-const CANDIDATES: u128 = 1 << 48;
-
-/// Returns the sentinels of all shards.
-pub(super) fn all_sentinels(node: &Node<Schedule>) -> impl Iterator<Item = AggregateId> {
-    (0..node.shards()).map(|shard| sentinel(node, ShardId(shard)))
+/// The sentinels of one commit. A single one is in a shard that stores events of the commit, where it cannot be lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Sentinels {
+    None,
+    /// Excludes only the commits that hold the sentinel exclusively.
+    Shared(ShardId),
+    Exclusive(ShardId),
+    All,
 }
 
-/// Returns the request that waits for the sentinel in the shard of the aggregate `beside`.
-pub(crate) fn sentinel_request(node: &Node<Schedule>, beside: &AggregateId) -> Request<Schedule> {
-    Request { id: sentinel(node, node.shard_of(beside)), expected_version: None, command: None }
-}
+impl Sentinels {
+    /// Returns the sentinels of a SERIALIZABLE commit that changes `written` and validates only versions.
+    pub(crate) fn of_serializable(node: &Node<Schedule>, written: &AggregateId) -> Self {
+        // A single node loses no reservation of a read, and has one clock.
+        if node.is_sole_voter() || planted::has(Bug::SerializableWritersUnordered) {
+            Self::Exclusive(node.shard_of(written))
+        } else {
+            Self::All
+        }
+    }
 
-/// Returns whether `id` is among the ids from which sentinels are chosen.
-pub(super) fn may_be_sentinel(id: &AggregateId) -> bool {
-    let AggregateId::Rotation(rotation) = id else { return false };
-    (FIRST_SENTINEL..FIRST_SENTINEL + CANDIDATES).contains(&rotation.0.as_u128())
-}
-
-fn sentinel(node: &Node<Schedule>, shard: ShardId) -> AggregateId {
-    let rotation = |number| AggregateId::Rotation(RotationId(Uuid::from_u128(number)));
-    let found = (FIRST_SENTINEL..FIRST_SENTINEL + CANDIDATES)
-        .map(rotation)
-        .find(|id| node.shard_of(id) == shard);
-    found.expect("some id hashes to every shard")
+    /// Returns the sentinels in shard order.
+    pub(crate) fn each(self, node: &Node<Schedule>) -> impl Iterator<Item = Sentinel> {
+        let shards = match self {
+            Self::None => 0..0,
+            Self::Shared(shard) | Self::Exclusive(shard) => shard.0..shard.0 + 1,
+            Self::All => 0..node.shards(),
+        };
+        shards.map(|shard| Sentinel::of(node, ShardId(shard)))
+    }
 }

@@ -1,7 +1,8 @@
 //! Enforces the primary key of `legs` for writes whose ids the server did not generate.
 //!
 //! Statements reject an id that their snapshot already shows. That misses concurrent writes, so [`crate::transaction::unique_keys`] repeats
-//! the lookup under the ids' key locks ([`rotabase_raft::KeyLocks`]) just before the commit. Generated ids are random and skip both steps.
+//! the lookup under the ids' key locks ([`rotabase_raft::KeyLocks`]) just before the commit. Generated ids are random and skip both
+//! steps, unless another write has used their locks while their transaction was open.
 
 pub(crate) mod unapplied;
 
