@@ -15,7 +15,7 @@ use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::feed::{FEED_READ_BYTES_MAX, Feed as _};
 use rotabase_engine::index::{Effect, Indexer};
-use rotabase_engine::log::{Committed, LogRow, LogStore};
+use rotabase_engine::log::{Committed, LogRow, LogStore, RowKind};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_engine::supervision::Supervisor;
@@ -73,17 +73,30 @@ impl ReadReplica {
         self.log.last(shard).map_or(LogIndex(0), |(last, _)| LogIndex(last.0 + 1))
     }
 
-    /// Returns the positions from which to resume replication. Each shard's last entry is fetched again, to verify that
-    /// the source has the same one.
+    /// Returns the positions from which to resume replication. The end of each shard's log is fetched again, to verify
+    /// that the source has the same history.
     pub(crate) fn resume(&self) -> Positions {
         let mut positions = Positions::default();
         for shard in (0..self.log.shards()).map(ShardId) {
-            let before = self.log.last(shard).and_then(|(last, _)| last.0.checked_sub(1));
-            if let Some(before) = before {
+            if let Some(before) = self.overlap_start(shard).0.checked_sub(1) {
                 positions.advance(shard, Position::end_of(LogIndex(before)));
             }
         }
         positions
+    }
+
+    /// Returns the last entry with events, or else the first that is not archived. Entries without events have no
+    /// timestamp, so they can be equal in two histories.
+    fn overlap_start(&self, shard: ShardId) -> LogIndex {
+        let Some((mut index, _)) = self.log.last(shard) else { return LogIndex(0) };
+
+        // The comparison reads an unreadable entry again, and reports the error.
+        let lacks_events =
+            |index| read_row(&*self.log, shard, index).is_ok_and(|row| row.kind != RowKind::Events);
+        while index > self.log.first_local(shard) && lacks_events(index) {
+            index = LogIndex(index.0 - 1);
+        }
+        index
     }
 
     /// Appends, applies and publishes committed entries. Entries that are already stored may be repeated, but must be
@@ -273,7 +286,7 @@ impl<D: Domain> Node<D> {
     }
 
     /// Returns the positions from which a read replica resumes replication. They make the source resend each shard's
-    /// last entry, which is rejected if it differs.
+    /// entries from the last one with events, which are rejected if they differ.
     pub fn resume(&self) -> Positions {
         self.inner.follower.as_ref().map(ReadReplica::resume).unwrap_or_default()
     }
@@ -317,7 +330,7 @@ mod tests {
     use std::sync::Arc;
 
     use rotabase_engine::env::Clock;
-    use rotabase_engine::log::{Leader, RowKind};
+    use rotabase_engine::log::Leader;
 
     use super::*;
     use crate::storage::memory::MemoryLog;
@@ -370,7 +383,7 @@ mod tests {
             ..blank(index)
         };
         follower.append(shard, vec![blank(0), row(1, b"ours"), row(2, b"ours")]).await.unwrap();
-        assert_eq!(follower.resume().get(shard), Position::end_of(LogIndex(1)));
+        assert_eq!(follower.resume().get(shard), Position::START);
         follower.append(shard, vec![row(2, b"ours")]).await.unwrap();
         // The entry has the same index, term and leader, but a different payload.
         let other = follower.append(shard, vec![row(2, b"theirs"), row(3, b"theirs")]).await;
