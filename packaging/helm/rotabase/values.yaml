@@ -61,7 +61,8 @@ tolerations: []
 # Read replicas, reachable through the service RELEASE-rotabase-replicas.
 replicas:
   count: 0
-  # A replica with a larger lag receives no new connections.
+  # A replica with a larger lag receives no new connections. After quorum loss, that applies to all replicas. Set it to
+  # "" to serve stale reads instead.
   maxLag: 10s
 
 backup:

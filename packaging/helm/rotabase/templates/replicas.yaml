@@ -38,7 +38,7 @@ spec:
             - { name: postgresql, containerPort: 7432 }
             - { name: http, containerPort: 7480 }
           readinessProbe:
-            httpGet: { path: "/readyz?max_lag={{ .Values.replicas.maxLag }}", port: http }
+            httpGet: { path: "/readyz{{ if ne (toString .Values.replicas.maxLag) `` }}?max_lag={{ .Values.replicas.maxLag }}{{ end }}", port: http }
             periodSeconds: 2
             timeoutSeconds: 2
       volumes:
