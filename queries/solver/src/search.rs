@@ -59,6 +59,12 @@ impl Random {
         let mixed = (mixed ^ mixed >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
         usize::try_from((mixed ^ mixed >> 31) >> 32).expect("usize has 32 bits or more") % end
     }
+
+    pub(crate) fn shuffle(&mut self, items: &mut [usize]) {
+        for end in (1..items.len()).rev() {
+            items.swap(end, self.below(end + 1));
+        }
+    }
 }
 
 /// The state of one flight during the search.
@@ -164,9 +170,7 @@ impl<'p> Search<'p> {
     /// Reroutes the airplanes in a random order and updates the prices. Returns whether no flight is shared and every
     /// unused one has its highest reward.
     fn round(&mut self, routes: &mut Routes, penalty: f64) -> bool {
-        for end in (1..self.order.len()).rev() {
-            self.order.swap(end, self.random.below(end + 1));
-        }
+        self.random.shuffle(&mut self.order);
         let markets = &mut self.markets;
         let mut costs: Vec<f64> = markets.iter().map(|market| market.cost(penalty)).collect();
         let mut count_users = |route: &[Departure], change: i32, costs: &mut [f64]| {

@@ -174,9 +174,7 @@ impl<'d> Draft<'d> {
         let mut slots: Vec<usize> =
             self.open_slots().filter(|(_, slot)| overlaps(slot)).map(|(at, _)| at).collect();
         self.steps += self.slots.len();
-        for end in (1..slots.len()).rev() {
-            slots.swap(end, self.random.below(end + 1));
-        }
+        self.random.shuffle(&mut slots);
 
         let is_faulty = |slot: &mut usize| faults.iter().any(|it| it.slot == Some(*slot));
         let mut chosen: Vec<usize> =
