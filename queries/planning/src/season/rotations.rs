@@ -127,7 +127,7 @@ impl<'c> Commands<'c> {
     fn split_off(&mut self, former: RotationId, name: &str, legs: &[LegId]) -> Result<()> {
         let rows: Option<Vec<_>> = self.snapshot.legs(legs)?.into_iter().collect();
         let rows = rows.ok_or_else(|| corrupted("an index refers to a missing leg"))?;
-        let id = self.create(name, &rows[0].leg)?;
+        let id = self.create(without_date(name), &rows[0].leg)?;
         for row in rows {
             self.rerouting.commands.extend(move_leg(&row.leg, Some(former), &row.leg, Some(id)));
         }
@@ -158,6 +158,15 @@ fn remaining_parts(
     let kept: Vec<usize> = (0..legs.len()).filter(|at| !removed.contains(&legs[*at].id)).collect();
     let parts = kept.chunk_by(|at, next| at + 1 == *next || connects(&legs[*at], &legs[*next]));
     parts.map(|part| part.iter().map(|at| legs[*at].id).collect()).collect()
+}
+
+/// Returns a rotation's name without a final date such as `2027-03-29`.
+fn without_date(name: &str) -> &str {
+    let shape = |word: &str| word.replace(|it: char| it.is_ascii_digit(), "0");
+    match name.rsplit_once(' ') {
+        Some((prefix, last)) if shape(last) == "0000-00-00" => prefix,
+        _ => name,
+    }
 }
 
 /// Returns the date of a leg's departure in UTC.

@@ -89,8 +89,11 @@ impl SeasonOutcome {
         }
 
         lines.extend(self.assumed_positions.lines(position_line));
-        lines.extend(in_one_line("airplanes without legs", &self.idle_airplanes));
-        lines.extend(in_one_line("dissolved rotations", &self.dissolved_rotations));
+        lines.extend(in_one_line(
+            "airplanes without legs in the planned time",
+            &self.idle_airplanes,
+        ));
+        lines.extend(in_one_line("shortened or dissolved rotations", &self.dissolved_rotations));
         lines
     }
 
