@@ -116,13 +116,18 @@ pub mod unstable {
     pub use rotabase_backup::Reread;
 
     pub use crate::api::backup::archive::check_whole_archive;
+    pub use crate::api::backup::client::{ClientStatement, conninfo_at};
     pub use crate::api::backup::error::backup_error;
     pub use crate::api::backup::restore::{UNFINISHED_DIRECTORY, restore_with_revision};
     pub use crate::api::backup::run::take_and_reread;
     pub use crate::api::open::simulated::open_simulated;
     pub use crate::session::connect::role_identity;
+    pub use crate::session::log::{log_refused_login, logged_reason};
     pub use crate::session::transaction_control::pin_read_only;
+    pub use crate::state::cluster::security::peer_security;
     pub use crate::state::node::files::unopened_log;
+    pub use crate::state::node::monitoring::{CertificateReport, publish_certificates};
+    pub use crate::state::tls::{CertificateFiles, CertificateLoader, Credentials, HandshakeLog};
     pub use crate::transaction::rehearsals::{record_rehearsals, take_rehearsals};
 }
 

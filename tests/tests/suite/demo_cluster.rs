@@ -121,6 +121,19 @@ fn children_end_after_the_demo_is_killed() {
     }
 }
 
+#[test]
+#[ignore = "slow"]
+fn printed_commands_use_every_replica() {
+    let demo = Server::demo(DAY, &["--replicas", "2"]);
+
+    let pgbench = last_line(&demo, "validate.sql").replace("-T 30", "-t 2");
+    assert_eq!(shell(&pgbench).expect_success().matches("processed: 8/8").count(), 2);
+
+    let scale =
+        last_line(&demo, "workload scale").replace("--seconds 3", "--seconds 1 --clients 2");
+    assert_eq!(shell(&scale).expect_success().lines().count(), 3, "a header and two steps");
+}
+
 /// Checks that a demo on an occupied port fails with `cause`.
 fn assert_start_fails(flags: &str, cause: &str) {
     let occupied = std::net::TcpListener::bind("127.0.0.1:0").expect("a port is free");
@@ -133,7 +146,7 @@ fn assert_start_fails(flags: &str, cause: &str) {
 #[test]
 fn invalid_sizes_and_settings_are_rejected() {
     assert_start_fails("--nodes 0", "1..=24");
-    assert_start_fails("--replicas 9", "0..=8");
+    assert_start_fails("--replicas 13", "0..=12");
     assert_start_fails("--nodes 3 --set node_type=write", "setting node_type cannot be used");
 }
 

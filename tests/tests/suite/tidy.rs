@@ -154,16 +154,9 @@ const HOMES: &[(&[&str], &[&str])] = &[
 /// The calls that block their thread, and the only paths in the asynchronous crates that may contain them. The code at
 /// these paths runs on a thread of its own, is offloaded, or runs before a node serves (decision 60).
 const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
-    (
-        &[
-            "thread::sleep",
-            ".blocking_lock",
-            ".blocking_read",
-            ".blocking_write",
-            "std::sync::mpsc",
-        ],
-        &[],
-    ),
+    // The load driver paces its requests on a blocking thread.
+    (&["thread::sleep"], &["wire/src/cli/workload/scale/run.rs"]),
+    (&[".blocking_lock", ".blocking_read", ".blocking_write", "std::sync::mpsc"], &[]),
     (&["block_in_place"], &["raft/src/offload.rs", "database/src/state/env.rs"]),
     (
         &["block_on("],
@@ -555,6 +548,7 @@ const UNSUPERVISED_SPAWNS: &[(&str, usize, &str)] = &[
     ("wire/src/cli/check/supervisor.rs", 1, "starts a process, and waits for it"),
     ("wire/src/cli/demo/child.rs", 1, "starts a process, which the demo polls"),
     ("wire/src/cli/signals.rs", 1, "reads standard input before a database is open"),
+    ("wire/src/cli/workload/scale/run.rs", 1, "a client of a load test, whose panic ends it"),
     ("wire/src/protocol/server.rs", 1, "a client connection"),
 ];
 

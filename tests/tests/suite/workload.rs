@@ -1,4 +1,4 @@
-//! Tests of `rotabase workload init` and its pgbench scripts.
+//! Tests of `rotabase workload init`, its pgbench scripts, and `workload scale`.
 
 use std::path::Path;
 use std::process::Command;
@@ -73,6 +73,75 @@ fn transactions_neither_conflict_nor_prevent_another_init() {
     assert!(count(&server, "legs WHERE rotation_id IS NULL") > 0);
     assert_eq!(count(&server, "schedule_violations"), 0);
     init(scripts, &["--legs", "1000", &conninfo]).expect_success();
+}
+
+fn scale(primary: &Server, replicas: &[&Server], arguments: &str) -> ProgramOutput {
+    let replicas: Vec<String> = replicas.iter().map(|it| it.address()).collect();
+    let mut command = Command::new(binary());
+    command.env_clear().args([
+        "workload",
+        "scale",
+        &primary.address(),
+        "--replicas",
+        &replicas.join(","),
+    ]);
+    tool::run(command.args(["--seconds=1", "--clients=2"]).args(arguments.split_whitespace()), "")
+}
+
+#[test]
+#[ignore = "slow"]
+fn scale_measures_each_step_and_restores_the_legs() {
+    let (primary, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs=1000", "--violations=3", &primary.conninfo()])
+        .expect_success();
+    let replicas = [(); 2].map(|()| Server::start_with(&["--replica-of", &primary.address()]));
+    let arrivals = "SELECT arrival_time FROM legs ORDER BY id";
+    let before = primary.run(arrivals);
+
+    let printed = scale(&primary, &replicas.each_ref(), "--json --writes 10 --consistency strong")
+        .expect_success();
+    let steps: Vec<serde_json::Value> = printed.lines().map(|it| it.parse().unwrap()).collect();
+    assert_eq!(steps.len(), 2);
+
+    let capacity = steps[0]["capacity"]["reads_per_second"].as_f64().unwrap();
+    for (step, share) in steps.iter().zip([0.75, 1.5]) {
+        let paced = |name: &str| step["paced"][name].as_f64().expect(name);
+        assert!((paced("offered_per_second") - share * capacity).abs() < 0.01, "{step}");
+        assert!(paced("p50_ms") <= paced("p99_ms") && paced("lag_ms") > 0.0, "{step}");
+        assert!(step["paced"]["failures"] == 0 && step["capacity"]["failures"] == 0, "{step}");
+    }
+    assert!(count(&primary, "legs WHERE revision > 1") > 0);
+    assert_eq!(primary.run(arrivals), before);
+}
+
+#[test]
+fn scale_rejects_wrong_replicas_and_writes_to_other_schedules() {
+    let (primary, other, directory) =
+        (Server::start(), Server::start(), tempfile::tempdir().unwrap());
+    for _ in 0..2 {
+        init(directory.path(), &["--legs=1000", "--violations=50", &primary.conninfo()])
+            .expect_success();
+    }
+    let planted = ["continuity", "ground_time", "designator"]
+        .map(|it| count(&primary, &format!("{it}_violations")));
+    assert_eq!(planted, [50, 50, 100]);
+
+    let foreign = Server::start_with(&["--replica-of", &other.address()]);
+    primary.run(
+        "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+         arrival_airport, departure_time, arrival_time) VALUES ('LH', 1, '2026-01-01', 'FRA', \
+         'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z')",
+    );
+    for (printed, cause) in [
+        (scale(&primary, &[&foreign], ""), "differs from the primary"),
+        (scale(&primary, &[&primary], ""), "is not a read replica"),
+        (scale(&primary, &[&foreign, &foreign], ""), "twice"),
+        (scale(&primary, &[&foreign], "--steps 2"), "from 1 to 1"),
+        (scale(&primary, &[&foreign], "--writes 1"), "only a generated season"),
+        (scale(&other, &[&foreign], "--writes 1"), "only a generated season"),
+    ] {
+        assert!(!printed.success && printed.err.contains(cause), "{printed:?}");
+    }
 }
 
 #[test]

@@ -3,7 +3,9 @@
 use bytes::Bytes;
 use futures::SinkExt as _;
 use rotabase_queries::error::{Result, SqlError, error};
+use tokio_postgres::types::ToSql;
 
+use super::conninfo;
 use super::source::{self, Source};
 use crate::state::replica::Upstream;
 
@@ -62,6 +64,47 @@ impl Client {
         }
         sink.finish().await.map(drop).map_err(statement_error)
     }
+}
+
+/// A statement that a [`Client`] has prepared. Its parameters have the type `text`.
+#[derive(Debug)]
+pub struct ClientStatement(tokio_postgres::Statement);
+
+impl ClientStatement {
+    /// Prepares a statement, which only the same client can run.
+    pub async fn prepare(client: &Client, sql: &str) -> Result<Self> {
+        client.upstream.client().prepare(sql).await.map(Self).map_err(statement_error)
+    }
+
+    /// Runs the statement, and returns the number of rows that it has returned or changed.
+    pub async fn run(&self, client: &Client, parameters: &[&str]) -> Result<u64> {
+        let mut values: Vec<&(dyn ToSql + Sync)> = Vec::new();
+        for parameter in parameters {
+            values.push(parameter);
+        }
+        client.upstream.client().execute(&self.0, &values).await.map_err(statement_error)
+    }
+
+    /// Runs a query with one column of the type `text`, and returns its rows.
+    pub async fn texts(&self, client: &Client) -> Result<Vec<String>> {
+        let rows = client.upstream.client().query(&self.0, &[]).await.map_err(statement_error)?;
+        rows.iter().map(|row| row.try_get(0).map_err(statement_error)).collect()
+    }
+}
+
+/// Returns the connection string `text` with another host and port.
+pub fn conninfo_at(text: &str, host: &str, port: &str) -> Result<String> {
+    let mut options = conninfo::parse(text, &|_| None)
+        .map_err(|reason| error!(INVALID_PARAMETER_VALUE, "invalid connection string: {reason}"))?;
+
+    // The empty values also override libpq's variables.
+    let replaced = [("host", host), ("port", port), ("hostaddr", ""), ("target_session_attrs", "")];
+    options.extend(replaced.map(|(keyword, value)| (keyword.to_owned(), value.to_owned())));
+
+    let pairs = options.iter().map(|(keyword, value)| {
+        format!("{keyword}='{}'", value.replace('\\', "\\\\").replace('\'', "\\'"))
+    });
+    Ok(pairs.collect::<Vec<_>>().join(" "))
 }
 
 /// Converts a client error. The SQLSTATE that the server reported becomes part of the message.

@@ -9,7 +9,7 @@
 //! - [`client`] runs statements over the same kind of connection, for `rotabase workload`.
 
 pub(crate) mod archive;
-mod client;
+pub(crate) mod client;
 mod conninfo;
 mod conversion;
 mod deprecated;

@@ -18,7 +18,7 @@ use crate::cli::error::CliError;
 use crate::cli::serve::{free_port, reachable};
 use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
 use crate::cli::start::database_config;
-use crate::cli::workload::{VALIDATION_SCRIPT, script_argument};
+use crate::cli::workload::{VALIDATION_SCRIPT, script_argument, shell_word};
 use crate::cli::{demo_schedule, directory, notify, print};
 use crate::config::Config;
 use crate::database::DatabaseConfig;
@@ -253,7 +253,12 @@ impl DemoCluster<'_> {
         ];
         if !replicas.is_empty() {
             instructions.push("Send the validation queries to the read replicas:".to_owned());
-            instructions.push(pgbench_command(&validations, replicas));
+            instructions.push(pgbench_on_each(&validations, replicas));
+        }
+        if replicas.len() > 1 {
+            instructions
+                .push("Measure how they scale, as far as this host's cores allow:".to_owned());
+            instructions.push(scale_command(&nodes[..1], replicas));
         }
         Ok(instructions.join("\n"))
     }
@@ -308,8 +313,31 @@ fn list_addresses(servers: &[ChildServer], format: fn(SocketAddr) -> String) -> 
 fn pgbench_command(script: &Path, servers: &[ChildServer]) -> String {
     let hosts = list_addresses(servers, |address| address.ip().to_string());
     let ports = list_addresses(servers, |address| address.port().to_string());
+    format!("  {}", pgbench(script, &hosts, &ports))
+}
+
+/// Returns the indented command that runs a script on all replicas at once. libpq balances only from version 16.
+fn pgbench_on_each(script: &Path, replicas: &[ChildServer]) -> String {
+    if replicas.len() == 1 {
+        return pgbench_command(script, replicas);
+    }
+
+    let ports = list_addresses(replicas, |address| address.port().to_string()).replace(',', " ");
+    let pgbench = pgbench(script, &ANY_PORT.ip().to_string(), "{}");
+    format!("  printf '%s\\n' {ports} | xargs -P {} -I {{}} {pgbench}", replicas.len())
+}
+
+fn pgbench(script: &Path, hosts: &str, ports: &str) -> String {
     format!(
-        "  pgbench -n -M prepared -c 4 -R 20 -T 30 -P 1 -f {} \"host={hosts} port={ports} user=rotabase dbname=rotabase\"",
+        "pgbench -n -M prepared -c 4 -R 20 -T 30 -P 1 -f {} \"host={hosts} port={ports} user=rotabase dbname=rotabase\"",
         script_argument(script)
     )
+}
+
+fn scale_command(primary: &[ChildServer], replicas: &[ChildServer]) -> String {
+    let program = std::env::current_exe().unwrap_or_else(|_| "rotabase".into());
+    let [primary, replicas] =
+        [primary, replicas].map(|it| list_addresses(it, |address| address.to_string()));
+    let [program, primary] = [program.display().to_string(), primary].map(|it| shell_word(&it));
+    format!("  {program} workload scale {primary} --seconds 3 --replicas {replicas}")
 }

@@ -20,11 +20,9 @@ use crate::ssim::{SsimAttributes, SsimExportError, SsimWriter, leg_id};
 /// standard requires booking classes or an aircraft configuration.
 const BOOKING_CLASSES: &[u8] = &[1, 0, 76, 4, b'J', b'C', b'Y', b'M'];
 
-/// Writes the season's files into an existing directory, with `planted` violations of each rule. Calls `progress` with
-/// the number of legs after each hub.
+/// Writes the season's files into an existing directory. Calls `progress` with the number of legs after each hub.
 pub(in crate::cli) fn write(
     season: &Season,
-    planted: usize,
     directory: &Path,
     progress: impl Fn(usize),
 ) -> Result<(), CliError> {
@@ -43,8 +41,7 @@ pub(in crate::cli) fn write(
     let attributes = SsimAttributes::from_stored(BOOKING_CLASSES).expect("the encoding is valid");
     let mut records = Vec::new();
     for mut hub in season.hubs() {
-        let (legs, count) = (hub.schedule.legs.len(), season.share(planted, hub.index));
-        answer_key.write(violations::plant(&mut hub, count, season.seed))?;
+        answer_key.write(violations::plant(&mut hub, season))?;
         let schedule = &hub.schedule;
         airplanes.write(csv(&rows::airplanes(schedule)))?;
         leg_rotations.write(leg_assignments(schedule))?;
@@ -53,7 +50,7 @@ pub(in crate::cli) fn write(
             writer.leg_with(&leg, Some(&attributes), &mut records);
         }
         ssim.write(std::mem::take(&mut records))?;
-        progress(legs);
+        progress(schedule.legs.len());
     }
     writer.finish(&mut records).map_err(export_error)?;
     ssim.write(records)

@@ -18,4 +18,4 @@ mod random;
 pub(super) mod rows;
 pub(super) mod schedule;
 pub(super) mod season;
-mod violations;
+pub(super) mod violations;

@@ -1,4 +1,4 @@
-//! A valid summer season with a given number of legs.
+//! A summer season with a given number of legs.
 //!
 //! A season consists of hubs, each with its own airplanes and flight numbers. Hubs are generated one at a time, so
 //! memory use does not depend on the size of the season.
@@ -35,6 +35,8 @@ pub(in crate::cli) struct Season {
     pub(in crate::cli) seed: u64,
     /// The number of days after which each airplane starts a new rotation.
     pub(in crate::cli) rotation_days: i64,
+    /// The number of violations of each rule that [`super::violations::plant`] adds to the valid hubs.
+    pub(in crate::cli) violations: usize,
 }
 
 /// The schedule of one hub.
@@ -61,8 +63,14 @@ impl Season {
 
     /// Returns the ids of the first hub. Their prefix identifies the season's parameters.
     pub(in crate::cli) fn ids(&self) -> Ids {
-        let hash = SeededRandom::new(self.seed, self.legs).next_u64() >> 32;
+        let seed = self.seed ^ u64::try_from(self.violations).unwrap_or(0).reverse_bits();
+        let hash = SeededRandom::new(seed, self.legs).next_u64() >> 32;
         Ids { prefix: u32::try_from(hash).unwrap_or(0), ..Ids::default() }
+    }
+
+    /// Returns the number of legs, including the two of each duplicate designator.
+    pub(in crate::cli) fn all_legs(&self) -> usize {
+        self.legs + 2 * self.violations
     }
 
     pub(in crate::cli) fn hub_count(&self) -> usize {
@@ -79,7 +87,7 @@ impl Season {
         let (season, mut ids, mut airplanes) = (*self, self.ids(), 0);
         (0..self.hub_count()).map(move |index| {
             let hub = season.hub(index, ids, airplanes);
-            ids.legs_before += hub.schedule.legs.len();
+            ids.legs_before += hub.schedule.legs.len() + 2 * season.share(season.violations, index);
             ids.rotations_before += hub.schedule.rotations.len();
             airplanes += hub.schedule.airplanes.len();
             hub
@@ -157,7 +165,9 @@ mod tests {
     #[test]
     fn full_hubs_have_all_their_legs_and_five_minutes_of_slack() {
         for seed in 0..8 {
-            for hub in (Season { legs: 6 * HUB_LEGS_MAX, seed, rotation_days: 7 }).hubs() {
+            for hub in
+                (Season { legs: 6 * HUB_LEGS_MAX, seed, rotation_days: 7, violations: 0 }).hubs()
+            {
                 let Schedule { legs, rotations, airplanes, .. } = &hub.schedule;
                 assert_eq!(legs.len(), HUB_LEGS_MAX, "seed {seed}, hub {}", hub.index);
                 for pair in legs.windows(2) {
@@ -176,7 +186,8 @@ mod tests {
     #[test]
     fn the_largest_season_has_enough_carrier_codes() {
         let legs = usize::try_from(LEGS_MAX).unwrap();
-        let last = Season { legs, seed: 1, rotation_days: 7 }.hub_count() / HUBS_PER_CARRIER;
+        let last = Season { legs, seed: 1, rotation_days: 7, violations: 0 }.hub_count()
+            / HUBS_PER_CARRIER;
         assert_eq!((carrier(0).as_str(), carrier(last).len()), ("RB", 2));
     }
 }

@@ -6,7 +6,7 @@ use super::airports::airport;
 use super::hub;
 use super::random::SeededRandom;
 use super::schedule::{PlannedLeg, Schedule, date};
-use super::season::Hub;
+use super::season::{Hub, Season};
 
 /// The header of the answer key.
 pub(super) const HEADER: &str =
@@ -21,10 +21,12 @@ const TURNAROUND_MAX: i64 = 240;
 /// The number of flight numbers that each hub reserves for duplicate designators, from 900 on.
 const SPARE_NUMBERS: usize = 90;
 
-/// Plants `count` violations of each rule, and returns their lines of the answer key. Also reduces `count` ground times
-/// to exactly their minimum, which is valid. `count` must not exceed a tenth of the hub's legs.
-pub(super) fn plant(hub: &mut Hub, count: usize, seed: u64) -> String {
-    let (mut key, mut random) = (String::new(), SeededRandom::new(!seed, hub.index));
+/// Plants the hub's share of the season's violations, and returns their lines of the answer key. Also reduces as many
+/// ground times to exactly their minimum, which is valid. The share must not exceed a tenth of the hub's legs.
+pub(in crate::cli) fn plant(hub: &mut Hub, season: &Season) -> String {
+    let count = season.share(season.violations, hub.index);
+    let (mut key, mut random) = (String::new(), SeededRandom::new(!season.seed, hub.index));
+
     let schedule = &mut hub.schedule;
     let is_turnaround = |index: &usize| {
         let [leg, next] = [&schedule.legs[*index], &schedule.legs[index + 1]];

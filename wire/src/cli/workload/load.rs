@@ -7,22 +7,26 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 
 use super::scripts::{Extent, PLAN_PREFIX};
 use crate::backup::Client;
-use crate::cli::generator::rows;
 use crate::cli::generator::season::Season;
+use crate::cli::generator::{rows, violations};
 
 /// The number of legs per `COPY`, which is also the step of the progress bar.
 const LEGS_PER_COPY: usize = 10_000;
 
+/// Counts the legs that the scripts did not create, and whose ids are not from `first` to `last`.
+pub(super) async fn count_other_legs(client: &Client, first: &str, last: &str) -> Result<i64> {
+    let sql = format!(
+        "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' \
+         AND coalesce(rotation_id, id) NOT BETWEEN '{PLAN_PREFIX}000000000000' \
+         AND '{PLAN_PREFIX}ffffffffffff'"
+    );
+    client.query_integer(&sql).await
+}
+
 /// Fails if the database has legs that neither this season nor the scripts created. Returns whether it has any legs.
 pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Result<bool> {
-    let (first, last) = (season.ids().leg(0), season.ids().leg(season.legs - 1));
-    let others = client
-        .query_integer(&format!(
-            "SELECT count(*) FROM legs WHERE id NOT BETWEEN '{first}' AND '{last}' \
-             AND coalesce(rotation_id, id) NOT BETWEEN '{PLAN_PREFIX}000000000000' \
-             AND '{PLAN_PREFIX}ffffffffffff'"
-        ))
-        .await?;
+    let (first, last) = (season.ids().leg(0), season.ids().leg(season.all_legs() - 1));
+    let others = count_other_legs(client, &first, &last).await?;
     if others > 0 {
         let state = SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE;
         return Err(SqlError::new(
@@ -31,24 +35,31 @@ pub(super) async fn check_existing_legs(client: &Client, season: &Season) -> Res
         )
         .with_hint(
             "Start a server on a new data directory, because the log keeps every test write \
-             permanently. To reuse an earlier workload, repeat its --legs and --seed.",
+             permanently. To reuse an earlier workload, repeat its --legs, --seed and \
+             --violations.",
         ));
     }
     Ok(client.query_integer("SELECT count(*) FROM legs").await? > 0)
 }
 
-/// Fails if the loaded schedule has violations, which rows that existed before the load can cause.
-pub(super) async fn check_no_violations(client: &Client) -> Result<()> {
+/// Returns the number of violations. Fails unless it is that of the planted ones, which earlier rows can cause.
+pub(super) async fn check_violations(client: &Client, season: &Season) -> Result<usize> {
+    // Both legs of a duplicate designator have a row.
+    let planted = 4 * season.violations;
     let violations = client.query_integer("SELECT count(*) FROM schedule_violations").await?;
-    if violations == 0 {
-        return Ok(());
+    if usize::try_from(violations) == Ok(planted) {
+        return Ok(planted);
     }
-    Err(error!(OBJECT_NOT_IN_PREREQUISITE_STATE, "the loaded season has {violations} violations")
-        .with_detail(
-            "The load keeps existing airports, airplanes and legs, \
+
+    Err(error!(
+        OBJECT_NOT_IN_PREREQUISITE_STATE,
+        "the loaded season has {violations} violations instead of {planted}"
+    )
+    .with_detail(
+        "The load keeps existing airports, airplanes and legs, \
              and they differ from the season's.",
-        )
-        .with_hint("Query schedule_violations, or start a server on a new data directory."))
+    )
+    .with_hint("Query schedule_violations, or start a server on a new data directory."))
 }
 
 /// Loads the season. Calls `progress` with the number of legs after each `COPY`.
@@ -64,7 +75,8 @@ pub(super) async fn load(
     };
     copy(rows::AIRPORTS_TARGET, true, rows::airports()).await?;
     let mut extent = Extent { airplanes: 0, rotations: 0, days: i64::MAX };
-    for hub in season.hubs() {
+    for mut hub in season.hubs() {
+        violations::plant(&mut hub, season);
         let schedule = &hub.schedule;
         copy(rows::AIRPLANES_TARGET, true, rows::airplanes(schedule)).await?;
         copy(rows::ROTATIONS_TARGET, true, rows::rotations(schedule)).await?;

@@ -1,13 +1,15 @@
-//! `rotabase workload`: generates a season for load tests, and loads it or writes it to files.
+//! `rotabase workload`: generates a season for load tests, loads it or writes it to files, and measures read replicas.
 
 mod load;
+mod scale;
 mod scripts;
 
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, value_parser};
 use indicatif::{ProgressBar, ProgressFinish, ProgressStyle};
-pub(super) use scripts::{VALIDATION_SCRIPT, script_argument};
+use rotabase_queries::error::SqlError;
+pub(super) use scripts::{VALIDATION_SCRIPT, script_argument, shell_word};
 
 use super::build_info::RELEASE_HINT;
 use super::error::CliError;
@@ -36,6 +38,10 @@ enum WorkloadCommand {
     Init(InitArguments),
     /// Write a generated season as an SSIM file, with CSV files for its airports, airplanes and rotations.
     Generate(GenerateArguments),
+    /// Measure how the validation queries scale over growing numbers of read replicas.
+    ///
+    /// Load the primary with `workload init --violations N` first.
+    Scale(scale::ScaleArguments),
 }
 
 #[derive(Args, Debug)]
@@ -47,12 +53,27 @@ struct SeasonArguments {
     /// Random seed. The same seed and number of legs give the same season.
     #[arg(long, value_name = "N", default_value_t = 1)]
     seed: u64,
+    /// Number of violations to plant for each of the three checks.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    violations: usize,
 }
 
 impl SeasonArguments {
-    fn season(&self, rotation_days: u16) -> Season {
+    fn season(&self, rotation_days: u16) -> Result<Season, CliError> {
         let legs = usize::try_from(self.legs).unwrap_or(usize::MAX);
-        Season { legs, seed: self.seed, rotation_days: rotation_days.into() }
+        let most = legs / LEGS_PER_VIOLATION;
+        if self.violations > most {
+            return Err(CliError::Usage(format!(
+                "--violations must be at most {most} for {legs} legs"
+            )));
+        }
+
+        Ok(Season {
+            legs,
+            seed: self.seed,
+            rotation_days: rotation_days.into(),
+            violations: self.violations,
+        })
     }
 }
 
@@ -76,9 +97,6 @@ struct GenerateArguments {
     /// Number of days after which each airplane starts a new rotation.
     #[arg(long, value_name = "N", default_value_t = ROTATION_DAYS, value_parser = value_parser!(u16).range(1..))]
     rotation_days: u16,
-    /// Number of violations to plant for each of the three checks. The file violations.csv lists them.
-    #[arg(long, value_name = "N", default_value_t = 0)]
-    violations: usize,
     /// Directory for the files. It is created if necessary.
     #[arg(value_name = "DIRECTORY")]
     directory: PathBuf,
@@ -89,29 +107,40 @@ pub(super) fn run(arguments: &WorkloadArguments) -> Result<(), CliError> {
     match &arguments.command {
         WorkloadCommand::Init(arguments) => runtime::new()?.block_on(init(arguments)),
         WorkloadCommand::Generate(arguments) => generate(arguments),
+        WorkloadCommand::Scale(arguments) => runtime::new()?.block_on(scale::run(arguments)),
     }
 }
 
 async fn init(arguments: &InitArguments) -> Result<(), CliError> {
-    let season = arguments.season.season(ROTATION_DAYS);
+    let season = arguments.season.season(ROTATION_DAYS)?;
     let conninfo = arguments.conninfo.as_deref().unwrap_or_default();
-    // Reject an invalid variable, which the lookup below would treat as unset.
-    crate::environment::source(conninfo)?;
-    let environment = |name: &str| std::env::var(name).ok();
-    let client = Client::connect(conninfo, "rotabase workload", environment).await?;
-    warn_if_development_build(&client).await?;
     // In a cluster, the counts must include the writes that other nodes acknowledged.
-    client.execute("SET rotabase.consistency = 'strong'").await?;
+    let client = connect(conninfo, "strong").await?;
+    warn_if_development_build(&client).await?;
+
     let has_legs = load::check_existing_legs(&client, &season).await?;
     create_directory(&arguments.scripts)?;
     let extent = load::load(&client, &season, has_legs, progress_bar("loading", &season)).await?;
-    load::check_no_violations(&client).await?;
+    let violations = load::check_violations(&client, &season).await?;
     scripts::write(&arguments.scripts, &season, extent)?;
     print(&format!(
-        "The season is loaded: {} legs, {} rotations, {} airplanes, 0 violations.",
-        season.legs, extent.rotations, extent.airplanes
+        "The season is loaded: {} legs, {} rotations, {} airplanes, {violations} violations.",
+        season.all_legs(),
+        extent.rotations,
+        extent.airplanes
     ))?;
     print(&scripts::commands(&arguments.scripts, client.conninfo()))
+}
+
+/// Opens a session with a consistency level.
+async fn connect(conninfo: &str, consistency: &str) -> Result<Client, SqlError> {
+    // Reject an invalid variable, which the lookup below would treat as unset.
+    crate::environment::source(conninfo)?;
+    let environment = |name: &str| std::env::var(name).ok();
+
+    let client = Client::connect(conninfo, "rotabase workload", environment).await?;
+    client.execute(&format!("SET rotabase.consistency = '{consistency}'")).await?;
+    Ok(client)
 }
 
 /// Prints a warning if the server is too slow for a load test. An older server lacks the setting, and gets no warning.
@@ -127,15 +156,10 @@ async fn warn_if_development_build(client: &Client) -> Result<(), CliError> {
 }
 
 fn generate(arguments: &GenerateArguments) -> Result<(), CliError> {
-    let GenerateArguments { season, rotation_days, violations, directory } = arguments;
-    let season = season.season(*rotation_days);
-    let most = season.legs / LEGS_PER_VIOLATION;
-    if *violations > most {
-        let message = format!("--violations must be at most {most} for {} legs", season.legs);
-        return Err(CliError::Usage(message));
-    }
+    let GenerateArguments { season, rotation_days, directory } = arguments;
+    let season = season.season(*rotation_days)?;
     create_directory(directory)?;
-    files::write(&season, *violations, directory, progress_bar("writing", &season))?;
+    files::write(&season, directory, progress_bar("writing", &season))?;
     print(&format!(
         "Wrote {} legs to \"{}\". Load the files with psql in that directory:\n  \
          \\copy airports from 'airports.csv' with (format csv, header)\n  \
@@ -143,7 +167,7 @@ fn generate(arguments: &GenerateArguments) -> Result<(), CliError> {
          \\copy ssim from 'schedule.ssim'\n  \
          \\copy leg_rotations from 'leg_rotations.csv' with (format csv, header)\n  \
          \\copy airplane_rotations from 'airplane_rotations.csv' with (format csv, header)",
-        season.legs + 2 * violations,
+        season.all_legs(),
         directory.display()
     ))
 }
@@ -159,7 +183,7 @@ fn progress_bar(action: &'static str, season: &Season) -> impl Fn(usize) + use<>
     const TEMPLATE: &str = "{msg} {wide_bar} {human_pos} of {human_len} legs, {eta} left";
     let steps = |legs: usize| u64::try_from(legs).unwrap_or(u64::MAX);
     let style = ProgressStyle::with_template(TEMPLATE).expect("the template is valid");
-    let bar = ProgressBar::new(steps(season.legs)).with_style(style).with_message(action);
+    let bar = ProgressBar::new(steps(season.all_legs())).with_style(style).with_message(action);
     let bar = bar.with_finish(ProgressFinish::AndClear);
     bar.tick();
     move |legs| bar.inc(steps(legs))

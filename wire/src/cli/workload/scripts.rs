@@ -82,7 +82,7 @@ pub(in crate::cli) fn script_argument(path: &Path) -> String {
 }
 
 /// Quotes `text` for a POSIX shell if necessary.
-fn shell_word(text: &str) -> String {
+pub(in crate::cli) fn shell_word(text: &str) -> String {
     if text.chars().all(|it| it.is_ascii_alphanumeric() || "/._-@".contains(it)) {
         return text.to_owned();
     }

@@ -1,0 +1,158 @@
+//! `rotabase workload scale`: measures the validation queries on growing numbers of read replicas.
+//!
+//! Each step has two runs. The first finds the capacity of its replicas. The second offers each of them a fixed share of
+//! the capacity of one, so its latency stays level if reads scale.
+
+mod checks;
+mod latencies;
+mod report;
+mod run;
+mod writer;
+
+use std::time::Duration;
+
+use clap::{Args, value_parser};
+use rotabase_database::unstable::conninfo_at;
+
+use self::checks::Expected;
+use self::report::{HEADER, Step};
+use self::run::Driver;
+use self::writer::Writer;
+use super::{connect, warn_if_development_build};
+use crate::address;
+use crate::cli::error::CliError;
+use crate::cli::print;
+use crate::config::LISTEN_PORT;
+
+/// The share of one replica's capacity that each replica is offered.
+const OFFERED_SHARE: f64 = 0.75;
+
+#[derive(Args, Debug)]
+pub(super) struct ScaleArguments {
+    /// Comma-separated addresses of the read replicas. All other connection options are those of the primary.
+    #[arg(long, value_name = "HOST:PORT", required = true, value_delimiter = ',', value_parser = parse_address)]
+    replicas: Vec<String>,
+    /// Comma-separated numbers of replicas to measure besides one. The default is the powers of two, and all.
+    #[arg(long, value_name = "N", value_delimiter = ',')]
+    steps: Vec<usize>,
+    /// Measured duration of each run in seconds. A step has two runs.
+    #[arg(long, value_name = "N", default_value_t = 10, value_parser = value_parser!(u32).range(1..=3600))]
+    seconds: u32,
+    /// Number of reading connections to each replica.
+    #[arg(long, value_name = "N", default_value_t = 16, value_parser = value_parser!(u16).range(1..=1000))]
+    clients: u16,
+    /// Number of UPDATEs per second on the primary, which must hold a generated season.
+    #[arg(long, value_name = "N", default_value_t = 0)]
+    writes: u16,
+    /// Consistency level of the reads.
+    #[arg(long, value_name = "LEVEL", default_value = "session", value_parser = ["eventual", "session", "strong"])]
+    consistency: String,
+    /// Print one JSON object per step instead of a table.
+    #[arg(long)]
+    json: bool,
+    /// The primary's address, or its connection string or URL as for libpq.
+    #[arg(value_name = "PRIMARY")]
+    primary: String,
+}
+
+fn parse_address(text: &str) -> Result<String, String> {
+    address::reached(text, LISTEN_PORT)
+}
+
+/// Returns a connection string for a parsed address, with the other options of `conninfo`.
+fn conninfo_of(address: &str, conninfo: &str) -> Result<String, CliError> {
+    let (host, port) = address.rsplit_once(':').unwrap_or((address, ""));
+    Ok(conninfo_at(conninfo, host.trim_matches(['[', ']']), port)?)
+}
+
+impl ScaleArguments {
+    fn primary_conninfo(&self) -> Result<String, CliError> {
+        if self.primary.is_empty() || self.primary.contains(['=', '/']) {
+            return Ok(self.primary.clone());
+        }
+        conninfo_of(&parse_address(&self.primary).map_err(CliError::Usage)?, "")
+    }
+
+    fn replica_conninfos(&self, primary: &str) -> Result<Vec<String>, CliError> {
+        let mut conninfos = Vec::new();
+        for (position, address) in self.replicas.iter().enumerate() {
+            if self.replicas[..position].contains(address) {
+                return Err(CliError::Usage(format!("--replicas lists {address} twice")));
+            }
+            conninfos.push(conninfo_of(address, primary)?);
+        }
+        Ok(conninfos)
+    }
+
+    /// Returns the number of replicas of each step, ascending from one.
+    fn counts(&self) -> Result<Vec<usize>, CliError> {
+        let all = self.replicas.len();
+        if self.steps.iter().any(|count| !(1..=all).contains(count)) {
+            return Err(CliError::Usage(format!(
+                "--steps must be from 1 to {all}, the number of replicas"
+            )));
+        }
+
+        let is_step = |count: &usize| match self.steps.as_slice() {
+            [] => count.is_power_of_two() || *count == all,
+            steps => *count == 1 || steps.contains(count),
+        };
+        Ok((1..=all).filter(is_step).collect())
+    }
+}
+
+#[expect(clippy::print_stderr, reason = "standard output has the results")]
+fn warn(message: &str) {
+    eprintln!("WARNING: {message}");
+}
+
+pub(super) async fn run(arguments: &ScaleArguments) -> Result<(), CliError> {
+    let (conninfo, counts) = (arguments.primary_conninfo()?, arguments.counts()?);
+    let replicas = arguments.replica_conninfos(&conninfo)?;
+
+    let primary = connect(&conninfo, "strong").await?;
+    warn_if_development_build(&primary).await?;
+    let expected = Expected::read(&primary).await?;
+    if expected.counts() == [0; 3] {
+        warn("the queries return no rows; plant violations with `workload init --violations 30`");
+    }
+
+    let writer = match arguments.writes {
+        0 => None,
+        rate => Some(Writer::new(primary, rate).await?),
+    };
+    expected.verify(&replicas).await?;
+
+    let driver = Driver {
+        duration: Duration::from_secs(arguments.seconds.into()),
+        clients: arguments.clients.into(),
+        consistency: &arguments.consistency,
+        rows: expected.counts(),
+        writer,
+    };
+    if !arguments.json {
+        print(HEADER)?;
+    }
+
+    let mut capacity_of_one = None;
+    for count in counts {
+        let capacity = driver.run(&replicas[..count], None).await?;
+        let of_one = *capacity_of_one.get_or_insert(capacity.reads_per_second);
+        if of_one <= 0.0 {
+            let cause = capacity.first_error.unwrap_or_else(|| "raise --seconds".to_owned());
+            return Err(CliError::Cluster(format!(
+                "the first replica completed no query: {cause}"
+            )));
+        }
+
+        let paced = driver.run(&replicas[..count], Some(of_one * OFFERED_SHARE)).await?;
+        let step =
+            Step { replicas: count, speedup: capacity.reads_per_second / of_one, capacity, paced };
+        print(&if arguments.json { step.to_json() } else { step.to_string() })?;
+        for warning in step.warnings() {
+            warn(&warning);
+        }
+    }
+
+    Ok(expected.verify(&replicas).await?)
+}

@@ -1,0 +1,77 @@
+//! The results of the steps, as a table and as JSON.
+
+use std::fmt;
+
+use serde::Serialize;
+
+pub(super) const HEADER: &str = "replicas  capacity/s  speedup  offered/s   reads/s   \
+    p50 ms   p95 ms   p99 ms  failed   lag ms  writes/s";
+
+/// The measurements of one run, without its warm-up.
+#[derive(Debug, Serialize)]
+pub(super) struct RunResult {
+    /// The start of the measurement, in seconds since 1970.
+    pub(super) started_at: f64,
+    pub(super) offered_per_second: Option<f64>,
+    pub(super) reads_per_second: f64,
+    pub(super) writes_per_second: f64,
+    pub(super) p50_ms: Option<f64>,
+    pub(super) p95_ms: Option<f64>,
+    pub(super) p99_ms: Option<f64>,
+    /// The requests that returned an error, a wrong number of rows, or no response in time.
+    pub(super) failures: u32,
+    pub(super) first_error: Option<String>,
+    /// The highest lag that any replica reported.
+    pub(super) lag_ms: Option<f64>,
+    pub(super) driver_saturated: bool,
+}
+
+/// The two runs on one number of replicas.
+#[derive(Debug, Serialize)]
+pub(super) struct Step {
+    pub(super) replicas: usize,
+    /// The capacity relative to that of one replica.
+    pub(super) speedup: f64,
+    pub(super) capacity: RunResult,
+    pub(super) paced: RunResult,
+}
+
+impl Step {
+    pub(super) fn to_json(&self) -> String {
+        serde_json::to_string(self).expect("a step has only numbers and texts")
+    }
+
+    pub(super) fn warnings(&self) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.capacity.driver_saturated || self.paced.driver_saturated {
+            warnings.push(
+                "the load driver was saturated, so this step understates the replicas; \
+                 run it on a host with more free cores"
+                    .to_owned(),
+            );
+        }
+
+        let error = self.capacity.first_error.as_ref().or(self.paced.first_error.as_ref());
+        warnings.extend(error.map(|error| format!("a request failed: {error}")));
+        warnings
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { replicas, speedup, capacity, paced } = self;
+        let [p50, p95, p99, lag] = [paced.p50_ms, paced.p95_ms, paced.p99_ms, paced.lag_ms]
+            .map(|value| value.map_or_else(|| "-".to_owned(), |it| format!("{it:.2}")));
+
+        write!(
+            f,
+            "{replicas:8} {:11.0} {speedup:8.2} {:10.0} {:9.0} \
+             {p50:>8} {p95:>8} {p99:>8} {:7} {lag:>8} {:9.0}",
+            capacity.reads_per_second,
+            paced.offered_per_second.unwrap_or_default(),
+            paced.reads_per_second,
+            capacity.failures.saturating_add(paced.failures),
+            paced.writes_per_second,
+        )
+    }
+}
