@@ -31,8 +31,8 @@ pub(crate) struct Options {
     #[arg(long, default_value_t = 3, default_value_if("quick", "true", "1"))]
     #[arg(value_parser = RangedU64ValueParser::<usize>::new().range(1..))]
     pub(crate) rounds: usize,
-    /// Number of legs in the generated season. `footprint` and `scans` use three times as many, and `planning` and
-    /// `scenarios` a fifth.
+    /// Number of legs in the generated season. `footprint` and `scans` use three times as many, and `planning`,
+    /// `scenarios` and `replicas` a fifth.
     #[arg(long, default_value_t = 500_000, default_value_if("quick", "true", "15000"))]
     #[arg(value_parser = clap::value_parser!(u32).range(5000..=2_000_000))]
     pub(crate) legs: u32,

@@ -7,6 +7,7 @@ mod import;
 mod planning;
 mod random_selects;
 mod repairs;
+mod replicas;
 mod scaling;
 mod scans;
 mod scenarios;
@@ -25,7 +26,7 @@ use crate::systems::loaded_season::LoadedSeason;
 use crate::systems::season::Season;
 
 /// All parts, in the order in which they run. `statements` writes to its season, so it is the last to use it.
-pub(crate) const PARTS: [Part; 14] = [
+pub(crate) const PARTS: [Part; 15] = [
     Part::new("writes", "writes-and-lookups", Alone(writes::run)),
     Part::new("transactions", "transactions", Alone(transactions::run)),
     Part::new("cloud", "cloud-delays", Alone(cloud::run)),
@@ -40,6 +41,7 @@ pub(crate) const PARTS: [Part; 14] = [
     Part::new("scenarios", "scenarios", Alone(scenarios::run)),
     Part::new("failover", "failover", Alone(failover::run)),
     Part::new("scaling", "scaling", Alone(scaling::run)),
+    Part::new("replicas", "read-replicas", Alone(replicas::run)),
 ];
 
 pub(crate) struct Part {

@@ -3,6 +3,7 @@
 mod axis;
 pub(crate) mod bars;
 pub(crate) mod figures;
+pub(crate) mod lines;
 pub(crate) mod pages;
 pub(crate) mod setup;
 pub(crate) mod svg;

@@ -35,8 +35,6 @@ pub(crate) enum Topology {
     Full { nodes: u32, shards: u16 },
     /// A cluster of write nodes and one query node.
     Write { nodes: u32 },
-    /// A single node with read replicas.
-    Replicas { replicas: u32 },
 }
 
 impl Topology {
@@ -51,8 +49,6 @@ impl fmt::Display for Topology {
             Self::Single => write!(f, "single node"),
             Self::Full { nodes, .. } => write!(f, "{nodes} full nodes"),
             Self::Write { nodes } => write!(f, "{nodes} write nodes, 1 query node"),
-            Self::Replicas { replicas: 1 } => write!(f, "1 read replica"),
-            Self::Replicas { replicas } => write!(f, "{replicas} read replicas"),
         }
     }
 }
@@ -81,7 +77,7 @@ impl Deployment {
         Self::start_with_delays(topology, None)
     }
 
-    /// Like [`Self::start`], but the nodes preload the `library` of [`delays`]. Read replicas have no relay.
+    /// Like [`Self::start`], but the nodes preload the `library` of [`delays`].
     pub(crate) fn start_with_delays(topology: Topology, library: Option<&Path>) -> Self {
         let mut deployment = Self {
             topology,
@@ -106,11 +102,6 @@ impl Deployment {
                 tool::run(drain.arg(deployment.first().data()), "").expect_success();
                 deployment.settle(nodes, SHARDS);
             }
-            Topology::Replicas { replicas } => {
-                deployment.launch(&[]);
-                let upstream = deployment.first().address();
-                (0..replicas).for_each(|_| deployment.launch(&["--replica-of", &upstream]));
-            }
         }
         deployment.servers.iter().for_each(wait_until_ready);
         deployment
@@ -124,7 +115,7 @@ impl Deployment {
     pub(crate) fn serving(&self) -> &[Server] {
         match self.topology {
             Topology::Single | Topology::Full { .. } => &self.servers,
-            Topology::Write { .. } | Topology::Replicas { .. } => &self.servers[1..],
+            Topology::Write { .. } => &self.servers[1..],
         }
     }
 

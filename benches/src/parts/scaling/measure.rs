@@ -19,9 +19,6 @@ const SLOT_OF_STEP: &str = "\\set share 1000 / :runs\n\
     \\set slot 2 * (:step / 2 / :share * 1000 + :run * :share + :step / 2 % :share) + :step % 2\n\
     \\set step :step + 1\n";
 
-/// The number of clients whose legs form the schedule of the read workload.
-const VALIDATED_CLIENTS: u32 = 200;
-
 /// The pause before each client's first statement. It lets all pgbench runs connect before any of them loads the host.
 const CONNECT_SECONDS: u32 = 1;
 
@@ -34,8 +31,6 @@ pub(super) enum Workload {
     Update,
     /// The reference write scenario. Every user of a cluster completes it once.
     Plan,
-    /// The reference read scenario: the three checks of the whole schedule.
-    Validate,
 }
 
 impl fmt::Display for Workload {
@@ -44,7 +39,6 @@ impl fmt::Display for Workload {
             Self::Insert => "INSERT",
             Self::Update => "UPDATE by id",
             Self::Plan => "Write scenario",
-            Self::Validate => "Violation counts",
         })
     }
 }
@@ -56,7 +50,6 @@ impl Workload {
             Self::Insert => "pgbench/add_leg.sql",
             Self::Update => "pgbench/update_leg.sql",
             Self::Plan => "pgbench/plan.sql",
-            Self::Validate => "pgbench/verdict.sql",
         });
         let script = std::fs::read_to_string(path).expect("a script");
         let pause =
@@ -72,7 +65,6 @@ impl Workload {
         let script = match self {
             Self::Insert => Some(("pgbench/prepare_add_leg.sql", clients)),
             Self::Update => Some(("pgbench/prepare_update_leg.sql", clients * serving(deployment))),
-            Self::Validate => Some(("pgbench/prepare_update_leg.sql", VALIDATED_CLIENTS)),
             Self::Plan => None,
         };
         let Some((script, clients)) = script else { return };
@@ -143,7 +135,7 @@ impl Bench {
             Workload::Plan if is_whole_plan => u64::from(clients * self.plan_legs),
             // The users of a timed run stop at different steps.
             Workload::Plan => count(deployment.first(), "legs") - legs_before,
-            Workload::Update | Workload::Validate => 0,
+            Workload::Update => 0,
         };
         wait_for_legs(deployment.readable(), legs_before + added);
         let seconds =
@@ -168,7 +160,7 @@ impl Bench {
             Workload::Plan if deployment.topology != Topology::Single => {
                 Length::Transactions(self.plan_legs + 3)
             }
-            Workload::Plan | Workload::Validate => Length::Seconds(self.seconds + CONNECT_SECONDS),
+            Workload::Plan => Length::Seconds(self.seconds + CONNECT_SECONDS),
             Workload::Insert | Workload::Update => {
                 Length::Transactions(self.statements.div_ceil(self.clients * serving(deployment)))
             }

@@ -1,39 +1,32 @@
-//! Measures how the cost of writes falls with the number of nodes, and the cost of reads with the number of replicas.
+//! Measures how the cost of writes falls with the number of nodes.
 //!
 //! Nodes that share a host's cores cannot show more throughput. The measure is therefore **cost**: the CPU time of the
 //! busiest node per statement, divided by that of a single node without `--peer` that runs the same statements at the
 //! same time. The inverse of the cost is the capacity on separate hosts, in single nodes.
 
-mod chart;
 mod measure;
 mod pgbench;
 mod results;
 
 use std::panic::{catch_unwind, resume_unwind};
 
-use self::measure::Workload::{self, Insert, Plan, Update, Validate};
+use self::measure::Workload::{self, Insert, Plan, Update};
 use self::measure::{Bench, Measurement};
 use crate::options::Options;
 use crate::report::Section;
 use crate::systems::deployment::{Deployment, Topology};
 
 /// The deployments and their workloads.
-const WORKLOADS: [(Topology, &[Workload]); 7] = [
+const WORKLOADS: [(Topology, &[Workload]); 4] = [
     (Topology::full(3), &[Insert]),
     (Topology::full(6), &[Insert, Update]),
     (Topology::Write { nodes: 3 }, &[Insert, Plan]),
     (Topology::Write { nodes: 6 }, &[Insert, Plan]),
-    (Topology::Replicas { replicas: 1 }, &[Validate]),
-    (Topology::Replicas { replicas: 2 }, &[Validate]),
-    (Topology::Replicas { replicas: 4 }, &[Validate]),
 ];
 
 /// The smallest deployments that run every workload.
-const QUICK_WORKLOADS: [(Topology, &[Workload]); 3] = [
-    (Topology::full(3), &[Update]),
-    (Topology::Write { nodes: 3 }, &[Insert, Plan]),
-    (Topology::Replicas { replicas: 1 }, &[Validate]),
-];
+const QUICK_WORKLOADS: [(Topology, &[Workload]); 2] =
+    [(Topology::full(3), &[Update]), (Topology::Write { nodes: 3 }, &[Insert, Plan])];
 
 pub(super) fn run(options: &Options) -> Section {
     let seconds = options.seconds;

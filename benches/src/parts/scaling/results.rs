@@ -1,7 +1,7 @@
 //! Formats the costs as a table and a chart.
 
-use super::chart::{self, Panel, Series};
 use super::measure::{Measurement, Workload};
+use crate::report::lines::{self, LineChart, Series};
 use crate::report::{Chart, Section, table};
 use crate::systems::deployment::Topology;
 
@@ -12,8 +12,8 @@ pub(super) fn section(measurements: &[Measurement]) -> Section {
     let rows: Vec<_> = measurements.iter().map(row).collect();
 
     let chart = Chart {
-        description: "Cost per statement by node count for writes, and by replica count for reads",
-        svg: chart::draw(&panels(measurements)),
+        description: "Cost of an INSERT by node count",
+        svg: lines::draw(&chart(measurements)),
     };
     Section { chart: Some(chart), ..table(["Workload", "Cost"], &rows).into() }
 }
@@ -22,11 +22,9 @@ fn highest(costs: &[f64]) -> f64 {
     costs.iter().copied().fold(0.0, f64::max)
 }
 
-/// Returns the chart's panels: writes by node count, and reads by replica count.
-fn panels(measurements: &[Measurement]) -> [Panel; 2] {
-    let [mut full, mut write, mut query, mut read] =
-        ["full nodes", "write nodes", "their query node", "read replicas"]
-            .map(|label| Series { label, points: Vec::new() });
+fn chart(measurements: &[Measurement]) -> LineChart {
+    let [mut full, mut write, mut query] = ["full nodes", "write nodes", "their query node"]
+        .map(|label| Series { label, points: Vec::new() });
 
     for Measurement { topology, workload, costs } in measurements {
         match (*topology, workload) {
@@ -37,15 +35,17 @@ fn panels(measurements: &[Measurement]) -> [Panel; 2] {
                 query.points.push((nodes, costs[0]));
                 write.points.push((nodes, highest(&costs[1..])));
             }
-            (Topology::Replicas { replicas }, _) => read.points.push((replicas, highest(costs))),
             _ => {}
         }
     }
 
-    [
-        Panel { title: "Cost of an INSERT", axis: "nodes", series: vec![full, write, query] },
-        Panel { title: "Cost of a read", axis: "read replicas", series: vec![read] },
-    ]
+    LineChart {
+        title: "Cost of an INSERT",
+        axis: "nodes",
+        series: vec![full, write, query],
+        caption: "CPU time of the busiest node, relative to a single node (dashed)",
+        reference: |_| 1.0,
+    }
 }
 
 #[cfg(test)]
@@ -60,6 +60,6 @@ mod tests {
             costs: vec![0.8, 0.4, 0.5, 0.3],
         }];
         assert!(section(&measurements).markdown.ends_with("| 0.80 |\n"));
-        assert_eq!(panels(&measurements)[0].series[1].points, [(3, 0.5)]);
+        assert_eq!(chart(&measurements).series[1].points, [(3, 0.5)]);
     }
 }
