@@ -30,6 +30,10 @@ pub(crate) const PIPELINE_DEPTH_MAX: usize = 256;
 /// A buffer with more capacity than this is freed once it is empty.
 pub(crate) const BUFFER_BYTES_KEPT: usize = 1 << 20;
 
+/// The number of sessions beyond `connections_max` for read replicas and backups, which use two each. Further ones take
+/// ordinary slots.
+pub(crate) const REPLICATION_SESSIONS_MAX: usize = 48;
+
 /// The number of connections beyond `connections_max` that may be in startup, so that a superuser can still connect.
 pub(crate) const CONNECTIONS_STARTING_MAX: usize = 64;
 

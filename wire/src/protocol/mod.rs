@@ -35,14 +35,13 @@ mod registry;
 mod server;
 mod simple;
 mod startup;
-mod statement_log;
 mod stream;
 mod timeouts;
 mod tls;
 mod values;
 
 pub use auth::{AuthMethod, AuthPolicy};
-pub(crate) use limits::CONNECTIONS_WITHOUT_SESSION_MAX;
+pub(crate) use limits::{CONNECTIONS_WITHOUT_SESSION_MAX, REPLICATION_SESSIONS_MAX};
 pub use local::LocalListener;
 pub use registry::Registry;
 pub use server::{Listeners, Server, ServerConfig, ServerControl};

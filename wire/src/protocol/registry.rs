@@ -11,7 +11,9 @@ use rotabase_engine::env::Random;
 use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use tokio::sync::{Notify, oneshot};
 
-use super::limits::{CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX};
+use super::limits::{
+    CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX, REPLICATION_SESSIONS_MAX,
+};
 use crate::session::{CancelHandle, Wakeup};
 
 /// All connections of a server.
@@ -28,8 +30,10 @@ pub struct Registry {
 struct Connections {
     last_pid: i32,
     by_pid: BTreeMap<i32, Arc<Slot>>,
-    /// The number of connections with a session. The others are still in startup.
+    /// The number of sessions that count towards `connections_max`.
     sessions: usize,
+    /// The number of sessions in the slots for replicas and backups.
+    replication_sessions: usize,
     stopping: bool,
 }
 
@@ -75,7 +79,7 @@ impl Registry {
             wakeup: Wakeup::default(),
         });
         known.by_pid.insert(pid, Arc::clone(&slot));
-        Registration { registry: Arc::clone(self), slot, admitted: false }
+        Registration { registry: Arc::clone(self), slot, admission: Admission::Starting }
     }
 
     /// Returns the number of connections, including those in startup.
@@ -85,12 +89,15 @@ impl Registry {
 
     /// Returns the number of sessions.
     pub fn sessions(&self) -> usize {
-        self.known.lock().sessions
+        let known = self.known.lock();
+        known.sessions + known.replication_sessions
     }
 
     /// Returns whether the connections have reached the session limit plus `starting_max`.
     pub(crate) fn is_full(&self, starting_max: usize) -> bool {
-        self.connections() >= self.places.read().0 + starting_max
+        let connections_max = self.places.read().0;
+        let known = self.known.lock();
+        known.by_pid.len() - known.replication_sessions >= connections_max + starting_max
     }
 
     /// Handles a cancel request: if the key is correct, cancels the running or already sent statement of session `pid`.
@@ -145,7 +152,15 @@ impl Registry {
 pub(crate) struct Registration {
     registry: Arc<Registry>,
     slot: Arc<Slot>,
-    admitted: bool,
+    admission: Admission,
+}
+
+/// The limit towards which a connection counts.
+#[derive(Debug)]
+enum Admission {
+    Starting,
+    Session,
+    Replication,
 }
 
 impl Registration {
@@ -167,8 +182,19 @@ impl Registration {
             return Err(SqlError::new(SqlState::TOO_MANY_CONNECTIONS, message));
         }
         known.sessions += 1;
-        self.admitted = true;
+        self.admission = Admission::Session;
         Ok(())
+    }
+
+    /// Takes one of the slots for replicas and backups. Returns false if none is free.
+    pub(crate) fn admit_replication(&mut self) -> bool {
+        let mut known = self.registry.known.lock();
+        let is_free = known.replication_sessions < REPLICATION_SESSIONS_MAX;
+        if is_free {
+            known.replication_sessions += 1;
+            self.admission = Admission::Replication;
+        }
+        is_free
     }
 }
 
@@ -176,7 +202,11 @@ impl Drop for Registration {
     fn drop(&mut self) {
         let mut known = self.registry.known.lock();
         known.by_pid.remove(&self.slot.pid);
-        known.sessions -= usize::from(self.admitted);
+        match self.admission {
+            Admission::Starting => {}
+            Admission::Session => known.sessions -= 1,
+            Admission::Replication => known.replication_sessions -= 1,
+        }
         if known.by_pid.is_empty() {
             self.registry.emptied.notify_waiters();
         }

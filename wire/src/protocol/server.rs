@@ -328,8 +328,7 @@ async fn begin<B: Backend>(
         }
         Err(failure) => {
             if let Failure::Fatal(error) | Failure::Statement(error) = failure {
-                let client = peer.map(tracing::field::display);
-                tracing::info!(user, client, sqlstate = error.state.0, reason = %error.message, "connection refused");
+                rotabase_database::unstable::log_refused_login(&user, peer, None, &error);
                 shared.metrics.connections_refused.increment();
                 shared.metrics.error(error.state);
                 link.output.fatal(&error);
@@ -358,7 +357,9 @@ async fn open<B: Backend>(
     let bootstrap = shared.backend.login(crate::roles::BOOTSTRAP_ROLE);
     let claim = AuthRequest { user: &start.user, login, bootstrap, is_local, is_private, bound };
     let superuser = authenticate(link, &config.auth, claim).await?;
-    link.registration.admit(superuser).map_err(Failure::fatal)?;
+    if !(shared.backend.is_replication(&start) && link.registration.admit_replication()) {
+        link.registration.admit(superuser).map_err(Failure::fatal)?;
+    }
 
     let user = start.user.clone();
     let session = shared.backend.connect(start).await.map_err(Failure::fatal)?;
