@@ -11,6 +11,33 @@ fn wait_for_rows(server: &Server, sql: &str, expected: &str) {
 }
 
 #[test]
+fn both_sides_show_the_progress_of_a_replica() {
+    let primary = Server::start_sharded();
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    let replayed_at = "SELECT pg_last_xact_replay_timestamp()";
+    assert_eq!(replica.run(replayed_at), "\n");
+
+    primary.run("INSERT INTO airports (code) VALUES ('FRA'), ('MUC'); CREATE ROLE anna");
+    assert_eq!(replica.run(replayed_at), primary.run("SELECT max(recorded_at) FROM events"));
+    let receiver =
+        "SELECT status, sender_port, written_lsn = latest_end_lsn FROM pg_stat_wal_receiver";
+    wait_for_rows(&replica, receiver, &format!("streaming|{}|t\n", primary.port));
+    assert_eq!(replica.run(&format!("SET ROLE anna; {receiver}")), "SET\n||\n");
+    assert_eq!(primary.run(&format!("{receiver}; {replayed_at}")), "\n");
+
+    let sender = "SELECT client_hostname, replay_lsn = pg_current_wal_lsn(), replay_lag > '2 s' \
+        FROM pg_stat_replication";
+    wait_for_rows(&primary, sender, &format!("{}|t|f\n", replica.address()));
+    replica.hold(true);
+    primary.run("INSERT INTO airports (code) VALUES ('HAM')");
+    wait_for_rows(&primary, sender, &format!("{}|f|t\n", replica.address()));
+
+    let report = "SET rotabase.replica_report = '{}'";
+    assert!(primary.psql(report).err.contains("report is malformed"));
+    assert!(primary.psql(&format!("SET ROLE anna; {report}")).err.contains("permission denied"));
+}
+
+#[test]
 fn a_replica_is_listed_while_it_is_connected() {
     const SQL: &str = "SELECT usename, application_name, client_addr, state, sync_state, \
         pg_wal_lsn_diff(pg_current_wal_lsn(), sent_lsn) FROM pg_stat_replication";

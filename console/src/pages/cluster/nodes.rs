@@ -5,12 +5,10 @@ use std::time::Duration;
 use maud::{Markup, html};
 use rotabase_database::health::{StreamReport, UpstreamState};
 
-use super::problems::Node;
+use super::problems::{Node, REPLICA_APPLICATION, votes_in_system_shard};
+use super::upkeep;
 use crate::format::counted;
 use crate::pages::common::{LAG_MAX, is_lagging};
-
-/// The `application_name` of a read replica's stream. Other streams belong to backups or other tools.
-const REPLICA_APPLICATION: &str = "rotabase replica";
 
 fn unknown() -> Markup {
     html! { span.quiet { "unknown" } }
@@ -18,12 +16,15 @@ fn unknown() -> Markup {
 
 /// Renders the table of nodes. `upstream` is set on a read replica.
 pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Markup {
+    let has_certificates =
+        nodes.iter().flat_map(|it| &it.report).any(|it| !it.certificates.is_empty());
     html! {
         div.frame tabindex="0" role="region" aria-label="Nodes" {
             table.rows.sortable.nodes {
                 thead { tr {
                     th { "Node" } th { "Address" } th { "State" } th { "Type" } th { "Version" } th.number { "Free disk" }
                     th.number title="Mean of the last five minutes" { "Commit latency" } th { "Last backup" }
+                    @if has_certificates { th { "Certificates" } }
                     th.number { "Leader of" } th.number { "Voter in" } @if nodes.len() > 1 { th { "Commands" } }
                 } }
                 tbody {
@@ -34,8 +35,9 @@ pub(super) fn table(nodes: &[Node], upstream: Option<&UpstreamState>) -> Markup 
                             td { (state(node, upstream)) }
                             td { @if upstream.is_some() { "Read replica" } @else if node.is_write_node { "Write node" } @else { "Full node" } }
                             (report_cells(node))
+                            @if has_certificates { td { (node.report.as_ref().map_or_else(unknown, upkeep::certificates)) } }
                             td.number data-sort=(node.led) { (counted(node.led, "shard")) }
-                            td.number data-sort=(node.voted) { (counted(node.voted, "shard")) }
+                            td.number data-sort=(node.voted) { (counted(node.voted, "shard")) @if votes_in_system_shard(nodes, node) { " + system" } }
                             @if nodes.len() > 1 { td { (commands(node)) } }
                         }
                     }
@@ -127,7 +129,7 @@ pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Markup {
         @if !replicas.is_empty() {
             div.frame tabindex="0" role="region" aria-label="Read replicas" {
                 table.rows.sortable.replicas {
-                    thead { tr { th { "Client" } th { "Upstream" } th { "State" } th.number { "Send lag" } } }
+                    thead { tr { th { "Address" } th { "Upstream" } th { "State" } th.number { "Lag" } } }
                     tbody {
                         @for (node, StreamReport { client, lag, .. }) in &replicas {
                             tr {
@@ -148,7 +150,7 @@ pub(super) fn replicas(nodes: &[Node], is_superuser: bool) -> Markup {
             }
         }
         p.quiet {
-            @if !replicas.is_empty() { "Send lag is the age of the newest data sent to a replica. Its own Cluster page shows the lag of the data that it has applied." }
+            @if !replicas.is_empty() { "Lag is the age of the data that a replica serves. For a replica of an older release, it is the age of the data sent to it." }
             @else if silent.is_empty() { "No read replica is connected." }
             @if !silent.is_empty() { " The replicas of node " (silent.join(" and node ")) " are unknown." }
         }

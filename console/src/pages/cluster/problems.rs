@@ -2,8 +2,12 @@
 
 use rotabase_database::health::{NodeReport, UpstreamState};
 
+use super::upkeep;
 use crate::format::counted;
 use crate::pages::common::LAG_MAX;
+
+/// The `application_name` of a read replica's stream. Other streams belong to backups or other tools.
+pub(super) const REPLICA_APPLICATION: &str = "rotabase replica";
 
 /// A row of `rotabase.nodes`.
 #[derive(Clone, Debug, Default)]
@@ -59,6 +63,12 @@ pub(super) fn is_replica(nodes: &[Node]) -> bool {
     nodes.iter().any(|node| node.is_this && node.role == "replica")
 }
 
+/// Returns whether `node` is a voter of the system shard, which stores the members and roles.
+pub(super) fn votes_in_system_shard(nodes: &[Node], node: &Node) -> bool {
+    let report = nodes.iter().find(|it| it.is_this).and_then(|it| it.report.as_ref());
+    report.is_some_and(|it| it.system_voters.iter().any(|id| id.to_string() == node.id))
+}
+
 /// Returns the cluster's problems, most severe first. `upstream` is set on a read replica.
 pub(super) fn problems(
     nodes: &[Node],
@@ -73,8 +83,19 @@ pub(super) fn problems(
         )
     });
     let failures = upstream.and_then(upstream_failure).into_iter().chain(full);
+    let upkeep = nodes.iter().filter_map(|it| Some(upkeep::failures(&it.id, it.report.as_ref()?)));
+    let failures = failures.chain(upkeep.flatten());
     let failures = failures.map(|text| Problem { is_bad: true, text, commands: Vec::new() });
-    failures.chain(membership_problems(nodes, shards)).collect()
+    failures.chain(membership_problems(nodes, shards)).chain(lagging_replicas(nodes)).collect()
+}
+
+fn lagging_replicas(nodes: &[Node]) -> Option<Problem> {
+    let streams = nodes.iter().flat_map(|node| &node.report).flat_map(|report| &report.streams);
+    let lags = streams.filter(|it| it.application == REPLICA_APPLICATION).filter_map(|it| it.lag);
+    let count = lags.filter(|lag| lag.as_secs_f64() > LAG_MAX).count();
+
+    let text = format!("{} more than {LAG_MAX} s behind.", number(count, "read replica"));
+    (count > 0).then(|| Problem { is_bad: true, text, commands: Vec::new() })
 }
 
 fn upstream_failure(upstream: &UpstreamState) -> Option<String> {
@@ -129,8 +150,16 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
         let text = format!("This node lags {lag:.0} s behind the log.");
         problems.push(Problem { is_bad: true, text, commands: Vec::new() });
     }
+    let lost_voter = nodes.iter().find(|it| !it.is_connected && votes_in_system_shard(nodes, it));
     for node in nodes.iter().filter(|node| node.is_draining) {
-        let (text, more) = if node.voted == 0 && node.led == 0 {
+        let (text, more) = if let Some(lost) = lost_voter.filter(|_| node.is_connected) {
+            let text = format!(
+                "Node {} is drained, while the unreachable node {} votes in the system shard. If \
+                 that node is lost, undrain this one before you remove it.",
+                node.id, lost.id
+            );
+            (text, "undrain")
+        } else if node.voted == 0 && node.led == 0 {
             (format!("Node {} is drained. You can stop and remove it.", node.id), "remove")
         } else {
             let left = counted(node.voted, "shard");

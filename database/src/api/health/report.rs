@@ -10,7 +10,7 @@ use rotabase_raft::NodeMetrics;
 
 use super::DatabaseHealth;
 use crate::state::node::Database;
-use crate::state::node::report::{NodeReport, Reporter, StreamReport};
+use crate::state::node::report::{NodeReport, Reporter};
 
 /// The interval between two samples of the commit counters.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
@@ -87,23 +87,17 @@ impl DatabaseHealth {
         let shared = self.database.shared();
         let now = shared.config.clock.now_microseconds();
         let sessions = shared.sessions.rows(&shared.objects.current());
-        let stream = |(pid, sent_until): (i32, Option<i64>)| {
-            let session = sessions.iter().find(|it| it.pid == pid)?;
-            let client = session.client_address.as_ref().zip(session.client_port);
-            let age = |at: i64| u64::try_from(now.saturating_sub(at)).unwrap_or(0);
-            Some(StreamReport {
-                application: session.application_name.clone(),
-                client: client.map(|(host, port)| format!("{host}:{port}")),
-                lag: sent_until.map(age).map(Duration::from_micros),
-            })
-        };
+        let system = shared.membership().into_iter().flat_map(|it| it.status().system);
         NodeReport {
             version: self.version.get().cloned().unwrap_or_default(),
             free_bytes: shared.reserve.free_bytes(),
             is_disk_full: shared.reserve.is_full(),
             commit_latency: self.commits.lock().mean_latency(shared.node.metrics()),
             backup_age: self.database.backup_age(),
-            streams: shared.running.streams.sent_until().into_iter().filter_map(stream).collect(),
+            certificates: shared.monitoring.certificates.lock().clone(),
+            archive_failures: shared.monitoring.archive_failures.load(Ordering::Relaxed),
+            system_voters: system.flat_map(|shard| shard.voters).map(|id| id.0).collect(),
+            streams: shared.running.streams.reports(&sessions, now),
         }
     }
 }

@@ -50,6 +50,7 @@ use crate::state::node::freshness::{self, Freshness};
 use crate::state::node::handle::{Database, DatabaseState};
 use crate::state::node::leg_ids::unapplied::UnappliedLegIds;
 use crate::state::node::memory_guard::MemoryGuard;
+use crate::state::node::monitoring::Monitoring;
 use crate::state::node::owner::{Owner, TemporaryDirectory};
 use crate::state::node::panic_handler::new_supervisor;
 use crate::state::node::scenario_views::ScenarioViews;
@@ -266,7 +267,10 @@ impl Database {
         };
 
         let log = Arc::clone(store.log_store());
-        let replica = config.replica.clone().map(|options| Replica::new(options, log.identity()));
+        let replica = config
+            .replica
+            .clone()
+            .map(|options| Replica::new(options, log.identity(), config.random.next_u64()));
 
         let archive = match store.node_type()? {
             NodeType::Full => crate::api::backup::archive::attach(&log, config.archive.as_ref())?,
@@ -367,6 +371,7 @@ impl Database {
             node,
             cluster: log.identity().cluster,
             backed_up: AtomicI64::new(0),
+            monitoring: Monitoring::default(),
             reporter: std::sync::OnceLock::new(),
             objects: objects.with_revision(replica.is_some()).with_origins(&origins),
             directory: files::open_directory(&config.path)?,

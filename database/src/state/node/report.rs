@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use super::monitoring::CertificateReport;
+
 /// The state of one node. Members exchange it as JSON, so a later release can add optional fields.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,6 +21,12 @@ pub struct NodeReport {
     pub commit_latency: Option<Duration>,
     /// The time since the last backup from this node, if there was one since it started.
     pub backup_age: Option<Duration>,
+    /// The certificates that the node presents.
+    pub certificates: Vec<CertificateReport>,
+    /// The number of archiving runs that have failed since the last successful one.
+    pub archive_failures: u64,
+    /// The voters of the system shard, as this node knows them.
+    pub system_voters: Vec<u32>,
     /// The read replicas and backups that stream the log from this node.
     pub streams: Vec<StreamReport>,
 }
@@ -29,9 +37,9 @@ pub struct NodeReport {
 pub struct StreamReport {
     /// The client's `application_name`.
     pub application: String,
-    /// The client's host and port, if it uses TCP.
+    /// The address at which a replica accepts clients, or else the source of its TCP connection.
     pub client: Option<String>,
-    /// The age of the newest state that has been sent completely, or `None` while the initial backlog is being sent.
+    /// The age of a replica's readable data, or of the sent data if it reports none. `None` during the initial backlog.
     pub lag: Option<Duration>,
 }
 

@@ -9,8 +9,8 @@ use std::time::Duration;
 use parking_lot::RwLock;
 use rotabase_queries::catalog::{
     ActivityRow, AdvisoryLock, AdvisoryRow, CopyRow, CursorRow, GrantRow, NodeRow, PreparedRow,
-    ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow, SettingRow,
-    ShardRow, Stop, StorageRow, SystemState,
+    ProjectionRow, ReceiverRow, ReplayRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow,
+    SessionRow, SettingRow, ShardRow, StatementRow, Stop, StorageRow, SystemState,
 };
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Settings};
@@ -21,7 +21,7 @@ use rotabase_raft::cluster::{ClusterStatus, MemberStatus};
 use rotabase_raft::type_config::NodeId;
 
 use super::{DatabaseState, storage};
-use crate::state::replica::ReplicationStreams;
+use crate::state::replica::{ReplicationStreams, progress};
 use crate::state::roles::{Attribute, Objects, PUBLIC_ROLE, Role};
 
 /// A callback that terminates the session with a process id, and returns whether it existed.
@@ -203,6 +203,14 @@ impl SystemState for RunningSystem {
         self.configuration.read().own.clone()
     }
 
+    fn statement_statistics(&self) -> Vec<StatementRow> {
+        self.with(|shared| shared.monitoring.statements.rows())
+    }
+
+    fn reset_statement_statistics(&self, role: Option<u32>, query_id: Option<i64>) {
+        self.with(|shared| shared.monitoring.statements.reset(role, query_id));
+    }
+
     fn reload(&self) -> bool {
         self.reload.get().is_none_or(|reload| (reload.0)())
     }
@@ -242,6 +250,14 @@ impl SystemState for RunningSystem {
 
     fn replication_streams(&self) -> Vec<ReplicationRow> {
         self.streams.rows()
+    }
+
+    fn replay(&self) -> Option<ReplayRow> {
+        self.with(progress::replay)
+    }
+
+    fn receiver(&self) -> Option<ReceiverRow> {
+        self.with(progress::receiver)
     }
 
     fn shards(&self) -> Vec<ShardRow> {

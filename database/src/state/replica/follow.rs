@@ -1,24 +1,27 @@
 //! The replication task of a read replica. It streams log entries from an upstream, and fails over to the next one when
 //! the connection breaks.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
 use rotabase_raft::offload;
+use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::options::ReplicaOptions;
-use super::seeding;
-use super::status::Replica;
+use super::progress::lsn;
+use super::status::{Replica, Stream};
 use super::upstream::{HEARTBEAT_INTERVAL, Hello, Message, Upstream, UpstreamError};
+use super::{catch_up, choice, requests, seeding};
 use crate::state::node::Database;
 use crate::state::node::completeness::CompletenessRecord;
-use crate::state::node::freshness::{CURRENT_FOR, CUT_OFF_MAX};
+use crate::state::node::freshness::{CURRENT_FOR, CUT_OFF_MAX, Proof};
 use crate::state::roles::{self, Objects};
 
 /// The initial reconnect delay. It doubles after each failure.
@@ -53,6 +56,10 @@ enum FollowError {
     OtherCluster,
     #[error("upstream is behind the nodes that accept writes, or its stream is delayed")]
     Behind,
+    #[error("upstream has sent nothing for {} seconds, but {other} responds", choice::SILENCE_MAX.as_secs())]
+    Silent { other: String },
+    #[error("upstream receives its log from this replica")]
+    Ring,
     #[error("upstream runs an older release, and its roles and views may be outdated")]
     NoRevision,
     #[error("could not apply the upstream's roles and views: {0}")]
@@ -78,40 +85,55 @@ impl FollowError {
 
 /// Replicates from the configured upstreams, one at a time, until the replica is stopped.
 pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
+    // Storing a large entry blocks this task, which must delay no barrier.
+    let mut tasks = JoinSet::new();
+    tasks.spawn(supervised(requests::serve(database.clone(), Arc::clone(&replica))));
+    tasks.spawn(supervised(catch_up::run(database.clone(), Arc::clone(&replica))));
+
     let mut stopped = replica.stop.subscribe();
     tokio::select! {
         () = follow_for_ever(&database, &replica) => {}
         _ = stopped.wait_for(|stopped| *stopped) => {}
     }
+    tasks.shutdown().await;
 }
 
 async fn follow_for_ever(database: &Database, replica: &Replica) {
-    let (mut pause, mut behind_max) = (PAUSE_MIN, CUT_OFF_MAX);
-    for (failed_before, node) in replica.options.nodes.iter().cycle().enumerate() {
-        let mut has_received = false;
-        let Err(error) =
-            follow_node(database, replica, node, &mut has_received, &mut behind_max).await;
-        let was_connected = replica.upstreams.lock().connected.take().is_some();
-        if matches!(error, FollowError::OtherHistory(_) | FollowError::OtherCluster) {
-            tracing::error!(node, %error, "could not replicate from upstream");
-            replica.upstreams.lock().refused = Some(format!("{node}: {error}"));
-        } else if let FollowError::Upstream(error) = &error
-            && let Some(refusal) = error.write_node_refusal("follow")
-        {
-            tracing::error!(node, hint = refusal.hint, "{refusal}");
-        } else if was_connected {
-            tracing::warn!(node, %error, "lost the connection to the upstream");
-        } else {
-            tracing::info!(node, %error, "could not replicate from upstream");
-        }
-        if failed_before + 1 >= replica.options.nodes.len() {
+    let nodes = choice::order(database, replica).await;
+    let (mut next, mut pause, mut behind_max) = (0, PAUSE_MIN, CUT_OFF_MAX);
+    while let Some(node) = nodes.get(next) {
+        let mut attempt = Attempt::new(database, replica, node, behind_max);
+        let Err(error) = attempt.run().await;
+        attempt.end(&error);
+        behind_max = attempt.behind_max;
+
+        if replica.upstreams.borrow().have_all_failed(&replica.options) {
             serve_stored_data(database, replica);
         }
-        if has_received {
+
+        next = match &error {
+            FollowError::Silent { other } => nodes.iter().position(|it| it == other).unwrap_or(0),
+            _ => (next + 1) % nodes.len(),
+        };
+        if attempt.was_useful {
             pause = PAUSE_MIN;
         }
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(PAUSE_MAX);
+    }
+
+    // A replica that is inspected offline has no upstream. Its barriers must still fail.
+    std::future::pending::<()>().await;
+}
+
+/// Logs a failed connection, as an error if it needs an operator.
+fn log_failure(node: &str, error: &UpstreamError) {
+    if let Some(refusal) = error.write_node_refusal("follow") {
+        tracing::error!(node, hint = refusal.hint, "{refusal}");
+    } else if let Some(hint) = error.credentials_hint() {
+        tracing::error!(node, %error, hint, "could not replicate from upstream");
+    } else {
+        tracing::warn!(node, %error, "could not replicate from upstream");
     }
 }
 
@@ -139,82 +161,213 @@ fn serve_stored_data(database: &Database, replica: &Replica) {
     replica.serves_stored.send_replace(true);
 }
 
-async fn follow_node(
-    database: &Database,
-    replica: &Replica,
-    node: &str,
-    has_received: &mut bool,
-    behind_max: &mut Duration,
-) -> Result<std::convert::Infallible, FollowError> {
-    let upstream = Upstream::connect(node, &replica.options).await?;
-    let had = database.node().newest();
-    let resumed_at = database.node().resume();
-    let mut entries = upstream.entries(&resumed_at).await?;
-    replica.upstreams.lock().resumed_at = resumed_at;
+/// One attempt to follow an upstream.
+struct Attempt<'a> {
+    database: &'a Database,
+    replica: &'a Replica,
+    node: &'a str,
+    /// The end of the log before the attempt.
+    had: Positions,
+    /// The end of the entries that the stream has delivered, including those that were only compared.
+    delivered: Positions,
+    /// Whether the upstream has supplied new entries or a current proof.
+    was_useful: bool,
+    behind_since: Option<Instant>,
+    /// How long the upstream may stay behind.
+    behind_max: Duration,
+}
 
-    let begun = Instant::now();
-    let freshness = &database.shared().freshness;
-    let mut before = had.clone();
-    let mut behind_since = None;
-    loop {
+impl<'a> Attempt<'a> {
+    fn new(
+        database: &'a Database,
+        replica: &'a Replica,
+        node: &'a str,
+        behind_max: Duration,
+    ) -> Self {
+        let (had, delivered) = (database.node().newest(), Positions::default());
+        Self {
+            database,
+            replica,
+            node,
+            had,
+            delivered,
+            was_useful: false,
+            behind_since: None,
+            behind_max,
+        }
+    }
+
+    async fn run(&mut self) -> Result<Infallible, FollowError> {
+        let (database, replica, node) = (self.database, self.replica, self.node);
+        let upstream = Upstream::connect(node, &replica.options).await?;
+        let mut entries = upstream.entries(&database.node().resume()).await?;
+
+        let begun = Instant::now();
+        let mut before = self.had.clone();
+        loop {
+            // A stream can be equally slow to start on every upstream, so only one that has worked is left early.
+            let messages = tokio::select! { biased;
+                messages = entries.next(READ_TIMEOUT) => messages?,
+                other = choice::replacement(database, replica, node, &upstream), if self.was_useful => {
+                    return Err(FollowError::Silent { other });
+                }
+            };
+            if entries.chain.contains(&replica.id) {
+                return Err(FollowError::Ring);
+            }
+
+            let arrived = Instant::now();
+            self.handle(messages, begun).await?;
+            self.record_arrival(arrived, &entries.chain);
+
+            let after = database.node().newest();
+            if after != before {
+                database.shared().freshness.record_progress();
+                self.record_useful();
+                before = after;
+            }
+
+            // A new stream also corrects the transit time after the sender's clock has been suspended.
+            let may_improve =
+                replica.options.nodes.len() > 1 || entries.transit() > CURRENT_FOR / 2;
+            if may_improve
+                && self.behind_since.is_some_and(|since| since.elapsed() > self.behind_max)
+            {
+                // If entries arrived, this replica may itself be the slow side.
+                self.behind_max = if before == self.had {
+                    CUT_OFF_MAX
+                } else {
+                    (self.behind_max * 2).min(BEHIND_MAX)
+                };
+                return Err(FollowError::Behind);
+            }
+        }
+    }
+
+    /// Handles messages of the stream that has `begun` at that time.
+    async fn handle(&mut self, messages: Vec<Message>, begun: Instant) -> Result<(), FollowError> {
+        let (database, replica) = (self.database, self.replica);
         let mut rows = EntryBatch::default();
-        for message in entries.next(READ_TIMEOUT).await? {
+        for message in messages {
             match message {
                 Message::Row(shard, row) => {
                     if rows.shard != shard {
                         rows.store(database).await?;
                     }
+                    self.delivered.advance(shard, Position::end_of(row.index));
                     rows.shard = shard;
                     rows.rows.push(row);
 
-                    if behind_since.is_none() && replica.has_caught_up() {
-                        behind_since = Some(Instant::now());
+                    if self.behind_since.is_none() && replica.has_caught_up() {
+                        self.behind_since = Some(Instant::now());
                     }
                 }
-                Message::Hello(hello) => handle_hello(replica, node, hello)?,
+                Message::Hello(hello) => self.handle_hello(hello)?,
                 Message::Catalog(catalog, _) => take_catalog(database, replica, &catalog).await?,
                 Message::Heartbeat(proof) => {
                     let is_current = proof.began.elapsed() < CURRENT_FOR;
                     rows.store(database).await?;
-                    if is_current {
-                        (behind_since, *behind_max) = (None, CUT_OFF_MAX);
-                    } else {
-                        behind_since.get_or_insert_with(Instant::now);
-                    }
-
-                    if !proof.positions.covers(&had) {
-                        // This upstream may lag slightly behind the previous one, so give it time to catch up.
-                        if is_current && begun.elapsed() > READ_TIMEOUT {
-                            return Err(FollowError::OtherHistory(
-                                "the upstream's log is shorter".to_owned(),
-                            ));
-                        }
-                        continue;
-                    }
-
-                    replica.upstreams.lock().refused = None;
-                    if !std::mem::replace(has_received, true) {
-                        await_catching_up(database, replica, &proof.positions);
-                    }
-                    freshness.record(proof);
+                    self.handle_proof(proof, is_current, begun)?;
                 }
             }
         }
-        rows.store(database).await?;
+        rows.store(database).await
+    }
 
-        let after = database.node().newest();
-        if after != before {
-            freshness.record_progress();
-            before = after;
+    /// Checks the cluster ID and shard count, and records the upstream as connected.
+    fn handle_hello(&self, hello: Hello) -> Result<(), FollowError> {
+        if !self.replica.is_own_cluster(&hello) {
+            return Err(FollowError::OtherCluster);
+        }
+        tracing::info!(
+            node = self.node,
+            writable = hello.writable,
+            "replicating from the upstream node"
+        );
+
+        let writer = if hello.writable { Some(self.node.to_owned()) } else { hello.writer.clone() };
+        let stream = Stream {
+            node: self.node.to_owned(),
+            hello,
+            began: Instant::now(),
+            start_entries: lsn(&self.had),
+            received_at: self.database.shared().config.clock.now_microseconds(),
+        };
+        self.replica.upstreams.send_modify(|it| (it.stream, it.writer) = (Some(stream), writer));
+        Ok(())
+    }
+
+    fn handle_proof(
+        &mut self,
+        proof: Proof,
+        is_current: bool,
+        begun: Instant,
+    ) -> Result<(), FollowError> {
+        if is_current {
+            (self.behind_since, self.behind_max) = (None, CUT_OFF_MAX);
+        } else {
+            self.behind_since.get_or_insert_with(Instant::now);
         }
 
-        // A new stream also corrects the transit time after the sender's clock has been suspended.
-        let may_improve = replica.options.nodes.len() > 1 || entries.transit() > CURRENT_FOR / 2;
-        if may_improve && behind_since.is_some_and(|since| since.elapsed() > *behind_max) {
-            // If entries arrived, this replica may itself be the slow side.
-            *behind_max =
-                if before == had { CUT_OFF_MAX } else { (*behind_max * 2).min(BEHIND_MAX) };
-            return Err(FollowError::Behind);
+        if !proof.positions.covers(&self.had) {
+            // This upstream may lag slightly behind the previous one, so give it time to catch up.
+            if is_current && begun.elapsed() > READ_TIMEOUT {
+                return Err(FollowError::OtherHistory("the upstream's log is shorter".to_owned()));
+            }
+            return Ok(());
+        }
+
+        if is_current {
+            self.record_useful();
+        }
+        self.replica.upstreams.send_if_modified(|it| it.refused.take().is_some());
+        self.database.shared().freshness.record(proof);
+        Ok(())
+    }
+
+    fn record_useful(&mut self) {
+        self.was_useful = true;
+        self.replica.clear_failures();
+    }
+
+    fn record_arrival(&self, arrived: Instant, chain: &[u64]) {
+        let now = self.database.shared().config.clock.now_microseconds();
+        self.replica.upstreams.send_modify(|upstreams| {
+            if self.delivered.covers(&self.had) {
+                upstreams.compared_at = Some(arrived);
+            }
+            if let Some(stream) = &mut upstreams.stream {
+                stream.received_at = now;
+                chain.clone_into(&mut stream.hello.chain);
+            }
+        });
+    }
+
+    /// Records and logs the reason why the attempt has ended.
+    fn end(&self, error: &FollowError) {
+        let (replica, node) = (self.replica, self.node);
+        let was_connected = replica.upstreams.send_if_modified(|it| it.stream.take().is_some());
+
+        // A working stream that breaks may resume at once.
+        let has_failed = match error {
+            FollowError::Upstream(UpstreamError::Late) => true,
+            FollowError::NoRevision => false,
+            _ => !self.was_useful,
+        };
+        if has_failed {
+            replica.record_failure(node);
+        }
+
+        match error {
+            FollowError::OtherHistory(_) | FollowError::OtherCluster => {
+                tracing::error!(node, %error, "could not replicate from upstream");
+                replica.upstreams.send_modify(|it| it.refused = Some(format!("{node}: {error}")));
+            }
+            _ if was_connected => {
+                tracing::warn!(node, %error, "lost the connection to the upstream")
+            }
+            FollowError::Upstream(error) => log_failure(node, error),
+            _ => tracing::info!(node, %error, "could not replicate from upstream"),
         }
     }
 }
@@ -238,18 +391,6 @@ impl EntryBatch {
         let appended = database.node().append(self.shard, std::mem::take(&mut self.rows)).await;
         appended.map_err(FollowError::of_rows)
     }
-}
-
-/// Handles the stream's first message: checks the cluster ID and shard count, and records the upstream as connected.
-fn handle_hello(replica: &Replica, node: &str, hello: Hello) -> Result<(), FollowError> {
-    if !replica.is_own_cluster(&hello) {
-        return Err(FollowError::OtherCluster);
-    }
-    tracing::info!(node, writable = hello.writable, "replicating from the upstream node");
-    let mut upstreams = replica.upstreams.lock();
-    upstreams.connected = Some(node.to_owned());
-    upstreams.writer = if hello.writable { Some(node.to_owned()) } else { hello.writer };
-    Ok(())
 }
 
 /// Installs the upstream's roles and views, unless it lags behind an earlier upstream.
@@ -288,31 +429,10 @@ fn should_try_others(database: &Database, replica: &Replica, received: &Objects)
     let may_be_older = received.revision == 0
         && own.revision > 0
         && offload::run(|| received.roles != own.roles || received.views != own.views);
-    let mut upstreams = replica.upstreams.lock();
-    let skips = may_be_older && upstreams.skipped + 1 < replica.options.nodes.len();
-    upstreams.skipped = if skips { upstreams.skipped + 1 } else { 0 };
+    let skipped = replica.upstreams.borrow().skipped;
+    let skips = may_be_older && skipped + 1 < replica.options.nodes.len();
+    replica.upstreams.send_modify(|it| it.skipped = if skips { skipped + 1 } else { 0 });
     skips
-}
-
-/// Spawns a task that marks the replica as caught up once its projections reach `target`, the upstream's positions at
-/// connection time.
-fn await_catching_up(database: &Database, replica: &Replica, target: &Positions) {
-    if replica.has_caught_up() {
-        return;
-    }
-    let caught_up = replica.caught_up.clone();
-    let directory = Arc::clone(&database.shared().directory);
-    let projections = Arc::clone(database.projections());
-    let (reached, waiting) = tokio::sync::oneshot::channel();
-    let ready = Box::new(move |result: Result<(), StoreError>| drop(reached.send(result)));
-    let Ok(registered) = projections.wait_for(target, ready) else { return };
-    tokio::spawn(supervised(async move {
-        let _registered = registered;
-        if matches!(waiting.await, Ok(Ok(()))) {
-            seeding::end(directory.stable_path());
-            caught_up.send_replace(true);
-        }
-    }));
 }
 
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
@@ -325,7 +445,7 @@ pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlEr
             match Upstream::hello_of(node, options, &Positions::default()).await {
                 Ok(hello) => return Ok(hello),
                 Err(error) => {
-                    tracing::info!(node, %error, "could not replicate from upstream");
+                    log_failure(node, &error);
                     refusals.extend(error.write_node_refusal("follow"));
                 }
             }

@@ -10,6 +10,7 @@
 //!    projections reach those positions, the replica is current as of that timestamp
 //!    ([`crate::state::node::freshness`]).
 //! 4. The stream also carries the complete roles and views whenever they change.
+//! 5. A second connection carries the barriers of all sessions, and the replica's reports (`requests`).
 //!
 //! If peer certificates are configured, the connection uses mutual TLS, as between cluster members
 //! ([`crate::state::cluster`]).
@@ -17,8 +18,14 @@
 //! When the connection fails or the upstream stays behind, the replica tries the next node with exponential backoff.
 //! Meanwhile it serves its existing data, and its lag grows.
 
+mod activity;
+mod catch_up;
+mod choice;
+pub(crate) mod clients;
 mod follow;
 mod options;
+pub(crate) mod progress;
+mod requests;
 pub(crate) mod seeding;
 mod status;
 mod streams;

@@ -7,7 +7,8 @@ use rotabase_raft::net::{Plain, Security};
 /// The settings with which a read replica connects to its upstream nodes.
 #[derive(Clone, Debug)]
 pub struct ReplicaOptions {
-    /// The PostgreSQL addresses (`host:port`) of the upstream nodes, which are tried in turn.
+    /// The PostgreSQL addresses (`host:port`) of the upstream nodes, which are tried in turn. The members of a cluster
+    /// are tried in random order.
     pub nodes: Vec<String>,
     /// The role to connect as. It must have the REPLICATION attribute or be a superuser.
     pub user: String,

@@ -1,18 +1,19 @@
 //! The state of a read replica that the rest of the node uses: its upstream and its read barriers.
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use rotabase_engine::log::Identity;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::options::ReplicaOptions;
-use super::upstream::{BARRIER, CATALOG_BARRIER, Hello, INSTANT_BARRIER, Upstream};
+use super::requests::{Barrier, Requests};
+use super::upstream::Hello;
 
 /// The replication state that the replication task shares with sessions and health checks.
 #[derive(Debug)]
@@ -20,47 +21,98 @@ pub(crate) struct Replica {
     pub(super) options: ReplicaOptions,
     /// The cluster ID and the shard count of the replica's log.
     identity: Identity,
-    pub(super) upstreams: Mutex<Upstreams>,
+    /// A random number by which the replica recognises itself in a chain.
+    pub(super) id: u64,
+    pub(super) upstreams: watch::Sender<Upstreams>,
     pub(super) caught_up: watch::Sender<bool>,
     /// Whether the replica serves the data of an earlier run because no upstream was available at its start.
     pub(super) serves_stored: watch::Sender<bool>,
     pub(super) stop: watch::Sender<bool>,
-    /// The cached connection for requesting barrier positions from an upstream, and its address.
-    asking: tokio::sync::Mutex<Option<(String, Upstream)>>,
+    pub(super) requests: Requests,
 }
 
 /// The replica's current knowledge of its upstream nodes.
 #[derive(Debug, Default)]
 pub(super) struct Upstreams {
-    /// The address of the connected upstream, if any.
-    pub(super) connected: Option<String>,
+    pub(super) stream: Option<Stream>,
     /// The address of the writable node, if known.
     pub(super) writer: Option<String>,
     /// The error from the last upstream that has another cluster ID or history. Cleared by a valid heartbeat.
     pub(super) refused: Option<String>,
     /// The number of upstreams in a row that were left because their catalog had no revision.
     pub(super) skipped: usize,
-    /// The positions after which the latest stream began.
-    pub(super) resumed_at: Positions,
+    /// The upstreams that have failed since any of them last supplied entries, a current proof or a barrier.
+    pub(super) failed: BTreeSet<String>,
+    /// When a message last arrived in a stream whose history has been compared with the replica's.
+    pub(super) compared_at: Option<Instant>,
+}
+
+/// The stream that a replica receives.
+#[derive(Clone, Debug)]
+pub(super) struct Stream {
+    /// The upstream's address.
+    pub(super) node: String,
+    /// The upstream's greeting, with its latest chain.
+    pub(super) hello: Hello,
+    pub(super) began: Instant,
+    /// The replica's LSN at the start of the stream.
+    pub(super) start_entries: i64,
+    /// The arrival of the latest message, in microseconds since 2000-01-01 UTC.
+    pub(super) received_at: i64,
+}
+
+impl Upstreams {
+    pub(super) fn have_all_failed(&self, options: &ReplicaOptions) -> bool {
+        options.nodes.iter().all(|node| self.failed.contains(node))
+    }
 }
 
 impl Replica {
-    pub(crate) fn new(options: ReplicaOptions, identity: Identity) -> Arc<Self> {
+    pub(crate) fn new(options: ReplicaOptions, identity: Identity, id: u64) -> Arc<Self> {
         Arc::new(Self {
             options,
             identity,
-            upstreams: Mutex::default(),
+            id,
+            upstreams: watch::Sender::default(),
             caught_up: watch::Sender::new(false),
             serves_stored: watch::Sender::new(false),
             stop: watch::Sender::new(false),
-            asking: tokio::sync::Mutex::default(),
+            requests: Requests::default(),
         })
     }
 
-    /// Waits until the projections reach the positions that the upstream had at the first connection.
+    /// Waits until the replica has [caught up](super::catch_up) for the first time since startup.
     pub(crate) async fn wait_until_caught_up(&self) {
         // The sender lives as long as the replica.
         let _ = self.caught_up.subscribe().wait_for(|caught_up| *caught_up).await;
+    }
+
+    pub(super) async fn wait_for_upstreams(&self, condition: impl FnMut(&Upstreams) -> bool) {
+        let _ = self.upstreams.subscribe().wait_for(condition).await;
+    }
+
+    /// Completes once every upstream has failed.
+    pub(crate) async fn wait_until_isolated(&self) {
+        self.wait_for_upstreams(|it| it.have_all_failed(&self.options)).await;
+    }
+
+    pub(super) fn record_failure(&self, node: &str) {
+        self.upstreams.send_if_modified(|it| it.failed.insert(node.to_owned()));
+    }
+
+    pub(super) fn clear_failures(&self) {
+        self.upstreams.send_if_modified(|it| !std::mem::take(&mut it.failed).is_empty());
+    }
+
+    pub(super) fn stream(&self) -> Option<Stream> {
+        self.upstreams.borrow().stream.clone()
+    }
+
+    /// Returns the ids of the replicas through which the log passes, ending with this one.
+    pub(crate) fn chain(&self) -> Vec<u64> {
+        let mut chain = self.stream().map(|stream| stream.hello.chain).unwrap_or_default();
+        chain.push(self.id);
+        chain
     }
 
     /// Waits until [`Replica::is_readable`] holds.
@@ -84,7 +136,7 @@ impl Replica {
 
     /// Returns the error if an upstream was rejected because it has another cluster ID or history.
     pub(crate) fn refused(&self) -> Option<String> {
-        self.upstreams.lock().refused.clone()
+        self.upstreams.borrow().refused.clone()
     }
 
     /// Returns whether a greeting comes from the database whose log this replica stores.
@@ -94,17 +146,17 @@ impl Replica {
 
     /// Whether an upstream is connected.
     pub(crate) fn is_connected(&self) -> bool {
-        self.upstreams.lock().connected.is_some()
+        self.upstreams.borrow().stream.is_some()
     }
 
     /// Returns the address of the connected upstream, or else all configured addresses.
     pub(crate) fn upstream_address(&self) -> String {
-        self.upstreams.lock().connected.clone().unwrap_or_else(|| self.options.nodes.join(", "))
+        self.stream().map_or_else(|| self.options.nodes.join(", "), |stream| stream.node)
     }
 
     /// Returns the address of the writable node, if known.
     pub(crate) fn writer(&self) -> Option<String> {
-        self.upstreams.lock().writer.clone()
+        self.upstreams.borrow().writer.clone()
     }
 
     /// Returns the error (25006) for attempting the write `command` on a replica.
@@ -127,27 +179,50 @@ impl Replica {
         applied: &Positions,
         deadline: Duration,
     ) -> Result<Positions> {
-        let barrier = self.ask_for_positions(BARRIER, deadline).await?;
-        if barrier.iter().any(|(shard, position)| position.index() < applied.get(shard).index()) {
-            return Err(self.unknown_position());
-        }
-        Ok(barrier)
+        self.within(deadline, self.request_positions(Barrier::Rows, applied)).await
     }
 
     /// Like [`Replica::barrier`], but covers every change with a timestamp up to now, acknowledged or not.
     pub(crate) async fn instant_barrier(&self, deadline: Duration) -> Result<Positions> {
-        self.ask_for_positions(INSTANT_BARRIER, deadline).await
+        self.within(deadline, self.request_positions(Barrier::Instant, &Positions::default())).await
     }
 
     /// Like [`Replica::barrier`], but returns a revision of the roles and views.
     pub(crate) async fn catalog_barrier(&self, deadline: Duration) -> Result<u64> {
-        self.ask(CATALOG_BARRIER, deadline).await.ok_or_else(|| self.unknown_position())
+        let (revision, _) = self.within(deadline, self.request(Barrier::Catalog)).await?;
+        Ok(revision)
     }
 
-    async fn ask_for_positions(&self, barrier: &str, deadline: Duration) -> Result<Positions> {
-        let positions = self.ask(barrier, deadline).await;
-        // In a diverged history, the same positions belong to other entries.
-        positions.filter(|_| self.refused().is_none()).ok_or_else(|| self.unknown_position())
+    async fn within<T>(
+        &self,
+        deadline: Duration,
+        request: impl Future<Output = Option<T>>,
+    ) -> Result<T> {
+        timeout(deadline, request).await.ok().flatten().ok_or_else(|| self.unknown_position())
+    }
+
+    /// Returns a barrier's value, and the time at which its connection was opened.
+    async fn request<T: FromStr>(&self, barrier: Barrier) -> Option<(T, Instant)> {
+        let response = self.requests.pass(barrier).await?;
+        Some((response.value.parse().ok()?, response.connected_at))
+    }
+
+    async fn request_positions(&self, barrier: Barrier, applied: &Positions) -> Option<Positions> {
+        let (positions, connected_at) = self.request::<Positions>(barrier).await?;
+        if positions.iter().any(|(shard, position)| position.index() < applied.get(shard).index()) {
+            return None;
+        }
+
+        // In a diverged history, the same positions belong to other entries. A new connection may lead to a server
+        // that has returned from a disk snapshot, and only a stream reveals that.
+        let is_compared = |it: &Upstreams| it.compared_at >= Some(connected_at);
+        self.wait_for_upstreams(|it| {
+            is_compared(it) || it.refused.is_some() || it.have_all_failed(&self.options)
+        })
+        .await;
+
+        let upstreams = self.upstreams.borrow();
+        (is_compared(&upstreams) && upstreams.refused.is_none()).then_some(positions)
     }
 
     fn unknown_position(&self) -> SqlError {
@@ -161,49 +236,6 @@ impl Replica {
             Some(reason) => error.with_detail(format!("The replica has rejected {reason}.")),
             None => error,
         }
-    }
-
-    async fn ask<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
-        timeout(deadline, self.ask_in_turn(barrier, deadline)).await.ok()?
-    }
-
-    /// Asks the upstreams in turn, starting with the connected one. Each gets an equal share of `deadline`.
-    async fn ask_in_turn<T: FromStr>(&self, barrier: &str, deadline: Duration) -> Option<T> {
-        let share = deadline / u32::try_from(self.options.nodes.len()).ok()?.max(1);
-        let mut asking = self.asking.lock().await;
-        // The connection is put back only after a response, so that a cancelled request discards one that hangs.
-        let mut cached = asking.take();
-        let connected = self.upstreams.lock().connected.clone();
-        let first = connected.or_else(|| cached.as_ref().map(|(node, _)| node.clone()));
-        let others = self.options.nodes.iter().filter(|node| first.as_ref() != Some(*node));
-        for node in first.iter().chain(others) {
-            let open = cached.take_if(|(address, _)| address == node);
-            let request = async {
-                if let Some((_, upstream)) = open
-                    && let Ok(value) = upstream.show::<T>(barrier).await
-                {
-                    return Some((upstream, value));
-                }
-                let upstream = self.connect_to_own_cluster(node).await?;
-                let value = upstream.show::<T>(barrier).await.ok()?;
-                Some((upstream, value))
-            };
-            if let Ok(Some((upstream, value))) = timeout(share, request).await {
-                *asking = Some((node.clone(), upstream));
-                return Some(value);
-            }
-        }
-        None
-    }
-
-    /// Connects to an upstream, unless it serves another database, whose positions mean nothing here.
-    async fn connect_to_own_cluster(&self, node: &str) -> Option<Upstream> {
-        // Only a stream has the cluster ID, and it needs its own connection. That one is opened second, so a server that
-        // is replaced in between breaks the first.
-        let upstream = Upstream::connect(node, &self.options).await.ok()?;
-        let after = self.upstreams.lock().resumed_at.clone();
-        let hello = Upstream::hello_of(node, &self.options, &after).await.ok()?;
-        self.is_own_cluster(&hello).then_some(upstream)
     }
 
     /// Signals the replication task to stop.

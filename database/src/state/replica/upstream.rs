@@ -4,6 +4,7 @@
 //! shard -1 and their own [`Kind`].
 
 use std::io;
+use std::net::IpAddr;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -22,7 +23,9 @@ use tokio_postgres::binary_copy::{BinaryCopyOutRow, BinaryCopyOutStream};
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, NoTls, SimpleQueryMessage};
 
+use super::activity::Activity;
 use super::options::ReplicaOptions;
+use super::progress::{REPLICA_REPORT, Report};
 use crate::state::node::DATABASE_NAME;
 use crate::state::node::freshness::Proof;
 
@@ -107,6 +110,18 @@ pub(crate) struct Hello {
     /// The cluster IDs of the databases that this one was derived from, most recent first.
     #[serde(default)]
     pub(crate) origins: Vec<String>,
+    /// The id under which the sender accepts reports about this stream. Older releases omit this and the later fields.
+    #[serde(default)]
+    pub(crate) stream: Option<u64>,
+    /// The sender's LSN.
+    #[serde(default)]
+    pub(crate) entries: Option<i64>,
+    /// The ids of the replicas through which the log passes, ending with the sender if it is one.
+    #[serde(default)]
+    pub(crate) chain: Vec<u64>,
+    /// Whether the sender is a replica that receives no stream.
+    #[serde(default)]
+    pub(crate) lacks_upstream: bool,
 }
 
 /// The writable node's log positions at a time on its own clock.
@@ -122,6 +137,9 @@ pub(crate) struct Heartbeat {
     /// The milliseconds since the start of the stream, on the sender's monotonic clock. Older releases omit it.
     #[serde(default)]
     pub(crate) sent_ms: Option<u64>,
+    /// The current value of [`Hello::chain`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) chain: Vec<u64>,
 }
 
 /// A decoded row of the replication stream.
@@ -152,6 +170,16 @@ pub(crate) enum UpstreamError {
 }
 
 impl UpstreamError {
+    /// Returns the remedy if the upstream has rejected a replica's credentials, which no retry corrects.
+    pub(super) fn credentials_hint(&self) -> Option<&'static str> {
+        let Self::Protocol(error) = self else { return None };
+        let state = error.code()?.code();
+        (state.starts_with("28") || state == SqlState::INSUFFICIENT_PRIVILEGE.0).then_some(
+            "Check ROTABASE_REPLICA_USER and ROTABASE_REPLICA_PASSWORD, and any peer certificate. \
+             The role needs the attributes LOGIN and REPLICATION.",
+        )
+    }
+
     /// Returns the error to report if the upstream is a write node. `action` is the verb for the attempted use of it.
     pub(crate) fn write_node_refusal(&self, action: &str) -> Option<SqlError> {
         let Self::Protocol(error) = self else { return None };
@@ -182,6 +210,9 @@ fn reason_of(error: &tokio_postgres::Error) -> String {
 pub(crate) struct Upstream {
     client: Client,
     connection: tokio::task::JoinHandle<()>,
+    /// The reads and the local address of a replica's connection.
+    pub(super) activity: Activity,
+    pub(super) local: Option<IpAddr>,
 }
 
 impl Drop for Upstream {
@@ -203,17 +234,23 @@ impl Upstream {
         if let Some(password) = &options.password {
             config.password(password);
         }
+
+        let (activity, mut local) = (Activity::default(), None);
         let connecting = async {
             let socket = TcpStream::connect((host, port)).await?;
             socket.set_nodelay(true)?;
+            local = Some(socket.local_addr()?.ip());
             let secured = options.security.client(socket, node).await;
             let connection = secured.map_err(UpstreamError::Secure)?;
             // TLS, if any, has already been negotiated.
-            Ok::<_, UpstreamError>(config.connect_raw(connection, NoTls).await?)
+            Ok::<_, UpstreamError>(config.connect_raw(activity.observe(connection), NoTls).await?)
         };
         let connected = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
         let (client, connection) = connected.map_err(|_| UpstreamError::Late)??;
-        Ok(Self::of(client, connection))
+
+        let mut upstream = Self::of(client, connection);
+        (upstream.activity, upstream.local) = (activity, local);
+        Ok(upstream)
     }
 
     /// Opens a stream of the entries after `positions`, and closes it after its greeting.
@@ -239,7 +276,7 @@ impl Upstream {
             // The client's pending requests report any connection error.
             let _ = connection.await;
         }));
-        Self { client, connection }
+        Self { client, connection, activity: Activity::default(), local: None }
     }
 
     /// Returns the client, for statements other than those of replication.
@@ -253,18 +290,32 @@ impl Upstream {
             "COPY (SUBSCRIBE TO rotabase.entries AFTER '{positions}') TO STDOUT (FORMAT binary)"
         );
         let types = [Type::INT4, Type::INT8, Type::INT4, Type::INT8, Type::INT8, Type::BYTEA];
-        let copy = tokio::time::timeout(CATALOG_TIMEOUT, self.client.copy_out(&sql)).await;
+        let subscribing = async {
+            // An older release applies its default timeout to streams.
+            self.client.batch_execute("SET statement_timeout = 0").await?;
+            self.client.copy_out(&sql).await
+        };
+
+        let copy = tokio::time::timeout(CATALOG_TIMEOUT, subscribing).await;
         let stream = BinaryCopyOutStream::new(copy.map_err(|_| UpstreamError::Late)??, &types);
         Ok(Entries {
             rows: Box::pin(stream.ready_chunks(MESSAGES_AT_ONCE)),
             clock: SenderClock { sent_ms: 0, sent: Instant::now(), transit: Duration::ZERO },
             has_catalog: false,
+            chain: Vec::new(),
         })
     }
 
     /// Queries the positions of a barrier. `name` is a setting such as [`BARRIER`].
     pub(crate) async fn barrier(&self, name: &str) -> Result<Positions, UpstreamError> {
         self.show(name).await
+    }
+
+    /// Sends a replica's report.
+    pub(super) async fn report(&self, report: Report) -> Result<(), UpstreamError> {
+        let json =
+            serde_json::to_string(&report).expect("a report has only numbers and an address");
+        Ok(self.client.batch_execute(&format!("SET {REPLICA_REPORT} = '{json}'")).await?)
     }
 
     /// Queries and parses the value of a barrier's setting.
@@ -283,6 +334,8 @@ pub(crate) struct Entries {
     rows: Pin<Box<ReadyChunks<BinaryCopyOutStream>>>,
     clock: SenderClock,
     has_catalog: bool,
+    /// The latest [`Hello::chain`].
+    pub(super) chain: Vec<u64>,
 }
 
 impl Entries {
@@ -295,7 +348,7 @@ impl Entries {
         let timeout = if self.has_catalog { timeout } else { timeout.max(CATALOG_TIMEOUT) };
         let rows = tokio::time::timeout(timeout, self.rows.next()).await;
         let rows = rows.map_err(|_| UpstreamError::Late)?.ok_or(UpstreamError::Ended)?;
-        let messages = rows.into_iter().map(|row| message(&row?, &mut self.clock));
+        let messages = rows.into_iter().map(|row| message(&row?, &mut self.clock, &mut self.chain));
         messages.inspect(|it| self.has_catalog |= matches!(it, Ok(Message::Catalog(..)))).collect()
     }
 
@@ -324,7 +377,11 @@ impl SenderClock {
     }
 }
 
-fn message(row: &BinaryCopyOutRow, clock: &mut SenderClock) -> Result<Message, UpstreamError> {
+fn message(
+    row: &BinaryCopyOutRow,
+    clock: &mut SenderClock,
+    chain: &mut Vec<u64>,
+) -> Result<Message, UpstreamError> {
     let malformed = || UpstreamError::Malformed("row");
     let kind = Kind::of(row.try_get(2)?).ok_or_else(malformed)?;
     let payload: &[u8] = row.try_get(5)?;
@@ -336,14 +393,19 @@ fn message(row: &BinaryCopyOutRow, clock: &mut SenderClock) -> Result<Message, U
             let payload = Bytes::copy_from_slice(payload);
             Message::Row(ShardId(shard), LogRow { index: LogIndex(index), leader, kind, payload })
         }
-        Kind::Hello => Message::Hello(
-            serde_json::from_slice(payload).map_err(|_| UpstreamError::Malformed("hello"))?,
-        ),
+        Kind::Hello => {
+            let hello: Hello =
+                serde_json::from_slice(payload).map_err(|_| UpstreamError::Malformed("hello"))?;
+            chain.clone_from(&hello.chain);
+            Message::Hello(hello)
+        }
         Kind::Catalog => Message::Catalog(Bytes::copy_from_slice(payload), row.try_get(1)?),
         Kind::Heartbeat => {
             let malformed = || UpstreamError::Malformed("heartbeat");
             let heartbeat: Heartbeat = serde_json::from_slice(payload).map_err(|_| malformed())?;
             let positions = heartbeat.positions.parse().map_err(|_| malformed())?;
+            *chain = heartbeat.chain;
+
             let age = Duration::from_millis(heartbeat.age_ms.into());
             let now = Instant::now();
             let sent = heartbeat.sent_ms.map_or(now, |sent_ms| clock.advance(sent_ms, now));

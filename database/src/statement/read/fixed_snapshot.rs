@@ -8,6 +8,7 @@
 use std::sync::Arc;
 
 use rotabase_engine::env::Timestamp;
+use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::projection::Snapshot;
 
@@ -32,6 +33,28 @@ pub(super) async fn ensure_fixed_snapshot(
     Box::pin(take_fixed_snapshot(context, statement)).await
 }
 
+/// Returns positions that cover every change up to `at`. Returns `None` on a read replica whose upstreams have all
+/// failed, which keeps serving all but `strong` reads.
+async fn barrier(
+    context: &mut StatementContext,
+    at: Timestamp,
+    statement: &running::StatementGuard,
+) -> Result<Option<Positions>> {
+    let barrier = context.database.instant_barrier(at);
+    let is_strong = context.settings.consistency() == Consistency::Strong;
+    let Some(replica) = context.database.replica().filter(|_| !is_strong) else {
+        return statement.wait(barrier).await?.map(Some);
+    };
+
+    let unless_isolated = async {
+        tokio::select! { biased;
+            () = replica.wait_until_isolated() => None,
+            positions = barrier => positions.ok(),
+        }
+    };
+    statement.wait(unless_isolated).await
+}
+
 /// Returns `newest` if it already contains everything that the shards have decided. Otherwise waits for those entries
 /// and returns `None`.
 ///
@@ -42,7 +65,7 @@ async fn settled(
     statement: &running::StatementGuard,
 ) -> Result<Option<Snapshot>> {
     // The barrier treats a future timestamp as the present.
-    let decided = statement.wait(context.database.instant_barrier(Timestamp(u64::MAX))).await??;
+    let decided = barrier(context, Timestamp(u64::MAX), statement).await?.unwrap_or_default();
     if newest.positions().covers(&decided) {
         return Ok(Some(newest.clone()));
     }
@@ -72,12 +95,8 @@ async fn take_fixed_snapshot(
             continue;
         }
 
-        match statement.wait(context.database.instant_barrier(at)).await? {
-            Ok(positions) => context.visibility.wait_for(&positions, statement).await?,
-            // A read replica keeps serving reads when its source is unreachable.
-            Err(_) if context.database.replica().is_some() => return Ok(()),
-            Err(error) => return Err(error),
-        }
+        let Some(positions) = barrier(context, at, statement).await? else { return Ok(()) };
+        context.visibility.wait_for(&positions, statement).await?;
 
         let projections = Arc::clone(&context.database.shared().projections);
         if context.database.node().is_in_future(projections.snapshot().newest()) {

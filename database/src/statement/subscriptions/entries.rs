@@ -15,7 +15,7 @@ use rotabase_engine::log::LogRow;
 use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::Batch;
-use rotabase_queries::sql::{CopyFormat, CopyTo, Subscribe};
+use rotabase_queries::sql::{CopyFormat, CopyTo, Set, Subscribe};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{RowSubscription, offload};
 use tokio::sync::watch;
@@ -26,6 +26,7 @@ use super::events::failed;
 use super::start::parse_token;
 use crate::state::node::Database;
 use crate::state::node::freshness::Proof;
+use crate::state::replica::progress::lsn;
 use crate::state::replica::{HEARTBEAT_INTERVAL, Heartbeat, Hello, Kind, StreamProgress};
 use crate::state::roles::Objects;
 use crate::state::session::api::{CopyOut, CopyRows, CopySource, CopyStep, Execution};
@@ -61,8 +62,10 @@ pub(crate) fn copy_entries(
     let mut begun = CopyRows::default();
     encoder.header(&mut begun)?;
     let pid = context.settings.shared().backend_pid;
+    let id = context.database.shared().config.random.next_u64();
+
     let source = ReplicationStream {
-        progress: context.database.shared().running.streams.register(pid),
+        progress: context.database.shared().running.streams.register(pid, id),
         subscription: context.database.node().subscribe_rows(&after),
         database: context.database.clone(),
         encoder,
@@ -76,6 +79,20 @@ pub(crate) fn copy_entries(
         statement,
     };
     Ok(Execution::CopyOut(CopyOut { binary, columns: width, source: Box::new(source) }))
+}
+
+/// Stores the report that a replica sends about its stream.
+pub(crate) fn record_report(context: &StatementContext, set: &Set) -> Result<()> {
+    if !context.names.may_replicate() {
+        return Err(error!(
+            INSUFFICIENT_PRIVILEGE,
+            "permission denied to report a replica's progress"
+        ));
+    }
+
+    let shared = context.database.shared();
+    let json = set.values.as_deref().unwrap_or_default().concat();
+    shared.running.streams.record_report(&json, shared.config.clock.now_microseconds())
 }
 
 /// The state of one replication stream.
@@ -164,8 +181,16 @@ impl ReplicationStream {
             writer: replica.and_then(|replica| replica.writer()),
             writable: replica.is_none(),
             origins: self.database.origins(),
+            stream: Some(self.progress.id),
+            entries: Some(lsn(&self.database.node().applied())),
+            chain: self.chain(),
+            lacks_upstream: replica.is_some_and(|replica| !replica.is_connected()),
         };
         self.message(Kind::Hello, None, &encoded(&hello)?, out)
+    }
+
+    fn chain(&self) -> Vec<u64> {
+        self.database.replica().map(|replica| replica.chain()).unwrap_or_default()
     }
 
     /// Returns a message with the roles and views if they have changed since they were last sent.
@@ -223,6 +248,7 @@ impl ReplicationStream {
             positions: proof.positions.to_string(),
             age_ms: u32::try_from(proof.began.elapsed().as_millis()).unwrap_or(u32::MAX),
             sent_ms: u64::try_from(self.started.elapsed().as_millis()).ok(),
+            chain: self.chain(),
         };
         self.message(Kind::Heartbeat, None, &encoded(&heartbeat)?, CopyRows::default()).map(Some)
     }

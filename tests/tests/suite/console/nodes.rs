@@ -86,6 +86,26 @@ fn cluster_page_reports_every_node_and_the_header_shows_one_that_is_down() {
 }
 
 #[test]
+fn stalled_replica_is_not_shown_as_healthy_on_its_upstream() {
+    let primary = Server::start();
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    let client = Client::with_key(&primary, "rotabase");
+    let wait_for_state = |state: &str| {
+        wait_for_table(
+            &client,
+            "Read replicas",
+            |rows| matches!(rows, [row] if row[0] == replica.address() && row[2] == state),
+        );
+    };
+    wait_for_state("streaming");
+
+    replica.hold(true);
+    wait_for_state("behind");
+    let page = client.get("/cluster").body;
+    assert!(!page.contains("Healthy") && page.contains("1 read replica is more than"), "{page}");
+}
+
+#[test]
 fn replica_with_a_dead_upstream_is_not_shown_as_healthy() {
     let mut primary = Server::start();
     let replica = Server::start_with(&["--replica-of", &primary.address()]);
@@ -109,4 +129,38 @@ fn replica_with_a_dead_upstream_is_not_shown_as_healthy() {
     );
     assert_eq!(client.get("/cluster/alarm").body, "Upstream unreachable");
     assert_eq!(http::ask(replica.http, "GET", "/cluster/alarm", &[CLOSE], b"").status, 401);
+}
+
+#[test]
+fn the_cluster_page_reports_a_certificate_that_expires_soon() {
+    let data = tempfile::tempdir().unwrap();
+    rotabase_tests::certificates::make(data.path(), "ca", "node");
+    let settings = "tls_certificate = 'node.crt'\ntls_key = 'node.key'";
+    std::fs::write(data.path().join("rotabase.toml"), settings).unwrap();
+
+    let server = Server::start_on(data.path(), &[]);
+    let page = Client::with_key(&server, "rotabase").get("/cluster").body;
+    assert!(page.contains("The tls_certificate of node 1 expires in"), "{page}");
+    assert!(!page.contains("Healthy:"), "{page}");
+}
+
+#[test]
+fn the_server_log_has_the_consoles_logins_statements_and_exports() {
+    let logging = "session_defaults={ log_statement = 'all', log_connections = true }";
+    let server = Server::start_with(&["--set", logging]);
+    server.run("CREATE ROLE anna LOGIN SUPERUSER PASSWORD 'swordfish';");
+
+    assert!(Client::log_in(&server, "anna", "swordfishes").is_err());
+    let client = Client::log_in(&server, "anna", "swordfish").unwrap();
+    client.value("SELECT 'from the console'");
+    assert_eq!(client.get("/data/export/legs.csv").status, 200);
+    client.sql("SELECT 1 / 0");
+
+    let log = server.wait_for_log("statement failed: SELECT 1 / 0");
+    for text in ["28P01", "console login", "connection authorized", "from the console", "COPY "] {
+        let is_entry =
+            |line: &str| [text, "user=\"anna\"", "console"].iter().all(|it| line.contains(it));
+        assert!(log.lines().any(is_entry), "no {text} in\n{log}");
+    }
+    assert!(!log.contains("swordfish"), "{log}");
 }

@@ -126,6 +126,11 @@ impl DatabaseState {
         self.settled_proofs().logged.clone()
     }
 
+    /// Returns the newest proof that the projections cover.
+    pub(crate) fn projected_proof(&self) -> Option<Proof> {
+        self.settled_proofs().projected.clone()
+    }
+
     /// Returns the time up to which the projections have every acknowledged write, in microseconds since 2000-01-01 UTC.
     pub(crate) fn current_at(&self) -> Option<i64> {
         let proven = self.settled_proofs().projected.as_ref().map(|proof| proof.at);

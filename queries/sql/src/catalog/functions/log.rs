@@ -22,8 +22,9 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(2849, "pg_current_wal_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
     f(2852, "pg_current_wal_insert_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
     f(3330, "pg_current_wal_flush_lsn", &[], PgLsn, |c, _| written(c)).volatile(),
-    f(3820, "pg_last_wal_receive_lsn", &[], PgLsn, |c, _| Ok(on_replica(c, last(c)))).volatile(),
-    f(3821, "pg_last_wal_replay_lsn", &[], PgLsn, |c, _| Ok(on_replica(c, applied(c)))).volatile(),
+    f(3820, "pg_last_wal_receive_lsn", &[], PgLsn, |c, _| Ok(received(c))).volatile(),
+    f(3821, "pg_last_wal_replay_lsn", &[], PgLsn, |c, _| Ok(replayed(c))).volatile(),
+    f(3830, "pg_last_xact_replay_timestamp", &[], TimestampTz, |c, _| Ok(replayed_at(c))).volatile(),
     f(1137, "pg_get_wal_replay_pause_state", &[], Text, |_, _| Ok(Datum::text("not paused"))).volatile(),
     f(2851, "pg_walfile_name", &[PgLsn], Text, |_, a| Ok(file_name(a.int8(0)?).into())).stable(),
 ];
@@ -49,12 +50,17 @@ fn last(context: &EvalContext) -> i64 {
     system(context).state().shards().iter().map(|shard| shard.last_index).sum()
 }
 
-fn applied(context: &EvalContext) -> i64 {
-    system(context).state().shards().iter().map(|shard| shard.applied).sum()
+fn received(context: &EvalContext) -> Datum {
+    if system(context).state().is_replica() { Datum::Int8(last(context)) } else { Datum::Null }
 }
 
-fn on_replica(context: &EvalContext, place: i64) -> Datum {
-    if system(context).state().is_replica() { Datum::Int8(place) } else { Datum::Null }
+fn replayed(context: &EvalContext) -> Datum {
+    system(context).state().replay().map_or(Datum::Null, |replay| Datum::Int8(replay.entries))
+}
+
+fn replayed_at(context: &EvalContext) -> Datum {
+    let newest = system(context).state().replay().and_then(|replay| replay.newest);
+    newest.map_or(Datum::Null, Datum::TimestampTz)
 }
 
 fn written(context: &EvalContext) -> Result<Datum> {

@@ -73,7 +73,6 @@ static FUNCTIONS: &[ScalarFunction] = &[
     f(3036, "pg_notify", &[Text, Text], Void, notify).volatile().lax(),
     f(3296, "pg_notification_queue_usage", &[], Float8, |_, _| Ok(Datum::Float8(0.0))).volatile(),
     f(3800, "pg_current_logfile", &[], Text, |_, _| Ok(Datum::Null)).volatile(),
-    f(3830, "pg_last_xact_replay_timestamp", &[], TimestampTz, |_, _| Ok(Datum::Null)).volatile(),
 ];
 
 /// Returns the version string in PostgreSQL's format, which tools parse, with Rotabase's version added.
