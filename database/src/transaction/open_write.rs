@@ -155,7 +155,8 @@ pub(super) async fn decide(
                 open.decided.extend(requests);
             }
             Err(WriteError::Refused {
-                refusal: Refusal::AlreadyExists(_) | Refusal::LegExists(_),
+                refusal:
+                    Refusal::AlreadyExists(_) | Refusal::LegExists(_) | Refusal::ChildExists(..),
                 ..
             }) => {
                 open = statement.wait(Box::pin(decide_again(context, open, deadline))).await??;

@@ -13,6 +13,39 @@ async fn writes_see_rows_that_another_node_has_acknowledged() {
     check_reverts(&cluster).await;
 }
 
+#[tokio::test]
+async fn on_conflict_and_returning_see_rows_that_another_node_has_acknowledged() {
+    let cluster = Cluster::start_with_shards(3, 4);
+    let (first, second) =
+        (TestClient::to(cluster.node(1)).await, TestClient::to(cluster.node(2)).await);
+    let kept = second.one("INSERT INTO rotations DEFAULT VALUES RETURNING id").await;
+
+    // Each statement returns 0 if it sees that the rotation `#` is deleted.
+    let count = "(SELECT count(*)::text FROM rotations WHERE id = '#')";
+    let statements = [
+        "INSERT INTO rotations (id, name) VALUES ('#', '0') ON CONFLICT DO NOTHING \
+         RETURNING lower(name)"
+            .to_owned(),
+        format!(
+            "INSERT INTO rotations (id) VALUES ('{kept}') \
+             ON CONFLICT (id) DO UPDATE SET name = {count} RETURNING name"
+        ),
+        format!("INSERT INTO rotations DEFAULT VALUES RETURNING {count}"),
+        format!("UPDATE rotations SET name = 'kept' WHERE id = '{kept}' RETURNING {count}"),
+    ];
+
+    let mut outdated = Vec::new();
+    for statement in statements.iter().cycle().take(sized(40, 200)) {
+        let id = second.one("INSERT INTO rotations DEFAULT VALUES RETURNING id").await;
+        assert_eq!(second.one(&count.replace('#', &id)).await, "1");
+        first.run(&format!("DELETE FROM rotations WHERE id = '{id}'")).await;
+        if second.rows(&statement.replace('#', &id)).await != ["0"] {
+            outdated.push(statement);
+        }
+    }
+    assert!(outdated.is_empty(), "{outdated:#?}");
+}
+
 async fn check_single_writes(cluster: &Cluster) {
     let (first, second) = (cluster.node(1).connect().await, cluster.node(2).connect().await);
     let statements = [

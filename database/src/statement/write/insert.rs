@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part, evaluate};
@@ -17,7 +18,7 @@ use super::airplane_rotations::{assignment_changes, keep_existing_assignment};
 use super::existing_keys::drop_existing_keys;
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
-    read_version, refuse_repeated_keys, row_key,
+    read_version, reads_outside_plan, refuse_repeated_keys, row_key,
 };
 use super::submit::{
     not_written, note_maintenance_airports, submit, try_submit, warn_of_suspicious_values,
@@ -122,14 +123,24 @@ impl Requirement {
         let returns_only = |is_plain: fn(&Expr) -> bool| {
             insert.returning.iter().flat_map(|it| &it.expressions).all(is_plain)
         };
-        match insert.on_conflict.as_ref().map(|conflict| &conflict.action) {
+        let on_conflict = insert.on_conflict.as_ref().map(|conflict| &conflict.action);
+        let skips_locally = context.parts.are_open() && !planted::has(Bug::WritesTrustLocalRows);
+
+        match on_conflict {
+            _ if reads_outside_plan(insert.returning.as_ref(), on_conflict) => Self::Latest,
             _ if !planned.relations.is_empty() || target == Target::AirplaneRotations => {
                 Self::Latest
             }
             // A transaction decides conflicts locally, and omits the commands that changed nothing there.
             Some(_) if in_transaction => Self::Latest,
             Some(ConflictAction::Update { condition: Some(_), .. }) => Self::Latest,
-            Some(ConflictAction::Nothing) if names_legs(target, insert) => Self::Latest,
+            // The leg with a given id can be in another aggregate than the one that gets the command.
+            Some(_) if names_legs(target, insert) => Self::Latest,
+            // No leader gets a command for a row that `drop_known_keys` omits.
+            Some(ConflictAction::Nothing) if skips_locally && target != Target::Legs => {
+                Self::Latest
+            }
+            // Each row has a command, which the leader rejects if the row was read in an outdated state.
             Some(_) => Self::Session,
             None if in_transaction => {
                 let is_plain = target == Target::Legs

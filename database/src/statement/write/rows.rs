@@ -4,14 +4,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::domain::{Domain as _, OWN_PART};
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
+use rotabase_queries::plan::references::has_subquery;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation;
-use rotabase_queries::sql::{Insert, Returning, dump};
+use rotabase_queries::sql::{ConflictAction, Insert, Returning, dump};
 use rotabase_queries::tables::command::{CommandRequest, RowChange, Target};
 use rotabase_queries::tables::order::{Place, arrange};
 use rotabase_queries::tables::{MissingZone, fill_in_offsets, leaves_out_offsets};
@@ -47,6 +49,22 @@ pub(super) struct StatementCommands {
 /// Returns whether RETURNING evaluates expressions. They can fail, so they must run before the rows are stored.
 pub(super) fn is_computed(returning: &Returning) -> bool {
     !returning.expressions.iter().all(|it| matches!(it, Expr::Column(..) | Expr::Literal(..)))
+}
+
+/// Returns whether the clauses that run outside a statement's plan have subqueries. No command carries the rows that they
+/// read, so no leader would notice outdated ones.
+pub(super) fn reads_outside_plan(
+    returning: Option<&Returning>,
+    on_conflict: Option<&ConflictAction>,
+) -> bool {
+    let in_returning = returning.is_some_and(|it| it.expressions.iter().any(has_subquery));
+    let in_update = match on_conflict {
+        Some(ConflictAction::Update { assignments, condition, .. }) => {
+            assignments.iter().map(|(_, value)| value).chain(condition).any(has_subquery)
+        }
+        Some(ConflictAction::Nothing) | None => false,
+    };
+    (in_returning || in_update) && !planted::has(Bug::WritesTrustLocalRows)
 }
 
 /// A changed row, with the columns of joined tables that `RETURNING` may refer to.

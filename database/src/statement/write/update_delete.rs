@@ -18,7 +18,8 @@ use rotabase_raft::offload;
 
 use super::airplane_rotations::keep_existing_assignment;
 use super::rows::{
-    ChangedRow, StatementCommands, WantedVersion, read_version, row_key, wanted_version,
+    ChangedRow, StatementCommands, WantedVersion, read_version, reads_outside_plan, row_key,
+    wanted_version,
 };
 use super::submit::{
     note_maintenance_airports, request_recomputation, submit, warn_of_suspicious_values,
@@ -152,6 +153,10 @@ pub(crate) async fn update_or_delete(
     let mut locked = LockedRows::new();
     // The lock of a rotation does not reveal new assignments, because they leave its version unchanged.
     let mut input = WriteInput::of_change(context, locks_written(context) && !deletes_rotations);
+    if input == WriteInput::Local && reads_outside_plan(work.returning(), None) {
+        input = WriteInput::Insufficient;
+    }
+
     let (changes, exec) = loop {
         input.wait(context, planned, statement).await?;
         let mut exec = match &planned.keys {
