@@ -90,6 +90,21 @@ impl Objects {
             .map(|(object, privilege)| AclEntry::of_owner(object.clone(), *privilege))
     }
 
+    /// Returns whether `grantee` itself has an entry.
+    pub(crate) fn has_grant(&self, grantee: &str, entry: &AclEntry) -> bool {
+        if grantee == PUBLIC_ROLE && self.public_defaults().any(|it| it == *entry) {
+            return true;
+        }
+
+        let Some(role) = self.roles.get(grantee) else { return false };
+        match &entry.object {
+            AclObject::Relation(name) if entry.grantor.is_none() && !entry.is_option => {
+                role.grants.get(name).is_some_and(|held| held.contains(&entry.privilege))
+            }
+            _ => role.acl.contains(entry),
+        }
+    }
+
     /// Adds or removes one entry of `grantee`.
     pub(crate) fn set_grant(
         &mut self,

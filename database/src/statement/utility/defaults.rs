@@ -5,7 +5,8 @@ use rotabase_queries::exec::{SETTINGS_BYTES_MAX, Settings, settings_too_long};
 use rotabase_queries::sql::{DefaultsChange, RoleName};
 use rotabase_queries::types::{PgType, text};
 
-use super::roles::{require_role_admin, role_name};
+use super::authority::Authority;
+use super::roles::role_name;
 use crate::state::node::{DATABASE_NAME, is_database_name};
 use crate::state::roles::{Objects, PUBLIC_ROLE, Role, Subjects};
 use crate::state::session::running;
@@ -29,52 +30,44 @@ pub(super) async fn alter_defaults(
         bail!(INVALID_CATALOG_NAME, "database \"{name}\" does not exist");
     }
 
-    let name = match role {
-        Some(role) => {
-            let name = role_name(context, role);
-            if name == PUBLIC_ROLE {
-                context.names.require_superuser("alter settings of all roles")?;
-            }
-            // Every role may change its own defaults.
-            if name != context.names.user() {
-                require_role_admin(context, "alter role", &name)?;
-            }
-            name
-        }
-        None => {
-            context.names.require_superuser("alter settings of all roles")?;
-            PUBLIC_ROLE.to_owned()
-        }
-    };
+    let name = role.map_or_else(|| PUBLIC_ROLE.to_owned(), |role| role_name(context, role));
+    let mut authority = Authority::of(context);
+    if name == PUBLIC_ROLE {
+        authority.require_superuser("alter settings of all roles")?;
+    } else if name != context.names.user() {
+        // Every role may change its own defaults.
+        authority.require_role_admin("alter role", &name)?;
+    }
 
-    let change = checked(context, change)?;
+    let seen = context.names.objects().roles.get(&name).map(|role| role.settings.clone());
+    let changed = changed_defaults(context, change, seen.unwrap_or_default())?;
+    for (setting, _) in changed.iter().filter(|(setting, _)| is_for_superusers(setting)) {
+        authority.require_superuser(&format!("set parameter \"{setting}\""))?;
+    }
     if let Some(alias) = database.filter(|it| *it != DATABASE_NAME) {
         let warning = error!(WARNING, "the change applies to database \"{DATABASE_NAME}\"");
         context.notices.warn_once(warning.with_detail(format!("\"{alias}\" is an alias of it.")));
     }
 
-    let is_superuser = context.names.is_superuser();
+    let user = context.names.user().to_owned();
     let subjects = Subjects::of_roles(vec![name.clone()]);
     let change = move |objects: &mut Objects| {
         if name == PUBLIC_ROLE {
             objects.roles.entry(name.clone()).or_default();
         }
 
+        let is_superuser = objects.is_superuser(&user);
         let role = objects.role_mut(&name)?;
-        match &change {
-            CheckedChange::Set(setting, value) => {
-                set_within_limit(role, setting, value, is_superuser)?;
-            }
-            CheckedChange::Reset(setting) => role.set_default(setting, None),
-            CheckedChange::ResetAll { superuser } => {
-                // Only a superuser's RESET ALL removes superuser-only settings.
-                role.settings.retain(|(setting, _)| !superuser && is_for_superusers(setting));
+        for (setting, value) in &changed {
+            match value {
+                Some(value) => set_within_limit(role, setting, value, is_superuser)?,
+                None => role.set_default(setting, None),
             }
         }
         Ok(())
     };
 
-    context.define(statement, subjects, change).await
+    context.define(statement, subjects, authority.guard(change)).await
 }
 
 /// Sets a default. Fails with 54000 if the role's settings become too large.
@@ -98,25 +91,32 @@ fn set_within_limit(role: &mut Role, setting: &str, value: &str, is_superuser: b
     Ok(())
 }
 
-enum CheckedChange {
-    Set(String, String),
-    Reset(String),
-    ResetAll { superuser: bool },
-}
-
-fn checked(context: &mut StatementContext, change: &DefaultsChange) -> Result<CheckedChange> {
+/// Returns the defaults that a statement changes among those `seen`, with `None` as the value of a removed one.
+fn changed_defaults(
+    context: &mut StatementContext,
+    change: &DefaultsChange,
+    seen: Vec<(String, String)>,
+) -> Result<Vec<(String, Option<String>)>> {
     let (name, value) = match change {
-        DefaultsChange::Set(name, values) => (name, SessionSettings::joined(name, values)),
-        DefaultsChange::FromCurrent(name) => (name, context.settings.get(name)?.to_owned()),
-        DefaultsChange::Reset(name) => {
-            context.names.check_may_set(name)?;
-            return Ok(CheckedChange::Reset(name.clone()));
-        }
+        DefaultsChange::Set(name, values) => (name, Some(SessionSettings::joined(name, values))),
+        DefaultsChange::FromCurrent(name) => (name, Some(context.settings.get(name)?.to_owned())),
+        DefaultsChange::Reset(name) => (name, None),
         DefaultsChange::ResetAll => {
-            return Ok(CheckedChange::ResetAll { superuser: context.names.is_superuser() });
+            // Only a superuser's RESET ALL removes superuser-only settings.
+            let removed =
+                seen.into_iter().filter(|(name, _)| context.names.check_may_set(name).is_ok());
+            return Ok(removed.map(|(name, _)| (name, None)).collect());
         }
     };
     context.names.check_may_set(name)?;
+    let value = value.map(|value| checked_value(context, name, value)).transpose()?;
+
+    let before = seen.into_iter().find(|(setting, _)| setting == name).map(|(_, value)| value);
+    Ok(if value == before { Vec::new() } else { vec![(name.clone(), value)] })
+}
+
+/// Validates a default, and returns the value to store.
+fn checked_value(context: &mut StatementContext, name: &str, value: String) -> Result<String> {
     check_default(name, &value, &context.settings.shared())?;
     if let Some(warning) = initial_value_warning(name, &value, &context.settings.shared()) {
         context.notices.warn_once(warning);
@@ -124,9 +124,9 @@ fn checked(context: &mut StatementContext, change: &DefaultsChange) -> Result<Ch
     if name == "rotabase.as_of"
         && let Some(absolute) = with_offset(&value, &context.settings.shared())
     {
-        return Ok(CheckedChange::Set(name.clone(), absolute));
+        return Ok(absolute);
     }
-    Ok(CheckedChange::Set(name.clone(), value))
+    Ok(value)
 }
 
 /// Spells a timestamp so that every session reads the same point in time. Returns `None` for an empty value, and for

@@ -1,10 +1,11 @@
 //! `GRANT role TO role` and `REVOKE`.
 
-use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{GrantRole, RoleName};
+use rotabase_queries::error::{Result, error};
+use rotabase_queries::sql::GrantRole;
 
-use super::roles::{is_role_admin, role_name};
-use crate::state::roles::{Objects, Subjects, no_role};
+use super::authority::{Authority, Permission};
+use super::roles::role_name;
+use crate::state::roles::{Objects, Subjects};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
@@ -15,72 +16,60 @@ pub(super) async fn grant_role(
     grant: &GrantRole,
     statement: &running::StatementGuard,
 ) -> Result<()> {
+    let seen = context.names.objects();
+    let mut authority = Authority::of(context);
     for of in &grant.granted {
-        check_may_grant(context, of)?;
-    }
-    if grant.roles.contains(&RoleName::Public) {
-        return Err(no_role("public"));
+        seen.check_role(of)?;
+        authority.require(Permission::Grant { role: of.clone() })?;
     }
     let members: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
-    report_redundant_memberships(context, grant, &members);
-    let GrantRole { grant: grants, granted, admin_option, .. } = grant.clone();
-    let subjects = Subjects::of_roles([&granted[..], &members[..]].concat());
+    members.iter().try_for_each(|member| seen.check_role(member))?;
+
+    let changed = changed_memberships(context, &seen, grant, &members);
+    let GrantRole { grant: grants, admin_option, .. } = *grant;
     let change = move |objects: &mut Objects| {
-        for of in &granted {
-            for member in &members {
-                if grants {
-                    objects.add_member(of, member, admin_option)?;
-                } else {
-                    objects.remove_member(of, member, admin_option)?;
-                }
+        for (of, member) in &changed {
+            if grants {
+                objects.add_member(of, member, admin_option)?;
+            } else {
+                objects.remove_member(of, member, admin_option)?;
             }
         }
         Ok(())
     };
-    context.define(statement, subjects, change).await
+
+    let subjects = Subjects::of_roles([&grant.granted[..], &members[..]].concat());
+    context.define(statement, subjects, authority.guard(change)).await
 }
 
-fn check_may_grant(context: &StatementContext, of: &str) -> Result<()> {
-    let objects = context.names.objects();
-    if !objects.roles.contains_key(of) || of == "public" {
-        return Err(no_role(of));
-    }
-    if objects.is_superuser(of) {
-        return context.names.require_superuser(&format!("grant role \"{of}\""));
-    }
-    if is_role_admin(context, of) || objects.may_grant(context.names.user(), of) {
-        return Ok(());
-    }
-    Err(error!(INSUFFICIENT_PRIVILEGE, "must have admin option on role \"{of}\""))
-}
-
-/// Raises a notice for each granted membership that already exists, and a warning for each revoked one that does not.
-fn report_redundant_memberships(
+/// Returns the role and the member of each membership that the statement changes. Raises a notice for each granted one
+/// that already exists, and a warning for each revoked one that does not.
+fn changed_memberships(
     context: &mut StatementContext,
+    seen: &Objects,
     grant: &GrantRole,
     members: &[String],
-) {
-    let objects = context.names.objects();
+) -> Vec<(String, String)> {
+    let mut changed = Vec::new();
     for of in &grant.granted {
         for member in members {
-            let before = objects.roles.get(member).and_then(|role| role.member_of.get(of));
-            let (severity, message) = match before {
+            match seen.roles.get(member).and_then(|role| role.member_of.get(of)) {
                 Some(before) if grant.grant && (before.admin || !grant.admin_option) => {
-                    let message = format!("role \"{member}\" is already a member of role \"{of}\"");
-                    (Severity::Notice, message)
+                    let notice = error!(
+                        SUCCESSFUL_COMPLETION,
+                        "role \"{member}\" is already a member of role \"{of}\""
+                    );
+                    context.notices.add(Severity::Notice, notice);
                 }
-                None if !grant.grant => (
-                    Severity::Warning,
-                    format!("role \"{member}\" is not a member of role \"{of}\""),
-                ),
-                _ => continue,
-            };
-            let state = if severity == Severity::Notice {
-                SqlState::SUCCESSFUL_COMPLETION
-            } else {
-                SqlState::WARNING
-            };
-            context.notices.add(severity, SqlError::new(state, message));
+                None if !grant.grant => {
+                    let warning =
+                        error!(WARNING, "role \"{member}\" is not a member of role \"{of}\"");
+                    context.notices.add(Severity::Warning, warning);
+                }
+                Some(before) if !grant.grant && grant.admin_option && !before.admin => {}
+                _ => changed.push((of.clone(), member.clone())),
+            }
         }
     }
+    changed
 }

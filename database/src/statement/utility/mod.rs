@@ -1,5 +1,6 @@
 //! Utility statements that change or show settings, roles, grants and views.
 
+mod authority;
 mod defaults;
 mod grants;
 mod memberships;

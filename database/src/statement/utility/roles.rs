@@ -4,6 +4,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{RoleName, RoleOptions};
 use rotabase_queries::types::{Datum, PgType, text};
 
+use super::authority::{Authority, Permission};
 use crate::state::roles;
 use crate::state::roles::{Attribute, Objects, Role, Subjects};
 use crate::state::scram::{SALT_BYTES, ScramVerifier};
@@ -23,30 +24,17 @@ const UNMATCHED_VERIFIER: &str = concat!(
     "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA=",
 );
 
-/// Returns whether the current role may create, alter and grant the role `name`. A superuser always may. A role with
-/// CREATEROLE may unless `name` is a superuser.
-pub(super) fn is_role_admin(context: &StatementContext, name: &str) -> bool {
-    let objects = context.names.objects();
-    let creates = |role: &Role| role.has(Attribute::CreateRole);
-    context.names.is_superuser()
-        || (objects.roles.get(context.names.user()).is_some_and(creates)
-            && !objects.is_superuser(name))
-}
-
-pub(super) fn require_role_admin(context: &StatementContext, what: &str, name: &str) -> Result<()> {
-    if is_role_admin(context, name) { Ok(()) } else { context.names.require_superuser(what) }
-}
-
 pub(super) async fn create_role(
     context: &mut StatementContext,
     name: &str,
     options: &RoleOptions,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    require_role_admin(context, "create role", name)?;
+    let mut authority = Authority::of(context);
+    authority.require_role_admin("create role", name)?;
     for of in &options.in_roles {
         let of = role_name(context, of);
-        require_role_admin(context, &format!("grant role \"{of}\""), &of)?;
+        authority.require_role_admin(&format!("grant role \"{of}\""), &of)?;
     }
 
     let named = |all: &[RoleName]| -> Vec<String> {
@@ -56,7 +44,7 @@ pub(super) async fn create_role(
     let members = named(&options.members);
     let admins = named(&options.admins);
     let name = name.to_owned();
-    let options = given(context, options)?;
+    let options = given(context, &mut authority, options)?;
     let subjects = Subjects::of_roles([&in_roles[..], &members[..], &admins[..]].concat());
     let identity = context.new_identity();
 
@@ -80,7 +68,7 @@ pub(super) async fn create_role(
         Ok(())
     };
 
-    context.define(statement, subjects, change).await
+    context.define(statement, subjects, authority.guard(change)).await
 }
 
 pub(super) async fn alter_role(
@@ -90,18 +78,15 @@ pub(super) async fn alter_role(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let name = role_name(context, role);
+    let mut authority = Authority::of(context);
     // Every role may change its own password, but no other attribute.
     let only_password =
         RoleOptions { password: options.password.clone(), ..RoleOptions::default() } == *options;
     if !(only_password && name == context.names.user()) {
-        require_role_admin(context, "alter role", &name)?;
-        // Only a superuser may alter a replication role, because that role's password gives access to the whole log.
-        if context.names.objects().roles.get(&name).is_some_and(|it| it.has(Attribute::Replication))
-        {
-            context.names.require_superuser("alter a replication role")?;
-        }
+        authority.require_role_admin("alter role", &name)?;
+        authority.require(Permission::AlterIfReplicating { role: name.clone() })?;
     }
-    let options = given(context, options)?;
+    let options = given(context, &mut authority, options)?;
     let subjects = Subjects::of_roles(vec![name.clone()]);
 
     // A transaction applies the options again later, which must not revert another session's change.
@@ -123,7 +108,7 @@ pub(super) async fn alter_role(
             Ok(())
         })
     };
-    context.define(statement, subjects, change).await
+    context.define(statement, subjects, authority.guard(change)).await
 }
 
 fn concurrent_change(name: &str) -> SqlError {
@@ -139,7 +124,8 @@ pub(super) async fn rename_role(
     statement: &running::StatementGuard,
 ) -> Result<()> {
     let (name, new) = (role_name(context, role), new.to_owned());
-    require_role_admin(context, "rename role", &name)?;
+    let mut authority = Authority::of(context);
+    authority.require_role_admin("rename role", &name)?;
     if name == context.names.session_user() {
         return Err(SqlError::unsupported("session user cannot be renamed"));
     }
@@ -157,7 +143,7 @@ pub(super) async fn rename_role(
         role.identity = role.identity.or(identity);
         Ok(())
     };
-    context.define(statement, subjects, change).await
+    context.define(statement, subjects, authority.guard(change)).await
 }
 
 pub(super) async fn drop_roles(
@@ -166,9 +152,10 @@ pub(super) async fn drop_roles(
     if_exists: bool,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    let names: Vec<String> = names.iter().map(|name| role_name(context, name)).collect();
+    let mut names: Vec<String> = names.iter().map(|name| role_name(context, name)).collect();
+    let mut authority = Authority::of(context);
     for name in &names {
-        require_role_admin(context, "drop role", name)?;
+        authority.require_role_admin("drop role", name)?;
     }
 
     let own = [context.names.user(), context.names.session_user(), roles::BOOTSTRAP_ROLE];
@@ -176,17 +163,15 @@ pub(super) async fn drop_roles(
         bail!(OBJECT_IN_USE, "current user and the bootstrap role cannot be dropped");
     }
 
-    let subjects = Subjects::of_roles(names.clone());
     let known = context.names.objects();
-    let missing: Vec<&String> =
-        names.iter().filter(|name| known.check_role(name).is_err()).collect();
-    for name in missing.into_iter().filter(|_| if_exists) {
+    for name in names.extract_if(.., |name| if_exists && known.check_role(name).is_err()) {
         context.notices.add(
             Severity::Notice,
             error!(SUCCESSFUL_COMPLETION, "role \"{name}\" does not exist, skipping"),
         );
     }
 
+    let subjects = Subjects::of_roles(names.clone());
     let change = move |objects: &mut Objects| {
         for name in &names {
             if objects.remove_role(name) {
@@ -198,7 +183,8 @@ pub(super) async fn drop_roles(
         names.iter().try_for_each(|name| check_is_no_grantor(objects, name))
     };
 
-    context.define(statement, subjects, move |objects| objects.keeping_a_superuser(&change)).await
+    let change = authority.guard(move |objects| objects.keeping_a_superuser(&change));
+    context.define(statement, subjects, change).await
 }
 
 /// Fails with 2BP01 if `role` owns a view. Such a role cannot be dropped, because the view runs with its privileges.
@@ -270,10 +256,14 @@ fn option_warnings(options: &RoleOptions) -> Vec<SqlError> {
     warnings
 }
 
-fn given(context: &mut StatementContext, options: &RoleOptions) -> Result<GivenOptions> {
+fn given(
+    context: &mut StatementContext,
+    authority: &mut Authority,
+    options: &RoleOptions,
+) -> Result<GivenOptions> {
     let for_administrators = [options.superuser, options.replication, options.bypassrls];
     if for_administrators.contains(&Some(true)) {
-        context.names.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
+        authority.require_superuser("grant SUPERUSER, REPLICATION or BYPASSRLS")?;
     }
 
     for warning in option_warnings(options) {
@@ -368,14 +358,18 @@ struct GivenOptions {
 struct NewPassword(Option<String>);
 
 impl GivenOptions {
-    /// Returns whether applying the options would return a flag from its `current` value to the one that was `seen`.
+    /// Returns whether applying the options would return an attribute from its `current` value to the one that was `seen`.
     fn reverts(&self, seen: &Role, current: &Role) -> bool {
-        let reverts = |given: Option<bool>, flag: &dyn Fn(&Role) -> bool| {
-            given == Some(flag(seen)) && given != Some(flag(current))
-        };
-        reverts(self.login, &|role| role.login)
-            || reverts(self.superuser, &|role| role.superuser)
-            || self.attributes.iter().any(|(it, has)| reverts(Some(*has), &|role| role.has(*it)))
+        let mut altered = current.clone();
+        self.apply(&mut altered);
+
+        let states = [seen, current, &altered];
+        is_reverted(states.map(|role| role.login))
+            || is_reverted(states.map(|role| role.superuser))
+            || is_reverted(states.map(|role| role.valid_until))
+            || is_reverted(states.map(|role| role.connection_limit))
+            || is_reverted(states.map(|role| &role.verifier))
+            || self.attributes.iter().any(|(it, _)| is_reverted(states.map(|role| role.has(*it))))
     }
 
     fn apply(&self, role: &mut Role) {
@@ -390,4 +384,8 @@ impl GivenOptions {
             role.verifier.clone_from(verifier);
         }
     }
+}
+
+fn is_reverted<T: PartialEq>([seen, current, altered]: [T; 3]) -> bool {
+    altered == seen && altered != current
 }

@@ -7,6 +7,7 @@ use rotabase_queries::error::{Result, SqlError, bail, error};
 
 use crate::state::node::DATABASE_NAME;
 use crate::state::roles::{AclEntry, AclObject, Objects, PUBLIC_ROLE, Privilege, no_role};
+use crate::state::sqlstate;
 
 /// The verb of a statement, with its clauses.
 #[derive(Clone, Copy, Debug)]
@@ -37,17 +38,56 @@ pub(super) struct Grantor {
     pub(super) privileges: BTreeSet<Privilege>,
 }
 
+impl Grantor {
+    fn entry(&self, target: &AclObject, privilege: Privilege) -> AclEntry {
+        AclEntry { object: target.clone(), privilege, grantor: self.name.clone(), is_option: false }
+    }
+}
+
+/// The grants of one object that a statement adds or removes.
+pub(super) struct ChangedGrants {
+    target: AclObject,
+    /// `None` for the object's owner.
+    grantor: Option<String>,
+    /// The grantee and the privilege of each.
+    grants: Vec<(String, Privilege)>,
+}
+
 impl GrantChange {
-    pub(super) fn apply(&self, objects: &mut Objects) -> Result<()> {
+    /// Returns the grants that the statement changes in the catalog that it sees.
+    pub(super) fn effects(&self, seen: &Objects) -> Vec<ChangedGrants> {
+        let mut effects = Vec::with_capacity(self.targets.len());
+        for target in &self.targets {
+            let grantor = self.grantor(seen, target);
+            let mut grants = Vec::new();
+            for &privilege in &grantor.privileges {
+                let entry = grantor.entry(target, privilege);
+                let grantees = self.grantees.iter().filter(|it| self.changes(seen, it, &entry));
+                grants.extend(grantees.map(|grantee| (grantee.clone(), privilege)));
+            }
+            effects.push(ChangedGrants { target: target.clone(), grantor: grantor.name, grants });
+        }
+        effects
+    }
+
+    fn changes(&self, seen: &Objects, grantee: &str, entry: &AclEntry) -> bool {
+        match self.action {
+            Action::Grant { with_option } => {
+                let is_option = with_option && grantee != PUBLIC_ROLE;
+                !seen.has_grant(grantee, &AclEntry { is_option, ..entry.clone() })
+            }
+            Action::Revoke { only_option, .. } => revoked_entries(seen, entry, only_option)
+                .iter()
+                .any(|it| seen.has_grant(grantee, it)),
+        }
+    }
+
+    /// Applies the statement's [effects](Self::effects). Fails with 42501 if the user lacks a grant option for one.
+    pub(super) fn apply(&self, effects: &[ChangedGrants], objects: &mut Objects) -> Result<()> {
         let grantors: Vec<Grantor> =
-            self.targets.iter().map(|it| self.grantor(objects, it)).collect();
+            effects.iter().map(|it| self.grantor(objects, &it.target)).collect();
         if grantors.iter().all(|it| it.privileges.is_empty()) && !objects.is_superuser(&self.user) {
-            return Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to grant privileges")
-                .with_detail(format!(
-                    "Role \"{}\" has no grant option for these privileges.",
-                    self.user
-                ))
-                .with_hint("A superuser can grant them WITH GRANT OPTION."));
+            return Err(self.no_grant_option());
         }
 
         let is_missing =
@@ -56,17 +96,26 @@ impl GrantChange {
             return Err(no_role(name));
         }
 
-        for (target, grantor) in self.targets.iter().zip(grantors) {
-            for privilege in grantor.privileges {
-                let object = target.clone();
-                let grantor = grantor.name.clone();
-                let entry = AclEntry { object, privilege, grantor, is_option: false };
-                self.grantees.iter().try_for_each(|grantee| match self.action {
-                    Action::Grant { with_option } => add(objects, grantee, &entry, with_option),
+        for (ChangedGrants { target, grantor: seen, grants }, grantor) in
+            effects.iter().zip(grantors)
+        {
+            for (grantee, privilege) in grants {
+                if !grantor.privileges.contains(privilege) {
+                    return Err(self.no_grant_option());
+                }
+                if grantor.name != *seen {
+                    return Err(changed_grantor(&self.user, target));
+                }
+
+                let entry = grantor.entry(target, *privilege);
+                match self.action {
+                    Action::Grant { with_option } => add(objects, grantee, &entry, with_option)?,
                     Action::Revoke { only_option, .. } => {
-                        remove(objects, grantee, &entry, only_option)
+                        for revoked in revoked_entries(objects, &entry, only_option) {
+                            objects.set_grant(grantee, revoked, false)?;
+                        }
                     }
-                })?;
+                }
             }
 
             if let Action::Revoke { cascade, .. } = self.action {
@@ -75,6 +124,13 @@ impl GrantChange {
         }
 
         Ok(())
+    }
+
+    fn no_grant_option(&self) -> SqlError {
+        let user = &self.user;
+        error!(INSUFFICIENT_PRIVILEGE, "permission denied to grant privileges")
+            .with_detail(format!("Role \"{user}\" has no grant option for these privileges."))
+            .with_hint("A superuser can grant them WITH GRANT OPTION.")
     }
 
     /// Chooses the grantor as PostgreSQL does: the owner if possible, and otherwise the role with the most grant options
@@ -116,17 +172,19 @@ fn add(objects: &mut Objects, grantee: &str, entry: &AclEntry, with_option: bool
     objects.set_grant(grantee, entry.clone(), true)
 }
 
-fn remove(objects: &mut Objects, grantee: &str, entry: &AclEntry, only_option: bool) -> Result<()> {
+/// Returns the entries that a grantee loses when `entry`, or only its grant option, is revoked.
+fn revoked_entries(objects: &Objects, entry: &AclEntry, only_option: bool) -> Vec<AclEntry> {
     // An owner also revokes the grants that it made before it owned the view.
     let by_name = entry.grantor.as_deref().or_else(|| objects.view_owner(&entry.object));
+    let mut revoked = Vec::new();
     for grantor in BTreeSet::from([entry.grantor.clone(), by_name.map(str::to_owned)]) {
         let entry = AclEntry { grantor, ..entry.clone() };
-        objects.set_grant(grantee, AclEntry { is_option: true, ..entry.clone() }, false)?;
+        revoked.push(AclEntry { is_option: true, ..entry.clone() });
         if !only_option {
-            objects.set_grant(grantee, entry, false)?;
+            revoked.push(entry);
         }
     }
-    Ok(())
+    revoked
 }
 
 /// Removes the grants on `target` whose grantors have lost the grant option, or fails with 2BP01 without `cascade`.
@@ -148,6 +206,15 @@ fn remove_dependents(objects: &mut Objects, target: &AclObject, cascade: bool) -
     dependents
         .into_iter()
         .try_for_each(|(grantee, entry)| objects.set_grant(&grantee, entry, false))
+}
+
+fn changed_grantor(user: &str, target: &AclObject) -> SqlError {
+    let object = object_name(target);
+    sqlstate::conflict()
+        .with_detail(format!(
+            "Another transaction has changed the grant options of role \"{user}\" on \"{object}\"."
+        ))
+        .with_hint("The transaction might succeed if retried.")
 }
 
 fn dependent_grant(grantor: &str, entry: &AclEntry, grantee: &str) -> SqlError {

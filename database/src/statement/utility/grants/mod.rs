@@ -27,11 +27,14 @@ pub(super) async fn grant(
     warnings.extend(
         change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
     );
+
+    let effects = change.effects(&before);
     let stored = change.clone();
     let views = change.targets.iter().filter(|it| before.view_owner(it).is_some());
     let views = views.map(|it| object_name(it).to_owned()).collect();
     let subjects = Subjects { roles: change.grantees.clone(), views };
-    context.define(statement, subjects, move |objects| stored.apply(objects)).await?;
+    context.define(statement, subjects, move |objects| stored.apply(&effects, objects)).await?;
+
     if matches!(change.action, Action::Revoke { only_option: false, .. }) {
         warnings.extend(remaining_privileges(context, grant, &change));
     }
