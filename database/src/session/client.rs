@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{self, Bound, BoundQuery, TemporaryStatement, Utility};
 use rotabase_queries::types::Datum;
@@ -43,7 +44,7 @@ use crate::statement::read::{
     begin_at_latest, declare_cursor, query, query_locking, run_locking_queries,
 };
 use crate::statement::utility::create_view;
-use crate::statement::utility::settings::set_config;
+use crate::statement::utility::settings::apply_set_config;
 use crate::statement::write::{
     can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
     run_all_parts, truncate, update_or_delete,
@@ -52,6 +53,7 @@ use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
+use crate::transaction::modes::may_bypass_transaction;
 
 /// The maximum number of times that a single statement in a scenario runs.
 const SCENARIO_ATTEMPTS_MAX: usize = 4;
@@ -76,6 +78,8 @@ pub struct Session {
     pub(crate) followed: AdoptedDefaults,
     /// The COPY FROM STDIN that is receiving input, if any.
     pub(crate) copy: Option<CopyIn>,
+    /// The observation of the last COPY FROM STDIN, until it ends.
+    pub(crate) observed_copy: Option<super::observation::Transfer>,
     pub(crate) wakeup: Arc<Wakeup>,
 }
 
@@ -272,7 +276,7 @@ impl Session {
             bound
         };
 
-        if needs_open_write(context, &bound.bound) && context.transaction.open().is_none() {
+        if needs_open_write(context, bound) && context.transaction.open().is_none() {
             return Box::pin(in_one_write(context, bound, parameters, &statement)).await;
         }
         self.dispatch(bound, parameters, statement, in_sequence).await
@@ -404,8 +408,7 @@ impl Session {
 
     /// Applies pending `set_config` calls.
     pub(super) fn apply_requested(&mut self) -> Result<()> {
-        let requested = self.context.settings.shared().requested.take();
-        requested.into_iter().try_for_each(|it| set_config(&mut self.context, it))
+        apply_set_config(&mut self.context)
     }
 
     /// Sends the statement's notifications, or queues them until the open transaction commits.
@@ -488,11 +491,14 @@ impl Session {
         prepared: &Prepared<SessionStatement>,
     ) -> Option<Arc<BoundStatement>> {
         let context = &self.context;
-        let is_autocommit = context.transaction.is_idle() && context.transaction.open().is_none();
+        let is_autocommit = context.transaction.is_idle() && !context.in_transaction();
+        let may_bypass =
+            may_bypass_transaction(context) || planted::has(Bug::PipelineIgnoresIsolation);
         let has_timeout = context.settings.statement_timeout().is_some();
         if !is_autocommit
             || has_timeout
-            || context.names.are_changed()
+            || self.logs_each_write()
+            || !may_bypass
             || context.settings.wants_verdict()
             || context.settings.scenario().is_some()
             || context.settings.idempotency_key().is_some()

@@ -16,10 +16,11 @@ mod fetch;
 pub mod inspection;
 pub(crate) mod listing;
 pub(crate) mod log;
+mod observation;
 pub(crate) mod prepare;
 mod server_defaults;
 pub mod texts;
-mod transaction_control;
+pub(crate) mod transaction_control;
 mod utility;
 pub(crate) mod verdict;
 

@@ -4,7 +4,7 @@
 //! catalog changes and locks.
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{Bound, Set, TransactionModes, Utility};
+use rotabase_queries::sql::{Bound, CopySource, Set, TransactionModes, Utility};
 
 use crate::session::client::Session;
 use crate::state::session::api::Execution;
@@ -14,7 +14,9 @@ use crate::state::session::settings::support::is_transaction_mode;
 use crate::statement::scope::uses_tables;
 use crate::transaction::current::Status;
 use crate::transaction::idempotency::statements::{clear_if_spent, warn_if_unused};
-use crate::transaction::modes::{default_modes, set_modes, show_modes};
+use crate::transaction::modes::{
+    begin_without_data, current_modes, may_bypass_transaction, set_modes, show_modes,
+};
 use crate::transaction::open::{Modes, OpenTransaction, SavepointState};
 use crate::transaction::store::store_transaction;
 
@@ -25,7 +27,7 @@ impl Session {
             let message = "there is already a transaction in progress";
             self.context.notices.warn(SqlState::ACTIVE_SQL_TRANSACTION, message);
         } else if !self.context.transaction.make_explicit() {
-            self.open_transaction(default_modes(&self.context), false);
+            self.open_transaction(current_modes(&self.context), false);
         }
         set_modes(&mut self.context, modes)
     }
@@ -39,7 +41,7 @@ impl Session {
     }
 
     pub(super) fn begin_implicit_transaction(&mut self) {
-        self.open_transaction(default_modes(&self.context), true);
+        self.open_transaction(current_modes(&self.context), true);
     }
 
     /// Starts an implicit transaction if the statement needs one, for example because more statements follow in the
@@ -53,12 +55,11 @@ impl Session {
         }
         let is_transaction = in_sequence
             || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
-            || self.context.names.are_changed()
-            || self.context.settings.is_serializable();
+            || !may_bypass_transaction(&self.context);
         if is_transaction && needs_open_transaction(bound) || in_sequence && sets_mode(bound) {
             self.begin_implicit_transaction();
         } else if in_sequence && sets_something(bound) {
-            self.context.settings.enter_transaction();
+            begin_without_data(&mut self.context);
         }
     }
 
@@ -225,6 +226,11 @@ impl Session {
     }
 }
 
+/// Sets whether a session refuses all writes with 25006, whichever modes and defaults its statements select.
+pub fn pin_read_only(session: &mut Session, is_pinned: bool) {
+    session.context.transaction.is_pinned_read_only = is_pinned;
+}
+
 /// Returns whether a statement needs an [`OpenTransaction`] when it runs in an implicit transaction.
 fn needs_open_transaction(bound: &Bound) -> bool {
     use Utility::{Listen, Notify, Unlisten};
@@ -245,11 +251,16 @@ fn sets_mode(bound: &Bound) -> bool {
     }
 }
 
-/// Returns whether a statement changes settings or definitions, which must be rolled back if a later statement fails.
+/// Returns whether a statement may change settings or definitions, which must be rolled back if a later statement fails.
 fn sets_something(bound: &Bound) -> bool {
     use Utility::{Reset, ResetAll, Set, SetSessionCharacteristics};
     match bound {
         Bound::CreateView(_) | Bound::Skipped(_) => true,
+        // Their queries can call `set_config`.
+        Bound::Explain(explain) => explain.options.analyze,
+        Bound::CopyTo(copy) => {
+            matches!(copy.source, CopySource::Plan(_) | CopySource::Ssim(Some(_)))
+        }
         Bound::Utility(Set(_) | Reset(_) | ResetAll | SetSessionCharacteristics(_)) => true,
         Bound::Utility(utility) => utility.writes(),
         _ => false,

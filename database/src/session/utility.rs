@@ -6,6 +6,7 @@ use rotabase_queries::exec::notifications::VIOLATIONS_CHANNEL;
 use rotabase_queries::sql::{Discard, Utility, no_effect};
 
 use crate::session::client::Session;
+use crate::state::replica::progress::REPLICA_REPORT;
 use crate::state::replica::{BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER};
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
@@ -13,6 +14,7 @@ use crate::state::session::portals::no_cursor;
 use crate::state::session::running;
 use crate::state::session::temporary::TemporarySchema;
 use crate::statement::ignored::{warn_about_maintenance, warn_outside_transaction};
+use crate::statement::subscriptions::entries::record_report;
 use crate::statement::utility::{define, settings};
 use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::explain_failure;
@@ -35,8 +37,9 @@ impl Session {
             Utility::RollbackTo(name) => self.roll_back_to(name)?,
             Utility::SetTransaction(modes) => set_transaction(context, *modes)?,
             Utility::SetSessionCharacteristics(modes) => set_characteristics(context, *modes)?,
+            Utility::Set(set) if set.name == REPLICA_REPORT => record_report(context, set)?,
             Utility::Set(set) => settings::set(context, set)?,
-            Utility::Reset(name) => settings::change(context, name, None, false)?,
+            Utility::Reset(name) => settings::reset(context, name)?,
             Utility::ResetAll => {
                 context.settings.reset_all()?;
                 follow_defaults(context);

@@ -11,7 +11,7 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::CATALOG_PAIR_PREFIX;
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::explain::Measured;
-use rotabase_queries::exec::{ExecContext, Resources};
+use rotabase_queries::exec::{ExecContext, RequestedSetting, Resources, Settings};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::undo::{self, Limits};
 use rotabase_raft::Feature;
@@ -23,6 +23,7 @@ use super::temporary::TemporaryVersions;
 use crate::state::node::Database;
 use crate::state::node::session_registry::LockOwner;
 use crate::state::roles::{Objects, Subjects};
+use crate::state::session::api::Severity;
 use crate::state::session::catalog::SessionCatalog;
 use crate::state::session::cause::LastCause;
 use crate::state::session::notices::Notices;
@@ -192,20 +193,25 @@ impl StatementContext {
         }
     }
 
-    /// Fails if the role may not make a change that the running statement has requested with `set_config`. Outside a
-    /// transaction, the change is applied only after the statement's write is stored.
-    pub(crate) fn check_requested_settings(&self) -> Result<()> {
-        for requested in self.settings.shared().requested.pending() {
-            if requested.local && !self.settings.in_transaction() {
-                continue;
-            }
-
-            self.names.check_may_set(&requested.name)?;
-            if let Some(value) = &requested.value {
-                self.names.check_identity(&requested.name, value)?;
-            }
+    /// Returns the settings that will result from the running statement's calls of `set_config`, or the error of one.
+    /// Outside a transaction, the calls are applied only after the statement's write is stored.
+    pub(crate) fn rehearse_set_config(&self) -> Result<Arc<Settings>> {
+        let current = self.settings.shared();
+        let mut calls = current.requested.pending();
+        calls.retain(|call| !call.local || self.settings.in_transaction());
+        if calls.is_empty() {
+            return Ok(current);
         }
-        Ok(())
+
+        // A call can depend on the earlier ones, for example on the role that they select.
+        let mut settings = self.settings.clone();
+        let mut names = self.names.for_rehearsal();
+        for RequestedSetting { name, value, local } in calls {
+            names.check_may_set(&name)?;
+            names.change_setting(&mut settings, &name, value.as_deref(), local)?;
+            names.follow(&mut settings);
+        }
+        Ok(settings.shared())
     }
 
     /// Updates the `is_superuser` setting from the current role.
@@ -216,6 +222,9 @@ impl StatementContext {
 
     /// Changes roles, grants or views. In a transaction the change is deferred until commit; otherwise it is stored
     /// immediately.
+    ///
+    /// `change` can run on a later catalog than the statement saw. It must check the role's authority there, and omit
+    /// the parts of the statement that had no effect.
     pub(crate) async fn define(
         &mut self,
         statement: &running::StatementGuard,
@@ -247,7 +256,9 @@ impl StatementContext {
         if self.settings.idempotency_key().is_some() {
             let message =
                 "the idempotency key has no effect on a change of only roles, grants or views";
-            self.notices.warn(SqlState::WARNING, message);
+            let mut warning = SqlError::new(SqlState::WARNING, message);
+            warning.column = Some("idempotency_key".to_owned());
+            self.notices.add(Severity::Warning, warning);
         }
         if self.settings.note().is_some() {
             let message = "the note is not stored with a change of only roles, grants or views";

@@ -8,7 +8,7 @@ use rotabase_queries::exec::AggregateKind;
 use rotabase_raft::{HeldRows, Node, offload};
 use uuid::Uuid;
 
-use super::open::OpenTransaction;
+use super::open::{Modes, OpenTransaction};
 use crate::state::node::advisory_locks::SessionLocks;
 
 /// The transaction status of a session, as reported to the client.
@@ -28,6 +28,12 @@ pub(crate) struct Transaction {
     status: Status,
     /// The uncommitted reads and writes. An implicit transaction has them too, while the status is [`Status::Idle`].
     open: Option<OpenTransaction>,
+    /// The modes of an implicit transaction that has begun without an [`OpenTransaction`].
+    pub(super) implicit_modes: Option<Modes>,
+    /// Whether all transactions refuse to write, whichever modes their statements select.
+    pub(crate) is_pinned_read_only: bool,
+    /// Whether a write was stored since the session last applied calls of `set_config`.
+    pub(crate) has_stored: bool,
     /// The row locks that the transaction holds.
     row_locks: Option<HeldRows<Schedule>>,
     advisory_locks: SessionLocks,
@@ -44,6 +50,9 @@ impl Transaction {
         Self {
             status: Status::Idle,
             open: None,
+            implicit_modes: None,
+            is_pinned_read_only: false,
+            has_stored: false,
             row_locks: None,
             advisory_locks,
             stored_as: None,
@@ -73,6 +82,11 @@ impl Transaction {
         self.open.as_mut()
     }
 
+    /// Returns the modes of the transaction, if one has begun.
+    pub(crate) fn modes(&self) -> Option<Modes> {
+        self.open().map(|open| open.modes).or(self.implicit_modes)
+    }
+
     /// Moves the uncommitted state out, for example to a blocking thread. [`Transaction::put_back`] returns it.
     pub(crate) fn lend_open(&mut self) -> Option<OpenTransaction> {
         self.open.take()
@@ -89,6 +103,7 @@ impl Transaction {
             self.status = Status::Open;
         }
         self.has_output_failed = None;
+        self.implicit_modes = None;
         self.open = Some(open);
     }
 
@@ -132,6 +147,7 @@ impl Transaction {
     pub(crate) fn end(&mut self) -> Option<OpenTransaction> {
         self.status = Status::Idle;
         self.has_output_failed = None;
+        self.implicit_modes = None;
         self.open.take()
     }
 
@@ -202,7 +218,6 @@ mod tests {
 
     use super::*;
     use crate::state::node::advisory_locks::AdvisoryLocks;
-    use crate::transaction::open::Modes;
 
     fn transaction() -> Transaction {
         Transaction::new(Arc::<AdvisoryLocks>::default().of_session(1))

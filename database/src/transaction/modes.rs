@@ -9,7 +9,7 @@ use crate::transaction::StatementContext;
 use crate::transaction::open::Modes;
 
 /// Returns the session's default modes for a new transaction.
-pub(crate) fn default_modes(context: &StatementContext) -> Modes {
+fn default_modes(context: &StatementContext) -> Modes {
     let isolation =
         isolation_named(context.settings.get("default_transaction_isolation").unwrap_or_default());
     let is_on = |name: &str| context.settings.get(name) == Ok("on");
@@ -19,6 +19,48 @@ pub(crate) fn default_modes(context: &StatementContext) -> Modes {
         read_only: on_replica || is_on("default_transaction_read_only"),
         deferrable: is_on("default_transaction_deferrable"),
     }
+}
+
+/// Returns the modes of the transaction that has begun, or else the session's defaults.
+pub(crate) fn current_modes(context: &StatementContext) -> Modes {
+    context.transaction.modes().unwrap_or_else(|| default_modes(context))
+}
+
+/// Like the `read_only` of [`current_modes`] on a primary, without looking up settings.
+pub(crate) fn is_read_only(context: &StatementContext) -> bool {
+    let modes = context.transaction.modes();
+    modes.map_or_else(|| context.settings.is_read_only(), |it| it.read_only)
+}
+
+/// Returns whether a write that ends its implicit transaction may go to the shards without a COMMIT.
+pub(crate) fn may_bypass_transaction(context: &StatementContext) -> bool {
+    let is_serializable = match context.transaction.modes() {
+        Some(modes) => modes.isolation == Isolation::Serializable,
+        None => context.settings.is_serializable(),
+    };
+    context.transaction.open().is_none() && !context.names.are_changed() && !is_serializable
+}
+
+/// Begins an implicit transaction that has accessed no data yet. It keeps its modes if the defaults change.
+pub(crate) fn begin_without_data(context: &mut StatementContext) {
+    context.settings.enter_transaction();
+    context.transaction.implicit_modes = Some(current_modes(context));
+}
+
+/// Applies a default that a statement has set by `name` to an implicit transaction that has accessed no data yet.
+/// PostgreSQL does not, but scripts for earlier releases rely on it.
+pub(crate) fn adopt_default(context: &mut StatementContext, name: &str) {
+    let Some(mut modes) = context.transaction.implicit_modes else { return };
+    let defaults = default_modes(context);
+    match name {
+        "default_transaction_isolation" => modes.isolation = defaults.isolation,
+        "default_transaction_read_only" => modes.read_only = defaults.read_only,
+        "default_transaction_deferrable" => modes.deferrable = defaults.deferrable,
+        _ => return,
+    }
+
+    context.transaction.implicit_modes = Some(modes);
+    show_modes(context);
 }
 
 /// Executes SET TRANSACTION.
@@ -90,9 +132,9 @@ fn check_modes(context: &StatementContext, modes: TransactionModes) -> Result<()
     Ok(())
 }
 
-/// Copies the open transaction's modes into the `transaction_*` settings.
+/// Copies the transaction's modes into the `transaction_*` settings.
 pub(crate) fn show_modes(context: &mut StatementContext) {
-    let Some(modes) = context.transaction.open().map(|txn| txn.modes) else { return };
+    let Some(modes) = context.transaction.modes() else { return };
     let on = |is_on| if is_on { "on" } else { "off" };
     for (name, value) in [
         ("transaction_isolation", isolation_name(modes.isolation)),
@@ -117,6 +159,7 @@ pub(crate) fn set_characteristics(
     for (name, value) in values {
         if let Some(value) = value {
             context.settings.set_for_session(name, value)?;
+            adopt_default(context, name);
         }
     }
     follow_defaults(context);
@@ -126,7 +169,7 @@ pub(crate) fn set_characteristics(
 /// Applies the current role and, outside a transaction, resets the `transaction_*` settings to the session's defaults.
 pub(crate) fn follow_defaults(context: &mut StatementContext) {
     context.follow_role();
-    if context.transaction.open().is_some() {
+    if context.transaction.modes().is_some() {
         return;
     }
     for name in ["transaction_isolation", "transaction_read_only", "transaction_deferrable"] {
@@ -172,11 +215,11 @@ pub(crate) fn check_writable(context: &StatementContext, command: &str) -> Resul
     if let Some(replica) = context.database.replica() {
         return Err(replica.refusal(command));
     }
-    let read_only = match context.transaction.open() {
-        Some(txn) => txn.modes.read_only,
-        None => context.settings.is_read_only(),
-    };
-    if read_only {
+
+    // A removed node reports that it is read-only, but its shards reject writes with the actual cause.
+    if (is_read_only(context) && !context.database.is_removed())
+        || context.transaction.is_pinned_read_only
+    {
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())

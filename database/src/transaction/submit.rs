@@ -50,7 +50,7 @@ pub(crate) async fn submit(
     statement: &running::StatementGuard,
 ) -> Result<Decided, SubmitError> {
     check_destination(context)?;
-    context.check_requested_settings()?;
+    context.rehearse_set_config()?;
     dispatch(context, commands, statement).await
 }
 
@@ -218,6 +218,7 @@ fn ensure_snapshot(
 /// Records the outcome of a write, which may have stored no events, for later reads and for the verdict.
 pub(super) fn note_stored(context: &mut StatementContext, outcome: &Outcome) {
     context.visibility.note_written(&outcome.positions);
+    context.transaction.has_stored = true;
     context.key.is_spent |= outcome.stored_key;
     if !context.cluster_supports_planning() && context.note().is_some() {
         let message = "the note was not stored, because it requires a newer version on all nodes of the cluster";

@@ -75,6 +75,23 @@ async fn a_transaction_cannot_revert_the_demotion_of_its_role() {
 }
 
 #[tokio::test]
+async fn an_implicit_transaction_keeps_the_mode_with_which_it_began() {
+    let script = "rotabase: SET default_transaction_read_only = on
+        rotabase: RESET ALL; INSERT INTO rotations (name) VALUES ('R') --> 25006
+        rotabase: RESET ALL; SELECT 1; DELETE FROM rotations --> 25006
+        rotabase: RESET ALL; CREATE ROLE anna --> 25006
+        rotabase: RESET ALL; CREATE TEMP TABLE staged (code text) --> 25006
+        rotabase: EXPLAIN ANALYZE SELECT set_config('default_transaction_read_only', 'off', false); \
+            DELETE FROM rotations --> 25006
+        rotabase: RESET ALL; BEGIN; SHOW transaction_read_only; ROLLBACK --> on
+        rotabase: SET default_transaction_isolation = serializable
+        rotabase: RESET ALL; SHOW transaction_isolation --> serializable
+        rotabase: SHOW transaction_isolation --> read committed
+        rotabase: DELETE FROM rotations";
+    on_both(async |conninfo| run_script(conninfo, script).await).await;
+}
+
+#[tokio::test]
 async fn a_session_keeps_its_role_when_the_name_is_reused() {
     let script =
         "rotabase: CREATE ROLE team; CREATE ROLE anna LOGIN IN ROLE team; CREATE ROLE ben LOGIN
@@ -102,6 +119,17 @@ async fn a_session_keeps_its_role_when_the_name_is_reused() {
         anna: TABLE rotations --> 42501
         anna: RESET ROLE; SELECT current_user --> anne";
     on_both(async |conninfo| run_script(conninfo, script).await).await;
+}
+
+#[tokio::test]
+async fn a_selected_role_ends_with_the_login_role() {
+    let script = "rotabase: CREATE ROLE team; CREATE ROLE anna LOGIN IN ROLE team
+        rotabase: GRANT SELECT ON rotations TO team
+        anna: SET ROLE team; TABLE rotations
+        rotabase: DROP ROLE anna
+        anna: TABLE rotations --> 42501";
+    let server = Server::start();
+    run_script(&server.conninfo(), script).await;
 }
 
 #[tokio::test]
@@ -135,6 +163,15 @@ async fn an_error_in_the_last_result_stores_nothing() {
         rotabase: INSERT INTO rotations (name) VALUES (chr(321)) RETURNING name --> 22P05
         rotabase: DELETE FROM rotations RETURNING set_config('role', 'nobody', false) --> 22023
         rotabase: UPDATE rotations SET name = set_config('role', 'nobody', false) --> 22023
+        rotabase: CREATE ROLE anna
+        rotabase: DELETE FROM rotations RETURNING set_config('role', 'anna', false), \
+            set_config('log_statement', 'all', false) --> 42501
+        rotabase: UPDATE rotations SET name = set_config('session_authorization', 'anna', false) \
+            || set_config('role', 'rotabase', false) --> 42501
+        rotabase: RESET client_encoding
+        rotabase: DELETE FROM rotations WHERE set_config('client_encoding', 'WIN1252', false) <> '' \
+            RETURNING name --> 22P05
+        rotabase: SELECT current_user --> rotabase
         rotabase: SELECT length(name) FROM rotations --> 4
         rotabase: UPDATE rotations SET name = 'Lodz' RETURNING name --> Lodz";
     on_both(async |conninfo| run_script(conninfo, script).await).await;

@@ -115,6 +115,20 @@ async fn pipelined_read_sees_earlier_writes() {
     }
 }
 
+#[tokio::test]
+async fn pipelined_statements_keep_their_isolation_level() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    client.run("SET default_transaction_isolation = serializable").await;
+    let insert = client.0.prepare("INSERT INTO rotations (name) VALUES ('R')").await.unwrap();
+    for inserted in join_all((0..20).map(|_| client.0.execute(&insert, &[]))).await {
+        assert_eq!(inserted.unwrap(), 1);
+    }
+
+    // Statements that bypass transactions share log entries and their timestamps, whereas a COMMIT follows the previous one.
+    assert_eq!(client.one("SELECT count(DISTINCT recorded_at) FROM events").await, "20");
+}
+
 /// The number of statements that the client keeps in flight.
 const IN_FLIGHT: usize = 64;
 

@@ -135,6 +135,18 @@ impl SessionCatalog {
         names
     }
 
+    /// Returns a copy of the session's roles, on which changes of settings can be tried.
+    pub(crate) fn for_rehearsal(&self) -> Self {
+        Self {
+            user: self.user.clone(),
+            session_user: self.session_user.clone(),
+            roles: self.roles.clone(),
+            authorizations: self.authorizations.clone(),
+            changed: self.changed.clone(),
+            ..Self::new(self.database.clone(), self.authenticated.clone(), false)
+        }
+    }
+
     /// Returns the session user, which RESET ROLE restores.
     pub(crate) fn session_user(&self) -> &str {
         self.session_user.name()
@@ -161,6 +173,10 @@ impl SessionCatalog {
         let session_user = self.authorizations.get(authorization).unwrap_or(&self.authenticated);
         self.user = self.roles.get(role).unwrap_or(session_user).renamed(&objects);
         self.session_user = session_user.renamed(&objects);
+        if self.authenticated.find(&objects).is_none() {
+            // The roles that a session has selected must not outlast its login.
+            self.user = self.authenticated.clone();
+        }
 
         settings.show_identity(self.user(), self.session_user());
         self.resolved_at = Some(revision);
@@ -179,8 +195,25 @@ impl SessionCatalog {
         Ok(())
     }
 
+    /// Changes a setting, or resets it if `value` is `None`. Checks and records the role that it selects.
+    pub(crate) fn change_setting(
+        &mut self,
+        settings: &mut SessionSettings,
+        name: &str,
+        value: Option<&str>,
+        local: bool,
+    ) -> Result<()> {
+        let Some(value) = value else {
+            self.reset_role(name);
+            return if local { settings.reset_local(name) } else { settings.reset(name) };
+        };
+
+        self.select_role(name, value)?;
+        if local { settings.set_local(name, value) } else { settings.set_for_session(name, value) }
+    }
+
     /// Checks and records the role that a new value of `role` or `session_authorization` selects. Ignores other settings.
-    pub(crate) fn select_role(&mut self, setting: &str, value: &str) -> Result<()> {
+    fn select_role(&mut self, setting: &str, value: &str) -> Result<()> {
         let role = self.selectable_role(setting, value)?;
         if let Some(roles) = self.changed_role_setting(setting)
             && let Some(role) = role
@@ -191,7 +224,7 @@ impl SessionCatalog {
     }
 
     /// Records a RESET of `role` or `session_authorization`. Ignores other settings.
-    pub(crate) fn reset_role(&mut self, setting: &str) {
+    fn reset_role(&mut self, setting: &str) {
         if let Some(roles) = self.changed_role_setting(setting) {
             roles.reset();
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::state::roles::PinnedRole;
 
 /// The roles that one setting has selected.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct RoleSetting {
     /// The role that RESET restores.
     initial: Option<PinnedRole>,

@@ -20,6 +20,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::session::temporary::TemporaryRelation;
 use crate::transaction::StatementContext;
+use crate::transaction::modes::is_read_only;
 
 /// The maximum number of temporary tables and views in a session.
 const RELATIONS_MAX: usize = 1000;
@@ -62,10 +63,7 @@ pub(crate) fn truncate(context: &mut StatementContext, table: &RelationSchema) -
 
 /// Fails with 25006 in a read-only transaction, as PostgreSQL does. A replica is exempt, because it has no other kind.
 fn check_not_read_only(context: &StatementContext, command: &str) -> Result<()> {
-    let open = context.transaction.open();
-    let is_read_only =
-        open.map_or_else(|| context.settings.is_read_only(), |txn| txn.modes.read_only);
-    if is_read_only && context.database.replica().is_none() {
+    if is_read_only(context) && context.database.replica().is_none() {
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())

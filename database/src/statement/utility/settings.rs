@@ -15,7 +15,7 @@ use rotabase_raft::Feature;
 use crate::state::replica::{
     BACKED_UP, BARRIER, CATALOG_BARRIER, INSTANT_BARRIER, REPLICA_APPLICATION,
 };
-use crate::state::session::api::{Execution, ResultRows, RowsTag};
+use crate::state::session::api::{Execution, ResultRows, RowsTag, Severity};
 use crate::state::session::running;
 use crate::state::session::settings::support::{
     applies_within_statement, ignored_setting, is_transaction_mode, value_warning,
@@ -23,6 +23,7 @@ use crate::state::session::settings::support::{
 use crate::state::session::settings::{IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised};
 use crate::transaction::StatementContext;
 use crate::transaction::idempotency::statements::warn_if_unused;
+use crate::transaction::modes::adopt_default;
 use crate::transaction::{follow_defaults, set_mode};
 
 /// The name under which `SHOW` returns the number of damaged aggregates to a backup.
@@ -40,7 +41,16 @@ pub(crate) fn set(context: &mut StatementContext, Set { name, values, local }: &
     context.names.check_may_set(name)?;
     let value = values.as_ref().map(|values| SessionSettings::joined(name, values));
     change(context, name, value.as_deref(), *local)
-        .map_err(|error| with_name_hint(context, error, name))
+        .map_err(|error| with_name_hint(context, error, name))?;
+    adopt_default(context, name);
+    Ok(())
+}
+
+/// Executes RESET of one setting.
+pub(crate) fn reset(context: &mut StatementContext, name: &str) -> Result<()> {
+    change(context, name, None, false)?;
+    adopt_default(context, name);
+    Ok(())
 }
 
 /// Adds a hint if `error` is about the unknown setting `name`.
@@ -56,11 +66,23 @@ fn with_name_hint(context: &StatementContext, error: SqlError, name: &str) -> Sq
     error.with_hint(show_hint(name))
 }
 
-/// Applies a call of `set_config` after its statement.
-pub(crate) fn set_config(
-    context: &mut StatementContext,
-    requested: RequestedSetting,
-) -> Result<()> {
+/// Applies the calls of `set_config` after their statement.
+pub(crate) fn apply_set_config(context: &mut StatementContext) -> Result<()> {
+    let has_stored = std::mem::take(&mut context.transaction.has_stored);
+    for requested in context.settings.shared().requested.take() {
+        match set_config(context, requested) {
+            // The call passed its rehearsal, so another session has changed a role since.
+            Err(error) if has_stored => {
+                let detail = "The write is stored, but this call of set_config has no effect.";
+                context.notices.add(Severity::Warning, error.with_detail(detail));
+            }
+            result => result?,
+        }
+    }
+    Ok(())
+}
+
+fn set_config(context: &mut StatementContext, requested: RequestedSetting) -> Result<()> {
     let RequestedSetting { name, value, local } = requested;
     if !local || context.settings.in_transaction() {
         context.names.check_may_set(&name)?;
@@ -86,14 +108,9 @@ pub(crate) fn change(
     value: Option<&str>,
     local: bool,
 ) -> Result<()> {
-    if value.is_none() {
-        context.names.reset_role(name);
-    }
-
     match value {
         _ if is_transaction_mode(name) => return set_mode(context, name, value),
-        None if local => context.settings.reset_local(name)?,
-        None => context.settings.reset(name)?,
+        None => context.names.change_setting(&mut context.settings, name, None, local)?,
         Some(value) if is_fixed(name) => {
             // Only the built-in default is valid, which can differ from this server's value.
             if normalised(name, value, &context.settings.shared())? != context.settings.get(name)? {
@@ -111,12 +128,7 @@ pub(crate) fn change(
 }
 
 fn assign(context: &mut StatementContext, name: &str, value: &str, local: bool) -> Result<()> {
-    context.names.select_role(name, value)?;
-    if local {
-        context.settings.set_local(name, value)?;
-    } else {
-        context.settings.set_for_session(name, value)?;
-    }
+    context.names.change_setting(&mut context.settings, name, Some(value), local)?;
     let value = context.settings.get(name)?;
     if name == "log_connections" {
         context.notices.warn_once(ignored_setting(

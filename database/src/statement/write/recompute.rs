@@ -81,10 +81,8 @@ impl Attempt for WriteStatement<'_> {
             }
             (None, Err(error)) => Err(open_write::failed(error)),
             (None, Ok(execution)) => {
-                context.check_requested_settings().map_err(open_write::failed)?;
-                execution
-                    .check_encodable(&context.settings.shared())
-                    .map_err(open_write::failed)?;
+                let settings = context.rehearse_set_config().map_err(open_write::failed)?;
+                execution.check_encodable(&settings).map_err(open_write::failed)?;
                 Ok(execution)
             }
         }

@@ -47,7 +47,7 @@ pub(crate) async fn truncate(
             truncated.map_err(|error| error.into_sql_error(statement))?;
             continue;
         }
-        if needs_open_write(context, &table.bound) && context.transaction.open().is_none() {
+        if needs_open_write(context, &table) && context.transaction.open().is_none() {
             in_one_write(context, &table, Vec::new(), statement).await?;
             continue;
         }

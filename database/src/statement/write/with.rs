@@ -31,20 +31,29 @@ use crate::transaction::open::OpenTransaction;
 type MaterializedCte = (usize, Arc<Plan>);
 
 /// Whether a statement outside a transaction has work left between deciding its commands and committing them.
-pub(crate) fn needs_open_write(context: &StatementContext, bound: &Bound) -> bool {
+pub(crate) fn needs_open_write(context: &StatementContext, statement: &BoundStatement) -> bool {
+    let bound = &statement.bound;
     match bound {
         _ if !bound.writes() => false,
         Bound::With(_) => true,
         // Before it commits, a DELETE of rotations must look for airplane assignments that its snapshot did not show.
         Bound::Delete(delete) if delete.table.schema().name == Target::Rotations.table() => true,
-        _ => returning(bound).is_some_and(|it| is_computed(it) || may_lack_encoding(context, it)),
+        _ => returning(bound)
+            .is_some_and(|it| is_computed(it) || may_lack_encoding(context, statement, it)),
     }
 }
 
 /// Returns whether the client's encoding may lack a character of the returned rows. Ids and numbers are ASCII.
-fn may_lack_encoding(context: &StatementContext, returning: &Returning) -> bool {
+fn may_lack_encoding(
+    context: &StatementContext,
+    statement: &BoundStatement,
+    returning: &Returning,
+) -> bool {
     let is_ascii = |it: &OutputColumn| matches!(it.ty, PgType::Uuid | PgType::Int4 | PgType::Int8);
-    !returning.columns.iter().all(is_ascii) && !context.settings.shared().encoding.is_utf8()
+    let may_set_encoding =
+        statement.remarks.as_ref().is_some_and(|it| !it.setting_calls.is_empty());
+    !returning.columns.iter().all(is_ascii)
+        && (may_set_encoding || !context.settings.shared().encoding.is_utf8())
 }
 
 fn returning(bound: &Bound) -> Option<&Returning> {

@@ -395,6 +395,25 @@ fn plan_never_executes_a_write() {
 }
 
 #[test]
+fn only_the_switch_allows_changes_on_the_sql_page() {
+    let (server, client) = shuttle();
+    for escape in [
+        "RESET ALL",
+        "RESET ALL; COMMIT",
+        "DISCARD ALL",
+        "SET default_transaction_read_only TO off",
+        "BEGIN READ WRITE",
+    ] {
+        let form = format!("sql={escape}; DELETE FROM legs; COMMIT");
+        client.submit_form("/sql", &form).shows(&["read-only transaction"]);
+    }
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "28");
+
+    client.submit_form("/sql", "write=on&sql=DELETE FROM legs");
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "0");
+}
+
+#[test]
 fn changes_page_fits_a_narrow_window_and_sorts() {
     let (server, _) = shuttle();
     asked(&server, &format!("SET rotabase.note = '{}'; {LONG_TURN}", "terminal".repeat(20)));
