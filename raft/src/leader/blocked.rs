@@ -37,10 +37,10 @@ impl<D: Domain> LeaderTask<D> {
         }
 
         let reservations = &self.shard.reservations;
-        let Job::Statement(statement) = job else {
-            // The log does not show which locks the write of a recovered prepare held, so it counts as holding all.
-            return self.attempts.has_recovered() && job.requests().iter().any(Request::is_lock);
-        };
+        // The log does not show which locks the write of a recovered prepare held, so it counts as holding all.
+        let awaits_lock =
+            self.attempts.has_recovered() && job.requests().iter().any(Request::is_lock);
+        let Job::Statement(statement) = job else { return awaits_lock };
         let ShardStatement { requests, nowait, pending, transaction, barrier, .. } = statement;
         if self.shard.row_locks.blocks(*transaction, requests) {
             *pending = None;
@@ -50,7 +50,7 @@ impl<D: Domain> LeaderTask<D> {
         // A prepare recovered from an earlier leader may be committed already, and its key fences were lost with that
         // leader. Statements without commands (read barriers and key lock probes) therefore wait for its outcome.
         let is_barrier = !*nowait && requests.iter().all(|request| request.command.is_none());
-        if is_barrier && self.attempts.has_recovered() {
+        if awaits_lock || (is_barrier && self.attempts.has_recovered()) {
             *pending = None;
             return true;
         }

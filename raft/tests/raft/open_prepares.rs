@@ -140,6 +140,10 @@ async fn lock_waits_for_a_recovered_prepare_but_a_version_check_does_not() {
 
     let check = Request::check(ACCOUNT + 1, Version(0));
     let lock = check.clone().expecting(None);
+    let in_one_step = vec![deposit(ACCOUNT + 2, 1, 8), lock.clone()];
+    let stored = node.execute_computed(in_one_step, Metadata::default(), DEADLINE).await;
+    assert!(matches!(stored, Err(WriteError::Conflict)), "{stored:?}");
+
     let mut write = node.begin(Metadata::default());
     write.decide(vec![check], DEADLINE).await.unwrap();
     assert!(matches!(write.decide(vec![lock], BLOCKED).await, Err(WriteError::Deadline)));
