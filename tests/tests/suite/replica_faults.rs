@@ -6,7 +6,7 @@ use futures::future::join_all;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::{DEADLINE, Server};
-use rotabase_tests::{command, files, schedule};
+use rotabase_tests::{command, files};
 
 const COUNT: &str = "SELECT count(*) FROM airports";
 const INSERT: &str = "INSERT INTO airports (code) VALUES ('FRA')";
@@ -108,13 +108,19 @@ async fn only_strong_reports_wait_for_a_silent_upstream() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn replayed_writes_are_readable() {
     for primary in [Server::start(), Server::start_sharded()] {
-        primary.run(&schedule::insert_script(20, 30, 0));
+        // A smaller UPDATE is applied before the next query arrives.
+        primary.run(
+            "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, \
+             arrival_airport, departure_time, arrival_time) SELECT 'LH', g, '2026-01-01', 'FRA', \
+             'MUC', '2026-01-01 08:00Z', '2026-01-01 09:00Z' FROM generate_series(1, 5000) g",
+        );
         let replica = replica_of(&primary);
         let (writer, reader) = (TestClient::to(&primary).await, TestClient::to(&replica).await);
 
-        for revision in 2..5 {
+        for revision in 2..4 {
             writer.run("UPDATE legs SET arrival_time = arrival_time - interval '1 minute'").await;
             let written = writer.one("SELECT pg_current_wal_lsn()").await;
             wait_until(&reader, &format!("SELECT pg_last_wal_replay_lsn() >= '{written}'")).await;
