@@ -14,6 +14,9 @@
 //! ```
 //!
 //! Passenger times are relative, so that they follow the aircraft times when a leg is retimed.
+//!
+//! A run without bytes adds nothing to a record. As the first run of a leg that an ASM has changed, its position encodes
+//! the flight's scheduled UTC date. Releases that do not know this date ignore the run.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -34,6 +37,12 @@ const KEPT: [(usize, usize); 4] = [(53, 54), (71, 72), (76, 127), (129, 192)];
 
 /// A run continues across this many blanks, because the header of a new run would be as long.
 const BLANKS_IN_A_RUN: usize = 2;
+
+/// The position of the empty run for a flight whose scheduled UTC date is its day of origin. Each later day adds one.
+const SCHEDULED_DATE_POSITION: i32 = 160;
+
+/// The greatest distance of such a date from the day of origin. It keeps the run within one range of [`KEPT`].
+const SCHEDULED_DAYS_MAX: i32 = 30;
 
 /// Flags a passenger time that differs from the aircraft time.
 const DEPARTURE_DIFFERS: u8 = 1;
@@ -122,6 +131,23 @@ impl SsimAttributes {
         Self::new(stored.into())
     }
 
+    /// Returns the attributes with a scheduled UTC date, in days after the day of origin. They must not have one yet.
+    pub(super) fn with_scheduled_days(&self, days: i32) -> Self {
+        let position =
+            SCHEDULED_DATE_POSITION + days.clamp(-SCHEDULED_DAYS_MAX, SCHEDULED_DAYS_MAX);
+        let run = [u8::try_from(position).expect("a record has at most 200 bytes"), 0];
+        let (header, rest) = self.0.split_at(self.parts().header_bytes());
+        Self::new([header, &run, rest].concat().into())
+    }
+
+    /// Removes and returns the value of [`Self::with_scheduled_days`].
+    pub(super) fn take_scheduled_days(&mut self) -> Option<i32> {
+        let [position, 0, ..] = *self.parts().runs else { return None };
+        let (header, rest) = self.0.split_at(self.parts().header_bytes());
+        *self = Self::new([header, &rest[2..]].concat().into());
+        Some(i32::from(position) - SCHEDULED_DATE_POSITION)
+    }
+
     /// Wraps an encoding that the reader has just built.
     pub(super) fn new(stored: Arc<[u8]>) -> Self {
         debug_assert!(StoredParts::read(&stored).is_some(), "{stored:?}");
@@ -192,7 +218,8 @@ impl SsimAttributes {
         let [one, other] = [self, other].map(|attributes| {
             let parts = attributes.parts();
             let segments: BTreeSet<&str> = parts.segments().collect();
-            (parts.departure, parts.arrival, parts.runs, segments)
+            let runs: Vec<Run<'_>> = parts.runs().filter(|run| !run.1.is_empty()).collect();
+            (parts.departure, parts.arrival, runs, segments)
         });
         one == other
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::schedule::{Carrier, DayOfOrigin, LegId, UtcTime};
+use rotabase_engine::schedule::{Carrier, DayOfOrigin, FlightId, LegId, UtcTime};
 use rotabase_engine::threshold::Threshold;
 
 use super::days::Days;
@@ -57,6 +57,17 @@ impl Snapshot {
             }
         }
         Ok((legs.len() <= legs_max).then_some(legs))
+    }
+
+    /// Like [`Self::legs_ever_on`], for the designators of one flight.
+    pub fn legs_ever_of_flight(
+        &self,
+        flight: FlightId,
+        days: Days,
+        legs_max: usize,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Option<BTreeSet<LegId>>> {
+        self.legs_ever_on(&Key::default().flight(flight), days, legs_max, stopped)
     }
 
     /// Adds the legs at the start of `range`, up to the first one outside `days`. Returns the key at which to resume.

@@ -8,7 +8,7 @@ use super::clock::{local_date, utc_date};
 use super::dates::period_line;
 use super::days::{
     DATE_DISTANCE_MAX, FlightDay, FlightDays, PlannedLeg, Selection, departures, first_leg,
-    inherit_sources, select,
+    inherit_sources, is_displaced, select,
 };
 use super::edits::EditFinder;
 use super::error::{Cause, MessageErrorKind};
@@ -85,7 +85,7 @@ impl<'a> Editor<'a> {
                     }
                 }
                 for (day, legs) in moved {
-                    self.insert(it.flight, day, legs);
+                    self.insert(it.flight, day, legs, BTreeMap::new());
                 }
             }
         }
@@ -164,7 +164,11 @@ impl<'a> Editor<'a> {
         for (date, period) in dates(&it.periods, first, last) {
             let mut found = select(days, date, it.kind, it.mode);
             if found.is_empty() && it.kind == Kind::Ssm {
-                let ad_hoc = select(days, date, Kind::Asm, it.mode);
+                let mut ad_hoc = select(days, date, Kind::Asm, it.mode);
+                // A repeated CNL XASM must spare the flight that was delayed into its date.
+                let is_scheduled =
+                    |day: i32| days[&day].dates(Kind::Asm).values().any(|it| *it == date);
+                ad_hoc.retain(|found| it.mode == TimeMode::Local || is_scheduled(found.day));
                 is_known |= !ad_hoc.is_empty();
                 if it.withdraws_ad_hoc {
                     found = ad_hoc;
@@ -181,6 +185,13 @@ impl<'a> Editor<'a> {
                     self.router
                         .remark_once(format!("the flight that departs on {date} is that of {day}"));
                 }
+            }
+            if (it.kind, it.mode) == (Kind::Asm, TimeMode::Utc) && is_displaced(days, &found, date)
+            {
+                let date = DayOfOrigin(date);
+                self.router.remark_once(format!(
+                    "{date} denotes the flight scheduled on that date, not the one moved into it"
+                ));
             }
             let sets_times = matches!(it.action, Action::Tim | Action::Rpl | Action::Rev);
             if found.iter().any(|other| other.day != found[0].day)
@@ -242,8 +253,15 @@ impl<'a> Editor<'a> {
         legs
     }
 
-    /// Adds the legs of one departure to a day, under an itinerary variation that the day does not have yet.
-    fn insert(&mut self, flight: FlightId, day: i32, mut legs: Vec<PlannedLeg>) {
+    /// Adds the legs of one departure to a day, under an itinerary variation that the day does not have yet. An ASM
+    /// records `dates`, the scheduled dates by the legs' present variations.
+    fn insert(
+        &mut self,
+        flight: FlightId,
+        day: i32,
+        mut legs: Vec<PlannedLeg>,
+        mut dates: BTreeMap<i32, i32>,
+    ) {
         let kind = self.router.instruction.kind;
         let layer = self.day(flight, day).layer(kind);
         let taken = departures(&*layer);
@@ -259,6 +277,13 @@ impl<'a> Editor<'a> {
             }
         }
         layer.append(&mut legs);
+
+        if let Some(renumbered) = free.zip(dates.values().min().copied()) {
+            dates = BTreeMap::from([renumbered]);
+        }
+        if let Some(ad_hoc) = self.day(flight, day).ad_hoc.as_mut().filter(|_| kind == Kind::Asm) {
+            ad_hoc.dates.append(&mut dates);
+        }
     }
 
     /// Applies NEW. A date that already operates is replaced.
@@ -293,7 +318,12 @@ impl<'a> Editor<'a> {
         }
         // When clocks change, two UTC dates can have the same local date. Both departures then operate.
         let existing = departures(flight_day.visible(it.kind));
-        let same = existing.iter().find(|(_, date)| **date == utc_date(&first)).map(|it| *it.0);
+        let scheduled = if is_utc && it.kind == Kind::Asm { date } else { utc_date(&first) };
+        let on_date = |dates: &BTreeMap<i32, i32>, date: i32| {
+            existing.keys().copied().find(|variation| dates.get(variation) == Some(&date))
+        };
+        let same = on_date(&flight_day.dates(it.kind), scheduled)
+            .or_else(|| on_date(&existing, utc_date(&first)));
         let is_beside = is_utc && same.is_none();
         let variation = same.filter(|_| is_utc && existing.len() > 1);
         let is_hidden = it.kind == Kind::Ssm && flight_day.ad_hoc.is_some();
@@ -306,11 +336,11 @@ impl<'a> Editor<'a> {
         }
         inherit_sources(&mut legs, &old);
         self.moves.record(it, &values(&old), &legs);
+        let variation = old.first().map_or(1, |it| it.leg.itinerary_variation);
         for planned in &mut legs {
-            planned.leg.itinerary_variation =
-                old.first().map_or(1, |it| it.leg.itinerary_variation);
+            planned.leg.itinerary_variation = variation;
         }
-        self.insert(it.flight, day, legs);
+        self.insert(it.flight, day, legs, BTreeMap::from([(variation, scheduled)]));
         old.iter().any(|planned| !self.edits.is_removed(planned))
     }
 
@@ -324,6 +354,7 @@ impl<'a> Editor<'a> {
         let it = self.router.instruction;
         let day = target.selection.day;
         let was_basic = self.day(it.flight, day).ad_hoc.is_none();
+        let mut dates = self.day(it.flight, day).selected_dates(it.kind, target.selection);
         let mut legs = self.take(target.selection);
         self.edits.record(it, target.date, &legs);
         let was_on_its_day = first_leg(&legs).is_some_and(|first| local_date(first) == day);
@@ -343,6 +374,9 @@ impl<'a> Editor<'a> {
             }
             Action::Rpl | Action::Rrt => {
                 legs = self.router.legs(target.date, target.elements, &legs)?;
+                // The new routing joins all selected departures.
+                let variation = legs.first().map(|it| it.leg.itinerary_variation);
+                dates = variation.zip(dates.into_values().min()).into_iter().collect();
                 if let Some(ad_hoc) =
                     self.day(it.flight, day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm)
                 {
@@ -374,7 +408,7 @@ impl<'a> Editor<'a> {
             self.missing.entry(route).or_default().push(date);
         }
         if new_day == day {
-            self.insert(flight, day, legs);
+            self.insert(flight, day, legs, dates);
         } else {
             moved.push((new_day, legs));
         }
@@ -492,6 +526,8 @@ impl<'a> Editor<'a> {
         let Some((flight, days)) = it.renumbered else { return Ok(()) };
         let mut taken = Vec::with_capacity(targets.len());
         for target in targets {
+            let dates =
+                self.day(it.flight, target.selection.day).selected_dates(it.kind, target.selection);
             let legs = self.take(target.selection);
             self.edits.record(it, target.date, &legs);
             if let Some(ad_hoc) = self
@@ -505,9 +541,9 @@ impl<'a> Editor<'a> {
                     .cancelled
                     .extend(legs.iter().map(|it| PlannedLeg { source: None, ..it.clone() }));
             }
-            taken.push((target, legs));
+            taken.push((target, legs, dates));
         }
-        for (target, _) in &taken {
+        for (target, ..) in &taken {
             let day = target.selection.day + days;
             let other = self.day(flight, day);
             if it.withdraws_ad_hoc {
@@ -522,9 +558,10 @@ impl<'a> Editor<'a> {
                 return Err(Cause(MessageErrorKind::FlightExists, text));
             }
         }
-        for (target, mut legs) in taken {
+        for (target, mut legs, mut dates) in taken {
             if days != 0 {
                 legs = self.copied(&legs, target.date, target.date + days)?;
+                dates.values_mut().for_each(|date| *date += days);
             }
             for planned in &mut legs {
                 self.router.set_elements(planned, it.elements.iter().chain(target.elements));
@@ -536,7 +573,7 @@ impl<'a> Editor<'a> {
             {
                 ad_hoc.cancelled.clear();
             }
-            self.insert(flight, day, legs);
+            self.insert(flight, day, legs, dates);
         }
         Ok(())
     }
@@ -566,7 +603,7 @@ impl<'a> Editor<'a> {
         for target in targets {
             let legs = self.take(target.selection);
             if wanted.remove(&target.date).is_some() {
-                self.insert(it.flight, target.selection.day, legs.clone());
+                self.insert(it.flight, target.selection.day, legs.clone(), BTreeMap::new());
             }
             present.push((target.date, legs));
         }

@@ -30,7 +30,7 @@ pub(super) fn resembles_date(word: &str) -> bool {
 }
 
 /// Returns whether a fortnightly period has other dates if weeks start on Monday instead of on its first date.
-pub(super) fn depends_on_week_start(period: &Period) -> bool {
+pub(crate) fn depends_on_week_start(period: &Period) -> bool {
     let weekly = Period { fortnightly: false, ..*period };
     let Some(first) = weekly.dates().next().filter(|_| period.fortnightly) else { return false };
     let monday = first - i32::from(DayOfOrigin(first).weekday());

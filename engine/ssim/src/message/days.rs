@@ -2,6 +2,9 @@
 //!
 //! Files and SSMs change the basic layer. The first ASM for a day copies the day's legs to the ad hoc layer, which then
 //! hides the basic one. The legs of one day and itinerary variation form a *departure*. A day usually has one.
+//!
+//! A departure's *scheduled date* is its UTC date in the basic layer, or the date under which an ASM has added it. Later
+//! ASMs refer to that date, even after a delay past midnight.
 
 use std::collections::BTreeMap;
 
@@ -40,6 +43,8 @@ pub(super) struct AdHocLegs {
     pub(super) operating: Vec<PlannedLeg>,
     /// The legs that RIN can reinstate.
     pub(super) cancelled: Vec<PlannedLeg>,
+    /// Scheduled dates by itinerary variation. They override [`FlightDay::implied_dates`].
+    pub(super) dates: BTreeMap<i32, i32>,
 }
 
 /// The legs of one flight and day of origin.
@@ -62,6 +67,22 @@ pub(super) struct Selection {
     pub(super) day: i32,
     /// The itinerary variation, if the day has other departures that the date does not denote.
     pub(super) variation: Option<i32>,
+}
+
+/// How well a day matches the date of a message. A greater value is a better match.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// An ASM has moved the flight onto the date.
+    Moved { operates: bool },
+    /// The flight was scheduled on the date, and an ASM has cancelled it.
+    Cancelled,
+    Scheduled {
+        /// Whether the flight departed on the date before the input. Earlier releases write all messages of an export
+        /// against that state, such as a NEW before the CNL of the flight that it replaces.
+        is_original: bool,
+        /// Whether the basic layer has the flight on the date.
+        is_basic: bool,
+    },
 }
 
 impl Selection {
@@ -109,7 +130,7 @@ impl FlightDay {
         if kind == Kind::Ssm {
             return &mut self.basic;
         }
-        let copy = || AdHocLegs { operating: self.basic.clone(), cancelled: Vec::new() };
+        let copy = || AdHocLegs { operating: self.basic.clone(), ..AdHocLegs::default() };
         &mut self.ad_hoc.get_or_insert_with(copy).operating
     }
 
@@ -133,55 +154,134 @@ impl FlightDay {
         self.basic.iter_mut().for_each(|it| it.is_named = true);
     }
 
-    /// Returns how well the day matches a date, and the matching variations. A higher rank is a better match.
+    /// Returns the legs that a message of this kind can refer to, including the cancelled ones.
+    fn known(&self, kind: Kind) -> impl Iterator<Item = &PlannedLeg> {
+        let ad_hoc = self.ad_hoc.as_ref().filter(|_| kind == Kind::Asm);
+        self.visible(kind).iter().chain(ad_hoc.into_iter().flat_map(|it| &it.cancelled))
+    }
+
+    /// Returns the date of each departure in the basic layer, or else its current date.
+    fn implied_dates(&self) -> BTreeMap<i32, i32> {
+        let (mut dates, basic) = (departures(self.known(Kind::Asm)), departures(&self.basic));
+        // A file can renumber the variation beneath an ad hoc change.
+        let only = basic.values().next().filter(|_| (basic.len(), dates.len()) == (1, 1));
+        for (variation, date) in &mut dates {
+            *date = basic.get(variation).or(only).copied().unwrap_or(*date);
+        }
+        dates
+    }
+
+    /// Returns the itinerary variation and the scheduled date of each departure that an ASM can refer to.
+    fn scheduled_dates(&self) -> BTreeMap<i32, i32> {
+        let mut dates = self.implied_dates();
+        for (variation, stated) in self.ad_hoc.iter().flat_map(|it| &it.dates) {
+            dates.entry(*variation).and_modify(|date| *date = *stated);
+        }
+        dates
+    }
+
+    /// Returns the dates by which a message of this kind identifies the departures in UTC.
+    pub(super) fn dates(&self, kind: Kind) -> BTreeMap<i32, i32> {
+        match kind {
+            Kind::Ssm => departures(self.visible(kind)),
+            Kind::Asm => self.scheduled_dates(),
+        }
+    }
+
+    /// Returns the [`Self::dates`] of the selected departures.
+    pub(super) fn selected_dates(&self, kind: Kind, selection: Selection) -> BTreeMap<i32, i32> {
+        let mut dates = self.dates(kind);
+        dates.retain(|variation, _| selection.variation.is_none_or(|it| it == *variation));
+        dates
+    }
+
+    /// Adds the scheduled dates that the layers do not imply to the attributes of their legs.
+    pub(super) fn store_dates(&mut self) {
+        if self.ad_hoc.is_none() {
+            return;
+        }
+
+        let implied = self.implied_dates();
+        let AdHocLegs { operating, cancelled, dates } = self.ad_hoc.get_or_insert_default();
+        dates.retain(|variation, date| implied.get(variation) != Some(date));
+        for PlannedLeg { leg, attributes, .. } in operating.iter_mut().chain(cancelled) {
+            if let Some(date) = dates.get(&leg.itinerary_variation) {
+                let days = date.saturating_sub(leg.designator.day_of_origin.0);
+                *attributes = attributes.with_scheduled_days(days);
+            }
+        }
+    }
+
+    /// Returns how well the day matches a date, and the matching variations.
     fn rank(
         &self,
         day: i32,
         date: i32,
         kind: Kind,
         mode: TimeMode,
-    ) -> Option<(u8, Vec<Option<i32>>)> {
-        let visible = self.visible(kind);
-        let cancelled =
-            self.ad_hoc.iter().filter(|_| kind == Kind::Asm).flat_map(|it| &it.cancelled);
-        let all = || visible.iter().chain(cancelled.clone());
+    ) -> Option<(Rank, Vec<Option<i32>>)> {
         if mode == TimeMode::Local {
-            let first = first_leg(all())?;
+            let first = first_leg(self.known(kind))?;
+            if day == date {
+                return Some((Rank::Scheduled { is_original: true, is_basic: true }, vec![None]));
+            }
             let has_moved = kind == Kind::Asm && local_date(first) == date;
-            return (day == date || has_moved).then(|| (u8::from(day == date), vec![None]));
+            return has_moved.then(|| (Rank::Moved { operates: true }, vec![None]));
         }
+
         let on_date = |dates: BTreeMap<i32, i32>| -> Vec<Option<i32>> {
             if !dates.is_empty() && dates.values().all(|it| *it == date) {
                 return vec![None];
             }
             dates.into_iter().filter(|it| it.1 == date).map(|it| Some(it.0)).collect()
         };
-        let (current, basic) = (on_date(departures(visible)), on_date(departures(&self.basic)));
-        if !current.is_empty() {
-            // A flight that a message has moved onto the date yields to the one that was scheduled on it.
-            let is_scheduled = self.ad_hoc.is_none() || !basic.is_empty();
+        let (visible, scheduled) = (self.visible(kind), on_date(self.dates(kind)));
+        if scheduled.is_empty() {
+            let current = [departures(visible), departures(self.known(kind))].map(on_date);
+            let operates = !current[0].is_empty();
             return Some((
-                1 + u8::from(is_scheduled) + 2 * u8::from(self.original_date == Some(date)),
-                current,
+                Rank::Moved { operates },
+                current.into_iter().find(|it| !it.is_empty())?,
             ));
         }
-        let former = if basic.is_empty() { on_date(departures(all())) } else { basic };
-        (!former.is_empty() && all().next().is_some()).then_some((0, former))
+
+        let operates = |&variation: &Option<i32>| {
+            visible.iter().any(|leg| Selection { day, variation }.contains(leg))
+        };
+        if !scheduled.iter().any(operates) {
+            return Some((Rank::Cancelled, scheduled));
+        }
+        let is_original = self.original_date == Some(date);
+        let is_basic = self.ad_hoc.is_none() || !on_date(departures(&self.basic)).is_empty();
+        Some((Rank::Scheduled { is_original, is_basic }, scheduled))
     }
 }
 
-/// Returns the departures that `date` denotes in a message. In local time it is the day of origin, and in UTC the date
-/// of the first departure. An ASM also finds a flight under the date that it had before an earlier ASM.
+/// Returns the departures that `date` denotes in a message. In local time it is the day of origin, and in UTC the
+/// scheduled date. If no flight has that date, an ASM finds one that an earlier ASM has moved onto it.
 pub(super) fn select(days: &FlightDays, date: i32, kind: Kind, mode: TimeMode) -> Vec<Selection> {
-    let near = days.range(date.saturating_sub(DATE_DISTANCE_MAX)..=date.saturating_add(2));
-    let ranked: Vec<_> =
-        near.filter_map(|(day, legs)| Some((*day, legs.rank(*day, date, kind, mode)?))).collect();
+    let ranked: Vec<_> = near(days, date)
+        .filter_map(|(day, legs)| Some((*day, legs.rank(*day, date, kind, mode)?)))
+        .collect();
     let best = ranked.iter().map(|(_, (rank, _))| *rank).max();
     let best = ranked.into_iter().filter(|(_, (rank, _))| Some(*rank) == best);
     best.flat_map(|(day, (_, variations))| {
         variations.into_iter().map(move |variation| Selection { day, variation })
     })
     .collect()
+}
+
+/// Returns whether the flight departs on a UTC date only from other days of origin than the `selected` ones. A sender
+/// that writes current dates means one of those.
+pub(super) fn is_displaced(days: &FlightDays, selected: &[Selection], date: i32) -> bool {
+    let departs =
+        |day: &FlightDay| departures(day.visible(Kind::Asm)).values().any(|it| *it == date);
+    !selected.iter().any(|it| departs(&days[&it.day])) && near(days, date).any(|it| departs(it.1))
+}
+
+/// Returns the days that a date can denote.
+fn near(days: &FlightDays, date: i32) -> impl Iterator<Item = (&i32, &FlightDay)> {
+    days.range(date.saturating_sub(DATE_DISTANCE_MAX)..=date.saturating_add(2))
 }
 
 /// Lets each leg of `new` that continues no leg yet continue one of `old`. As in a file import, legs match by departure

@@ -1,15 +1,17 @@
-//! Describes the change of one flight on one day of origin with the narrowest action that fits.
+//! Describes the change of one flight on one day of origin with the narrowest actions that fit.
+//!
+//! RPL erases every value that it does not repeat, so a flight that keeps its routing gets EQT, ADM and TIM instead.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId, Leg, UtcTime};
+use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId, UtcTime};
 
 use super::clock::{self, UtcOffsets};
-use super::elements::{self, NIL, OPERATING_CARRIER};
+use super::elements::{AIRCRAFT_OWNER, CLASSES_OVERFLOW, NAMED_IN_SEGMENT, NIL, OPERATING_CARRIER};
 use super::instruction::{Action, Cabin, Element, Kind, OVERLAP_REMARK, SegmentLine};
-use super::syntax::STATIONS_MAX;
-use crate::attributes::SsimAttributes;
-use crate::record::EQUIPMENT_VARIES;
+use super::sent_leg::{SentLeg, is_addressable, is_one_departure, own_segment, stated_operator};
+use super::syntax::{STATIONS_MAX, resembles_registration};
+use crate::record::{EQUIPMENT_VARIES, OVERFLOW};
 use crate::value::TimeMode;
 
 /// The days from a flight's date that both kinds of message can represent.
@@ -18,86 +20,11 @@ const VARIATIONS: std::ops::RangeInclusive<i32> = -2..=9;
 /// The maximum length of a line in a teletype message.
 const LINE_BYTES_MAX: usize = 69;
 
-/// A leg with the attributes that messages carry.
-#[derive(Clone, Debug)]
-pub(super) struct SentLeg {
-    pub(super) leg: Leg,
-    cabin: Cabin,
-    segments: Vec<SegmentLine>,
-    has_attributes: bool,
-}
+/// The maximum length of the designator and date on a flight line, with the blank before a leg list.
+const DATED_FLIGHT_BYTES_MAX: usize = 17;
 
-impl SentLeg {
-    pub(super) fn new(leg: Leg, attributes: &SsimAttributes) -> Self {
-        Self {
-            leg,
-            cabin: elements::cabin(attributes),
-            segments: elements::segment_lines(&leg, attributes),
-            has_attributes: *attributes != SsimAttributes::blank(),
-        }
-    }
-
-    pub(super) fn route(&self) -> (AirportCode, AirportCode) {
-        (self.leg.designator.departure_airport, self.leg.arrival_airport)
-    }
-
-    fn has_equipment_of(&self, other: &Self) -> bool {
-        (self.leg.service_type, self.leg.aircraft_type)
-            == (other.leg.service_type, other.leg.aircraft_type)
-    }
-
-    fn has_elements_of(&self, other: &Self) -> bool {
-        self.leg.operating_carrier == other.leg.operating_carrier && self.segments == other.segments
-    }
-
-    /// Returns whether messages describe both legs alike, apart from their flights.
-    fn is_like(&self, other: &Self) -> bool {
-        (self.route(), self.leg.block, &self.cabin)
-            == (other.route(), other.leg.block, &other.cabin)
-            && self.has_equipment_of(other)
-            && self.has_elements_of(other)
-    }
-
-    fn equipment_line(&self) -> String {
-        let Cabin { classes, modifiers, configuration } = &self.cabin;
-        let part = |separator: &str, text: &str| {
-            if text.is_empty() { String::new() } else { format!("{separator}{text}") }
-        };
-        let aircraft_type =
-            self.leg.aircraft_type.as_ref().map_or(EQUIPMENT_VARIES, |it| it.as_str());
-        format!(
-            "{} {aircraft_type} {classes}{}{}",
-            self.leg.service_type,
-            part("/", modifiers),
-            part(".", configuration)
-        )
-    }
-
-    fn operator_element(&self) -> String {
-        format!(
-            " {OPERATING_CARRIER}/{}",
-            self.leg.operating_carrier.as_ref().map_or(NIL, |it| it.as_str())
-        )
-    }
-}
-
-/// Returns whether messages describe both lists of legs alike.
-pub(super) fn are_alike(one: &[SentLeg], other: &[SentLeg]) -> bool {
-    one.len() == other.len() && one.iter().zip(other).all(|(one, other)| one.is_like(other))
-}
-
-/// Returns whether `new` are the legs `old` under another flight number. Legs that a planner has renumbered have no
-/// attributes, because these stay in the filing of the old flight.
-pub(super) fn are_renumbered(old: &[SentLeg], new: &[SentLeg]) -> bool {
-    let is_same = |(old, new): (&SentLeg, &SentLeg)| {
-        if new.has_attributes {
-            old.is_like(new)
-        } else {
-            old.is_like(&SentLeg { leg: new.leg, ..old.clone() })
-        }
-    };
-    old.len() == new.len() && old.iter().zip(new).all(is_same)
-}
+/// A leg before and after a change.
+type Pair<'l> = (&'l SentLeg, &'l SentLeg);
 
 /// A sub-message without its flight and dates.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -138,80 +65,139 @@ pub(super) struct Notation<'a> {
 }
 
 impl Notation<'_> {
-    /// Describes the change from `before` to `after`, which are ordered by departure. Returns `None` if the time mode
-    /// cannot represent a time.
-    pub(super) fn describe(&self, before: &[SentLeg], after: &[SentLeg]) -> Option<Body> {
+    /// Describes the change from `before` to `after`, which are ordered by departure. Only the last action can change
+    /// the flight's date, and otherwise their order does not matter. Returns `None` if the time mode cannot represent a
+    /// time.
+    pub(super) fn describe(&self, before: &[SentLeg], after: &[SentLeg]) -> Option<Vec<Body>> {
         if after.is_empty() {
-            return Some(Body::of(Action::Cnl));
+            return Some(vec![Body::of(Action::Cnl)]);
         }
-        if before.is_empty() {
-            return self.whole_flight(Action::New, after);
-        }
-        let has_unique_routes = |legs: &[SentLeg]| {
-            legs.iter().map(SentLeg::route).collect::<BTreeSet<_>>().len() == legs.len()
-        };
-        let earlier = |leg: &SentLeg| before.iter().find(|it| it.route() == leg.route());
-        let pairs: Option<Vec<(&SentLeg, &SentLeg)>> =
-            after.iter().map(|leg| Some((earlier(leg)?, leg))).collect();
-        let pairs = pairs.filter(|_| has_unique_routes(before) && has_unique_routes(after));
-        match pairs {
+
+        let action = match same_routes(before, after) {
+            _ if before.is_empty() => Action::New,
             Some(pairs) if before.len() == after.len() => {
-                let changed: Vec<_> =
-                    pairs.into_iter().filter(|(old, new)| !old.is_like(new)).collect();
-                // A receiver refuses a TIM that puts a leg before its predecessor.
-                let keeps_order = !overlaps(after)
-                    && before.iter().map(SentLeg::route).eq(after.iter().map(SentLeg::route));
-                if keeps_order
-                    && changed.iter().all(|(old, new)| {
-                        old.cabin == new.cabin
-                            && old.has_equipment_of(new)
-                            && old.has_elements_of(new)
-                    })
-                {
-                    let legs: Vec<&SentLeg> = changed.iter().map(|it| it.1).collect();
-                    return Some(Body { lines: self.leg_lines(&legs)?, ..Body::of(Action::Tim) });
+                if let Some(bodies) = self.amendments(&pairs, before, after) {
+                    return Some(bodies);
                 }
-                other_details(&changed, after.len())
-                    .or_else(|| self.whole_flight(Action::Rpl, after))
+                Action::Rpl
             }
             Some(pairs)
                 if self.kind == Kind::Asm && pairs.iter().all(|(old, new)| old.is_like(new)) =>
             {
                 let is_removed = |old: &&SentLeg| after.iter().all(|it| it.route() != old.route());
                 let removed: Vec<&SentLeg> = before.iter().filter(is_removed).collect();
-                let cancelled = leg_list(&removed, before.len())
-                    .map(|stations| Body { stations, ..Body::of(Action::Cnl) });
-                cancelled.or_else(|| self.whole_flight(Action::Rpl, after))
+                let stations = leg_list(&removed, before.len()).filter(|_| !joins(before, after));
+                if let Some(stations) = stations {
+                    return Some(vec![Body { stations, ..Body::of(Action::Cnl) }]);
+                }
+                Action::Rpl
             }
-            _ => {
-                let first = &before[0];
-                let is_same_aircraft = |it: &SentLeg| {
-                    it.has_equipment_of(first)
-                        && it.cabin == first.cabin
-                        && it.leg.operating_carrier == first.leg.operating_carrier
-                };
-                let is_rerouted = self.kind == Kind::Asm
-                    && first.route().0 == after[0].route().0
-                    && before.iter().chain(after).all(is_same_aircraft);
-                self.whole_flight(if is_rerouted { Action::Rrt } else { Action::Rpl }, after)
+            _ if self.kind == Kind::Asm && is_only_rerouted(before, after) => Action::Rrt,
+            _ => Action::Rpl,
+        };
+        Some(vec![self.whole_flight(action, after)?])
+    }
+
+    /// Describes changes that keep the routing as EQT, CON, ADM and TIM, if these fit.
+    fn amendments(
+        &self,
+        pairs: &[Pair<'_>],
+        before: &[SentLeg],
+        after: &[SentLeg],
+    ) -> Option<Vec<Body>> {
+        // The receiver finds a segment of several legs only if it has them in the same order.
+        let is_reliable = |legs: &[SentLeg]| {
+            legs.iter().enumerate().all(|(at, sent)| {
+                let mut longer = sent.segments.iter().filter(|it| it.off != Some(sent.route().1));
+                longer.all(|line| is_one_departure(legs) && is_addressable(legs, at, line))
+            })
+        };
+        let keeps_segments = pairs.iter().all(|(old, new)| old.segments == new.segments);
+        if joins(before, after) || !(keeps_segments || (is_reliable(before) && is_reliable(after)))
+        {
+            return None;
+        }
+
+        let (mut equipment, mut elements) = (Vec::new(), Vec::new());
+        for &(old, new) in pairs {
+            if !old.has_equipment_of(new) {
+                equipment.push((new, self.equipment_change(old, new)));
             }
+            if !old.has_elements_of(new) {
+                elements.push((new, element_change(old, new)?));
+            }
+        }
+        let mut bodies = with_leg_lists(&equipment, after.len())?;
+        bodies.append(&mut with_leg_lists(&elements, after.len())?);
+
+        let retimed: Vec<Pair<'_>> =
+            pairs.iter().copied().filter(|(old, new)| !old.has_times_of(new)).collect();
+        if !retimed.is_empty() {
+            // A receiver refuses a TIM that puts a leg before its predecessor.
+            if overlaps(after)
+                || before.iter().map(SentLeg::route).ne(after.iter().map(SentLeg::route))
+            {
+                return None;
+            }
+            bodies.push(Body { lines: self.leg_lines(&retimed)?, ..Body::of(Action::Tim) });
+        }
+        Some(bodies)
+    }
+
+    /// Returns the EQT or CON for one leg.
+    fn equipment_change(&self, old: &SentLeg, new: &SentLeg) -> Body {
+        let action = if old.has_types_of(new) { Action::Con } else { Action::Eqt };
+        let (line, classes) = self.equipment_line(new);
+        let segments = new.cabin_segments().chain(&classes).flat_map(wrapped).collect();
+        Body { lines: vec![line], segments, ..Body::of(action) }
+    }
+
+    /// Returns a leg's equipment line. Classes that a receiver would take for a registration move to a segment line.
+    fn equipment_line(&self, sent: &SentLeg) -> (String, Option<SegmentLine>) {
+        let Cabin { classes, modifiers, configuration } = &sent.cabin;
+        let part = |separator: &str, text: &str| {
+            if text.is_empty() { String::new() } else { format!("{separator}{text}") }
+        };
+        let cabin = format!("{classes}{}{}", part("/", modifiers), part(".", configuration));
+
+        let leg = &sent.leg;
+        let aircraft_type = leg.aircraft_type.as_ref().map_or(EQUIPMENT_VARIES, |it| it.as_str());
+        let line = |cabin: &str| format!("{} {aircraft_type} {cabin}", leg.service_type);
+        if resembles_registration(&cabin, self.kind) {
+            (line(OVERFLOW), Some(own_segment(leg, Element::new(CLASSES_OVERFLOW, classes))))
+        } else {
+            (line(&cabin), None)
         }
     }
 
     fn whole_flight(&self, action: Action, legs: &[SentLeg]) -> Option<Body> {
+        let pairs: Vec<Pair<'_>> = legs.iter().zip(legs).collect();
         let mut body = Body::of(action);
-        let mut equipment = String::new();
-        for (leg, mut line) in legs.iter().zip(self.leg_lines(&legs.iter().collect::<Vec<_>>())?) {
-            if leg.equipment_line() != equipment {
-                equipment = leg.equipment_line();
-                body.lines.push(equipment.clone());
+        let mut previous_equipment = String::new();
+
+        for (at, (sent, mut line)) in legs.iter().zip(self.leg_lines(&pairs)?).enumerate() {
+            let (mut equipment, classes) = self.equipment_line(sent);
+            for text in element_texts(stated_operator(legs, at).iter().chain(&sent.elements)) {
+                let fits = line.len() + text.len() <= LINE_BYTES_MAX;
+                if fits { &mut line } else { &mut equipment }.push_str(&text);
             }
-            if leg.leg.operating_carrier.is_some() {
-                line.push_str(&leg.operator_element());
+            if equipment != previous_equipment {
+                body.lines.push(equipment.clone());
+                previous_equipment = equipment;
             }
             body.lines.push(line);
-            body.segments.extend(leg.segments.iter().flat_map(wrapped));
+
+            // One line serves all legs with the same route.
+            let is_needed = |line: &&SegmentLine| {
+                is_addressable(legs, at, line)
+                    && !legs[..at].iter().enumerate().any(|(other, it)| {
+                        it.segments.contains(line) && is_addressable(legs, other, line)
+                    })
+            };
+            let segments = sent.segments.iter().filter(is_needed).chain(&classes);
+            body.segments.extend(segments.flat_map(wrapped));
         }
+
         body.segments.extend(overlaps(legs).then(|| OVERLAP_REMARK.to_owned()));
         Some(body)
     }
@@ -227,38 +213,86 @@ impl Notation<'_> {
         Some(minutes - clock::midnight(self.date))
     }
 
-    fn leg_lines(&self, legs: &[&SentLeg]) -> Option<Vec<String>> {
-        let mut calls = Vec::with_capacity(2 * legs.len());
-        for sent in legs {
-            let ((from, to), block) = (sent.route(), sent.leg.block);
-            let (departure, arrival) =
-                (self.relative(from, block.departure())?, self.relative(to, block.arrival())?);
+    /// Returns the leg lines for the new legs of `pairs`.
+    fn leg_lines(&self, pairs: &[Pair<'_>]) -> Option<Vec<String>> {
+        let mut calls = Vec::with_capacity(2 * pairs.len());
+        for (old, new) in pairs {
+            let ((from, to), block) = (new.route(), new.leg.block);
             // Midnight is 0000 in a departure and 2400 in an arrival.
-            calls.extend([
-                (from, clock::date(departure), departure),
-                (to, clock::date(arrival - 1), arrival),
-            ]);
+            let ends = [(from, block.departure(), 0_i64), (to, block.arrival(), 1)];
+            for (at, (airport, time, first_minute)) in ends.into_iter().enumerate() {
+                let minutes = self.relative(airport, time)?;
+                let time_of_day = |minutes: i64| {
+                    let minutes = (minutes - first_minute).rem_euclid(DAY_MINUTES) + first_minute;
+                    format!("{:02}{:02}", minutes / 60, minutes % 60)
+                };
+                // Without a passenger time, the receiver of a TIM keeps its distance from the aircraft time.
+                let passengers = match (old.passenger_minutes[at], new.passenger_minutes[at]) {
+                    (0, 0) => String::new(),
+                    (_, later) => format!("/{}", time_of_day(minutes + i64::from(later))),
+                };
+                let days = clock::date(minutes - first_minute);
+                calls.push((airport, days, time_of_day(minutes), passengers));
+            }
         }
-        if !calls.iter().all(|(_, days, _)| VARIATIONS.contains(days)) {
+        if !calls.iter().all(|(_, days, ..)| VARIATIONS.contains(days)) {
             return None;
         }
+
         // Without a day, other readers move a leg that departs before the previous arrival to the next day.
-        let overlaps = overlaps(legs.iter().copied());
-        let has_days = overlaps || calls.iter().any(|(_, days, _)| *days != 0);
-        let text = |&(airport, days, minutes): &(AirportCode, i32, i64)| {
-            let minutes = minutes - i64::from(days) * DAY_MINUTES;
-            let time = format!("{:02}{:02}", minutes / 60, minutes % 60);
-            match self.kind {
+        let overlaps = overlaps(pairs.iter().map(|it| it.1));
+        let has_days = overlaps || calls.iter().any(|(_, days, ..)| *days != 0);
+        let text = |(airport, days, time, passengers): (AirportCode, i32, String, String)| {
+            let dated = match self.kind {
                 Kind::Asm if has_days => {
-                    format!("{airport}{:02}{time}", DayOfOrigin(self.date + days).calendar().2)
+                    format!("{:02}{time}", DayOfOrigin(self.date + days).calendar().2)
                 }
-                Kind::Ssm if days < 0 => format!("{airport}{time}/M{}", -days),
-                Kind::Ssm if days > 0 || overlaps => format!("{airport}{time}/{days}"),
-                Kind::Asm | Kind::Ssm => format!("{airport}{time}"),
-            }
+                Kind::Ssm if days < 0 => format!("{time}/M{}", -days),
+                Kind::Ssm if days > 0 || overlaps => format!("{time}/{days}"),
+                Kind::Asm | Kind::Ssm => time,
+            };
+            format!("{airport}{dated}{passengers}")
         };
-        Some(calls.chunks_exact(2).map(|it| format!("{} {}", text(&it[0]), text(&it[1]))).collect())
+        let calls: Vec<String> = calls.into_iter().map(text).collect();
+        Some(calls.chunks_exact(2).map(|it| it.join(" ")).collect())
     }
+}
+
+/// Pairs each leg of `after` with the leg of `before` on its route, if all have exactly one.
+fn same_routes<'l>(before: &'l [SentLeg], after: &'l [SentLeg]) -> Option<Vec<Pair<'l>>> {
+    let has_unique_routes = |legs: &[SentLeg]| {
+        legs.iter().map(SentLeg::route).collect::<BTreeSet<_>>().len() == legs.len()
+    };
+    if !(has_unique_routes(before) && has_unique_routes(after)) {
+        return None;
+    }
+
+    let earlier = |leg: &SentLeg| before.iter().find(|it| it.route() == leg.route());
+    after.iter().map(|leg| Some((earlier(leg)?, leg))).collect()
+}
+
+/// Returns whether a change joins legs that the receiver may have as separate departures. That takes a new routing.
+fn joins(before: &[SentLeg], after: &[SentLeg]) -> bool {
+    after.len() > 1 && is_one_departure(after) && !is_one_departure(before)
+}
+
+/// Returns whether RRT fits. Its receiver keeps the aircraft, and the data of the legs that keep their route.
+fn is_only_rerouted(before: &[SentLeg], after: &[SentLeg]) -> bool {
+    let first = &before[0];
+    let is_same_aircraft = |it: &SentLeg| {
+        it.has_types_of(first)
+            && it.cabin == first.cabin
+            && it.leg.operating_carrier == first.leg.operating_carrier
+    };
+    let keeps_data = |new: &SentLeg| {
+        before.iter().filter(|old| old.route() == new.route()).all(|old| {
+            old.has_elements_of(new)
+                && (old.passenger_minutes, &old.unsent) == (new.passenger_minutes, &new.unsent)
+        })
+    };
+    first.route().0 == after[0].route().0
+        && before.iter().chain(after).all(is_same_aircraft)
+        && after.iter().all(keeps_data)
 }
 
 /// Returns whether a leg departs before the previous one arrives.
@@ -268,48 +302,83 @@ fn overlaps<'l>(legs: impl IntoIterator<Item = &'l SentLeg>) -> bool {
         .is_sorted_by(|one, next| one.leg.block.arrival() <= next.leg.block.departure())
 }
 
-/// Describes changes that keep the times as one EQT, CON or ADM, if one fits. The flight has `count` legs.
-fn other_details(changed: &[(&SentLeg, &SentLeg)], count: usize) -> Option<Body> {
-    let all =
-        |holds: fn(&SentLeg, &SentLeg) -> bool| changed.iter().all(|(old, new)| holds(old, new));
-    if !all(|old, new| old.leg.block == new.leg.block) {
-        return None;
-    }
-    if all(SentLeg::has_elements_of) {
-        let legs: Vec<&SentLeg> = changed.iter().map(|it| it.1).collect();
-        let line = legs.first()?.equipment_line();
-        let action = if all(SentLeg::has_equipment_of) { Action::Con } else { Action::Eqt };
-        let stations =
-            leg_list(&legs, count).filter(|_| legs.iter().all(|it| it.equipment_line() == line))?;
-        return Some(Body { stations, lines: vec![line], ..Body::of(action) });
-    }
-    if !all(|old, new| old.has_equipment_of(new) && old.cabin == new.cabin) {
-        return None;
-    }
+/// Returns the ADM for one leg, if one fits.
+fn element_change(old: &SentLeg, new: &SentLeg) -> Option<Body> {
     let mut body = Body::of(Action::Adm);
-    // Removing the segment data that names the operating carrier would remove that carrier too.
-    let operated = changed.iter().filter(|(old, new)| {
-        old.leg.operating_carrier != new.leg.operating_carrier
-            || (new.leg.operating_carrier.is_some() && old.segments != new.segments)
-    });
-    let operated: Vec<&SentLeg> = operated.map(|it| it.1).collect();
-    if let Some(first) = operated.first() {
-        let is_uniform =
-            operated.iter().all(|it| it.leg.operating_carrier == first.leg.operating_carrier);
-        body.stations = leg_list(&operated, count).filter(|_| is_uniform)?;
-        body.elements = first.operator_element();
-    }
-    for (old, new) in changed.iter().filter(|(old, new)| old.segments != new.segments) {
+    if old.other_segments().ne(new.other_segments()) {
         let key = |line: &SegmentLine| (line.off, line.element.number);
-        for removed in
-            old.segments.iter().filter(|old| new.segments.iter().all(|it| key(it) != key(old)))
-        {
-            let element = Element { number: removed.element.number, value: NIL.to_owned() };
+        let is_removed = |old: &&SegmentLine| new.segments.iter().all(|it| key(it) != key(old));
+        for removed in old.other_segments().filter(is_removed) {
+            let element = Element::new(removed.element.number, NIL);
             body.segments.push(SegmentLine { element, ..*removed }.to_string());
         }
-        body.segments.extend(new.segments.iter().flat_map(wrapped));
+        body.segments.extend(new.other_segments().flat_map(wrapped));
     }
+
+    // Segment data can name the operating carrier, so a change to it can change that carrier too.
+    let mut elements = Vec::new();
+    if old.operator != new.operator || !body.segments.is_empty() {
+        elements = operator_change(old, new)?;
+    }
+    let is_removed = |old: &&Element| new.elements.iter().all(|it| it.number != old.number);
+    elements.extend(old.elements.iter().filter(is_removed).map(|it| Element::new(it.number, NIL)));
+    elements.extend(new.elements.iter().filter(|it| !old.elements.contains(it)).cloned());
+
+    body.elements = element_texts(&elements).concat();
     Some(body)
+}
+
+/// Returns the elements that replace the operating carrier and the owner of a leg, if ADM can do so.
+fn operator_change(old: &SentLeg, new: &SentLeg) -> Option<Vec<Element>> {
+    let mut elements = new.operator.clone();
+
+    let ends_operation = old.leg.operating_carrier.is_some() && new.leg.operating_carrier.is_none();
+    if new.disclosure().is_none() && (old.disclosure().is_some() || ends_operation) {
+        // NIL would also remove the carrier that the segment data names.
+        if new.leg.operating_carrier.is_some() {
+            return None;
+        }
+        elements.push(Element::new(old.disclosure().unwrap_or(OPERATING_CARRIER), NIL));
+    }
+
+    let is_owner = |it: &Element| it.number == AIRCRAFT_OWNER;
+    let sets_owner = |it: &Element| is_owner(it) || !matches!(&*it.value, NIL | NAMED_IN_SEGMENT);
+    if old.operator.iter().any(is_owner) && !elements.iter().any(sets_owner) {
+        elements.push(Element::new(AIRCRAFT_OWNER, NIL));
+    }
+    Some(elements)
+}
+
+/// Formats elements in the order of their numbers, each after a blank.
+fn element_texts<'e>(elements: impl IntoIterator<Item = &'e Element>) -> Vec<String> {
+    let sorted: BTreeSet<&Element> = elements.into_iter().collect();
+    sorted.into_iter().map(|Element { number, value }| format!(" {number}/{value}")).collect()
+}
+
+/// Merges the equal actions of consecutive legs, and adds their leg lists. The flight has `count` legs. Returns `None` if
+/// a list is too long.
+fn with_leg_lists(changes: &[(&SentLeg, Body)], count: usize) -> Option<Vec<Body>> {
+    let continues = |(leg, body): &(&SentLeg, Body), (next, other): &(&SentLeg, Body)| {
+        leg.route().1 == next.route().0
+            && (body.action, &body.elements, &body.lines)
+                == (other.action, &other.elements, &other.lines)
+    };
+
+    let mut bodies = Vec::new();
+    for run in changes.chunk_by(continues) {
+        let mut body = run[0].1.clone();
+        body.segments = run.iter().flat_map(|it| &it.1.segments).cloned().collect();
+        // Segment lines name their own legs.
+        if !(body.elements.is_empty() && body.lines.is_empty()) {
+            let legs: Vec<&SentLeg> = run.iter().map(|it| it.0).collect();
+            body.stations = leg_list(&legs, count)?;
+        }
+        if DATED_FLIGHT_BYTES_MAX + body.stations.len() + body.elements.len() > LINE_BYTES_MAX {
+            return None;
+        }
+        bodies.push(body);
+    }
+    Some(bodies)
 }
 
 /// Returns the leg list for some of a flight's `count` legs, or `None` if they are not consecutive.

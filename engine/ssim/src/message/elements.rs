@@ -1,9 +1,11 @@
-//! Maps the equipment and the data elements of messages to the fields of SSIM records, and back.
+//! Maps the equipment and the data elements of messages to the fields of SSIM records.
 
-use rotabase_engine::schedule::{AirportCode, Carrier, FlightId, Leg};
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{AirportCode, Carrier, FlightId};
 
 use super::days::PlannedLeg;
-use super::instruction::{Cabin, Element, Equipment, SegmentLine};
+use super::instruction::{Cabin, Element, Equipment, Kind, Route, SegmentLine};
 use super::syntax;
 use crate::attributes::SsimAttributes;
 use crate::record::{
@@ -15,21 +17,40 @@ use crate::{codeshare, operator};
 /// The value that removes an element.
 pub(super) const NIL: &str = "NIL";
 
+/// The value of elements 2 and 9 for an operating carrier that the segment data names.
+pub(super) const NAMED_IN_SEGMENT: &str = "X";
+
+pub(super) const JOINT_OPERATION: u32 = 1;
 /// The element that names the operating carrier of a codeshare.
 pub(super) const OPERATING_CARRIER: u32 = 2;
-const AIRCRAFT_OWNER: u32 = 3;
-const WET_LEASE_CARRIER: u32 = 9;
+pub(super) const AIRCRAFT_OWNER: u32 = 3;
+const COCKPIT_CREW: u32 = 4;
+const CABIN_CREW: u32 = 5;
+pub(super) const ONWARD_FLIGHT: u32 = 6;
+pub(super) const WET_LEASE_CARRIER: u32 = 9;
 const ARRIVAL_TERMINAL: u32 = 98;
 const DEPARTURE_TERMINAL: u32 = 99;
+pub(super) const CLASSES_OVERFLOW: u32 = 106;
+
+pub(super) const JOINT_OPERATION_FIELD: Field = (111, 9);
+pub(super) const OWNER_FIELD: Field = (129, 3);
+const COCKPIT_CREW_FIELD: Field = (132, 3);
+const CABIN_CREW_FIELD: Field = (135, 3);
+pub(super) const ONWARD_FLIGHT_FIELD: Field = (138, 9);
+pub(super) const DISCLOSURE_FIELD: Field = (149, 1);
+
+pub(super) const CREWS: [(u32, Field); 2] =
+    [(COCKPIT_CREW, COCKPIT_CREW_FIELD), (CABIN_CREW, CABIN_CREW_FIELD)];
 
 /// The lowest element number that is stored as segment data.
-const SEGMENT_ELEMENT_MIN: u32 = 10;
+pub(super) const SEGMENT_ELEMENT_MIN: u32 = 10;
 
-const TERMINALS: [(u32, Field); 2] =
+pub(super) const TERMINALS: [(u32, Field); 2] =
     [(DEPARTURE_TERMINAL, TERMINAL_FIELDS[0]), (ARRIVAL_TERMINAL, TERMINAL_FIELDS[1])];
 
 /// The fields of a cabin, each with the element that holds its overflow.
-const CABIN_FIELDS: [(u32, Field); 3] = [(106, CLASSES), (107, MODIFIERS), (108, CONFIGURATION)];
+const CABIN_FIELDS: [(u32, Field); 3] =
+    [(CLASSES_OVERFLOW, CLASSES), (107, MODIFIERS), (108, CONFIGURATION)];
 
 /// Returns why all or part of an element is not stored, and whether the rest is. Removes that part from its value.
 pub(super) fn unstored_part(
@@ -46,11 +67,11 @@ pub(super) fn unstored_part(
         }
         (7 | 8, _) => return Some(("meals and traffic restrictions are not stored", false)),
         (_, true) => return Some(("this element belongs on a leg line", false)),
-        (1, _) => (joint_operation(value).len() <= 9, true),
+        (JOINT_OPERATION, _) => (joint_operation(value).len() <= 9, true),
         (OPERATING_CARRIER | WET_LEASE_CARRIER, _) => {
-            (first.parse::<Carrier>().is_ok(), rest.is_empty())
+            (first == NAMED_IN_SEGMENT || first.parse::<Carrier>().is_ok(), rest.is_empty())
         }
-        (6, _) => (
+        (ONWARD_FLIGHT, _) => (
             syntax::designator(first).is_ok(),
             rest.is_empty() || (rest.len() == 1 && syntax::is_digits(rest)),
         ),
@@ -71,8 +92,16 @@ fn put(line: &mut Line, (first, width): Field, value: &str) {
     line.put(first, format!("{value:width$}").as_bytes());
 }
 
-fn get(line: &Line, (first, width): Field) -> String {
+pub(super) fn get(line: &Line, (first, width): Field) -> String {
     String::from_utf8_lossy(line.bytes(first, first + width - 1)).replace(' ', "")
+}
+
+impl Cabin {
+    /// Returns whether an element holds a part of the cabin that is too long for its field.
+    pub(super) fn overflows_into(&self, number: u32) -> bool {
+        let parts = [&self.classes, &self.modifiers, &self.configuration];
+        CABIN_FIELDS.iter().zip(parts).any(|(field, part)| field.0 == number && part == OVERFLOW)
+    }
 }
 
 impl PlannedLeg {
@@ -123,37 +152,19 @@ impl PlannedLeg {
         let mut elements: Vec<&Element> = elements.collect();
         // An explicit operating carrier takes precedence over the aircraft owner.
         elements.sort_by_key(|element| element.number != AIRCRAFT_OWNER);
+        let has_owner = elements.iter().any(|it| it.number == AIRCRAFT_OWNER);
+
         let mut overruled = Vec::new();
-        for (at, Element { number, value }) in elements.iter().enumerate() {
-            let last = elements[at..].iter().rfind(|it| field_of(it.number) == field_of(*number));
+        for (at, element) in elements.iter().enumerate() {
+            let Element { number, value } = element;
+            let last = elements[at..].iter().rfind(|it| overrules(it, *number));
             if let Some(last) = last.filter(|last| last.value != *value) {
                 overruled
                     .push(format!("{}/{} overrules {number}/{value}", last.number, last.value));
             }
-            let first = value.split('/').next().unwrap_or_default();
-            let carrier: Option<Carrier> = first.parse().ok().filter(|_| first != NIL);
-            self.attributes = self.attributes.edited(|line, _| match *number {
-                1 => put(line, (111, 9), &joint_operation(value)),
-                OPERATING_CARRIER if first == NIL || carrier.is_some() => {
-                    operator::put(line, carrier);
-                }
-                WET_LEASE_CARRIER if first == NIL || carrier.is_some() => {
-                    put(line, (129, 3), first);
-                    put(line, (149, 1), if carrier.is_some() { "S" } else { "" });
-                }
-                AIRCRAFT_OWNER => put(line, (129, 3), first),
-                4 => put(line, (132, 3), first),
-                5 => put(line, (135, 3), first),
-                6 => put(line, (138, 9), &onward_flight(value)),
-                _ => {}
-            });
-            if field_of(*number) == AIRCRAFT_OWNER && (carrier.is_some() || first == NIL) {
-                let named =
-                    operator::of_attributes(&self.attributes).filter(|_| *number == AIRCRAFT_OWNER);
-                self.leg.operating_carrier =
-                    named.or(carrier).filter(|it| *it != self.leg.carrier());
-            }
+            self.set_element(element, has_owner);
         }
+
         let named =
             operator::of_attributes(&self.attributes).filter(|it| *it != self.leg.carrier());
         if let Some(named) =
@@ -165,17 +176,63 @@ impl PlannedLeg {
         }
         overruled
     }
+
+    /// Applies one element. `has_owner` specifies whether the same action has set the aircraft owner.
+    fn set_element(&mut self, Element { number, value }: &Element, has_owner: bool) {
+        let first = value.split('/').next().unwrap_or_default();
+        let carrier: Option<Carrier> = first.parse().ok().filter(|_| first != NIL);
+        self.attributes = self.attributes.edited(|line, _| match *number {
+            JOINT_OPERATION => put(line, JOINT_OPERATION_FIELD, &joint_operation(value)),
+            OPERATING_CARRIER | WET_LEASE_CARRIER => {
+                put(line, DISCLOSURE_FIELD, disclosure(*number, first));
+                if carrier.is_some() || !has_owner {
+                    put(line, OWNER_FIELD, carrier.as_ref().map_or("", Carrier::as_str));
+                }
+            }
+            AIRCRAFT_OWNER => put(line, OWNER_FIELD, first),
+            COCKPIT_CREW => put(line, COCKPIT_CREW_FIELD, first),
+            CABIN_CREW => put(line, CABIN_CREW_FIELD, first),
+            ONWARD_FLIGHT => put(line, ONWARD_FLIGHT_FIELD, &onward_flight(value)),
+            _ => {}
+        });
+
+        let named = || operator::of_attributes(&self.attributes);
+        let operating = match *number {
+            OPERATING_CARRIER | WET_LEASE_CARRIER if first == NAMED_IN_SEGMENT => named(),
+            OPERATING_CARRIER | WET_LEASE_CARRIER => carrier,
+            AIRCRAFT_OWNER if carrier.is_some() || first == NIL => named().or(carrier),
+            _ => return,
+        };
+        self.leg.operating_carrier = operating.filter(|it| *it != self.leg.carrier());
+    }
 }
 
-/// Identifies the field of the leg record that holds an element. All carriers share that of the aircraft owner.
-fn field_of(number: u32) -> u32 {
-    if matches!(number, OPERATING_CARRIER | WET_LEASE_CARRIER) { AIRCRAFT_OWNER } else { number }
+/// Returns the code of the leg record for a value of element 2 or 9.
+fn disclosure(number: u32, value: &str) -> &'static str {
+    match (number, value) {
+        (_, NIL) => "",
+        (OPERATING_CARRIER, NAMED_IN_SEGMENT) => "Z",
+        (OPERATING_CARRIER, _) => "L",
+        (_, NAMED_IN_SEGMENT) => "X",
+        _ => "S",
+    }
 }
 
-/// Returns whether two segment lines set the same terminal.
+/// Returns whether `later` replaces the value of the element `number`. An operating carrier takes the owner's field.
+fn overrules(later: &Element, number: u32) -> bool {
+    match (later.number, number) {
+        (OPERATING_CARRIER | WET_LEASE_CARRIER, OPERATING_CARRIER | WET_LEASE_CARRIER) => true,
+        (OPERATING_CARRIER | WET_LEASE_CARRIER, AIRCRAFT_OWNER) => {
+            !matches!(&*later.value, NIL | NAMED_IN_SEGMENT)
+        }
+        _ => later.number == number,
+    }
+}
+
+/// Returns whether two segment lines set the same terminal on any routing.
 pub(super) fn share_terminal(one: &SegmentLine, other: &SegmentLine) -> bool {
     let number = one.element.number;
-    (number, one.board) == (other.element.number, other.board)
+    (number, one.board, one.off) == (other.element.number, other.board, other.off)
         && TERMINALS.iter().any(|it| it.0 == number)
 }
 
@@ -194,30 +251,49 @@ fn onward_flight(value: &str) -> String {
     syntax::designator(designator).map(format).unwrap_or_default()
 }
 
-/// Applies segment lines to the legs of one departure. Each is stored with the leg on which its segment starts.
-/// Returns the lines that match no segment.
-pub(super) fn set_segments<'l>(
-    legs: &mut [PlannedLeg],
-    lines: &'l [SegmentLine],
-) -> Vec<&'l SegmentLine> {
-    let mut unmatched: Vec<&SegmentLine> = lines.iter().collect();
-    for board in 0..legs.len() {
-        let leg = legs[board].leg;
-        let off = |line: &SegmentLine| {
-            let reaches =
-                |it: &PlannedLeg| line.off.is_none_or(|off| off == it.leg.arrival_airport);
-            let off = board + legs[board..].iter().position(reaches)?;
-            let boards = line.board.is_none_or(|it| it == leg.designator.departure_airport);
-            boards.then_some((off, legs[off].leg.arrival_airport))
-        };
-        unmatched.retain(|line| off(line).is_none());
-        let own: Vec<_> =
-            lines.iter().filter_map(|line| Some((off(line)?, &line.element))).collect();
-        if !own.is_empty() {
-            set_own_segments(&mut legs[board], board, &own);
+/// Returns the index of the last leg of a line's segment, if that starts with the leg at index `board` of `routes`. A
+/// flight that returns to the board point starts the segment there.
+pub(super) fn segment_end(routes: &[Route], board: usize, line: &SegmentLine) -> Option<usize> {
+    let from = Some(routes[board].0).filter(|from| line.board.is_none_or(|it| it == *from))?;
+    let reaches = |route: &Route| line.off.is_none_or(|off| off == route.1);
+    let end = board + routes[board..].iter().position(reaches)?;
+    routes[board..=end].iter().skip(1).all(|route| route.0 != from).then_some(end)
+}
+
+/// Applies segment lines to the legs of one departure. Each is stored with the leg on which its segment starts, except
+/// that an arrival terminal belongs to the last leg. Describes the lines that have no effect.
+pub(super) fn set_segments(legs: &mut [PlannedLeg], lines: &[SegmentLine]) -> Vec<String> {
+    let routes: Vec<Route> = legs.iter().map(PlannedLeg::route).collect();
+    let mut by_leg = vec![Vec::new(); legs.len()];
+    let mut terminals = BTreeMap::new();
+    let mut remarks = Vec::new();
+
+    for line in lines {
+        let segment = |board| Some((board, segment_end(&routes, board, line)?));
+        let segments: Vec<(usize, usize)> = (0..routes.len()).filter_map(segment).collect();
+        if segments.is_empty() {
+            remarks.push(format!("{line} is ignored where the flight has no such segment"));
+        }
+
+        let number = line.element.number;
+        for (board, end) in segments {
+            let at = if number == ARRIVAL_TERMINAL { end } else { board };
+            by_leg[at].push(((end, routes[end].1), &line.element));
+            // The parser has reported the lines with equal stations.
+            if matches!(number, ARRIVAL_TERMINAL | DEPARTURE_TERMINAL)
+                && let Some(earlier) = terminals.insert((at, number), line)
+                && earlier.element != line.element
+                && !share_terminal(earlier, line)
+            {
+                remarks.push(format!("{line} overrules {earlier}"));
+            }
         }
     }
-    unmatched
+
+    for (at, own) in by_leg.iter().enumerate().filter(|(_, own)| !own.is_empty()) {
+        set_own_segments(&mut legs[at], at, own);
+    }
+    remarks
 }
 
 /// Replaces the segment data of one leg. Each element has the index and the airport of its last leg.
@@ -242,6 +318,12 @@ fn set_own_segments(
         for ((off, airport), Element { number, value }) in own {
             if let Some((_, field)) = TERMINALS.iter().find(|it| it.0 == *number) {
                 put(line, *field, value);
+            } else if *number == CLASSES_OVERFLOW
+                && get(line, CLASSES) == OVERFLOW
+                && syntax::resembles_registration(value, Kind::Asm)
+            {
+                // These classes fit their field, and only avoid the equipment line.
+                put(line, CLASSES, value);
             } else if *number >= SEGMENT_ELEMENT_MIN && value != NIL {
                 let other = Some(*airport).filter(|it| *it != arrival);
                 for data in codeshare::record_data(*number, value) {
@@ -264,37 +346,8 @@ fn set_own_segments(
 pub(super) fn cabin(attributes: &SsimAttributes) -> Cabin {
     let line = attributes.fields();
     let code = |field| get(&line, field).replace(|it: char| !it.is_ascii_alphanumeric(), "");
-    let (classes, configuration) = (code(CLASSES), code(CONFIGURATION));
+    let (classes, configuration) = (code(CLASSES), get(&line, CONFIGURATION));
     let is_blank = classes.is_empty() && configuration.is_empty();
     let classes = if is_blank { DEFAULT_CLASSES.to_owned() } else { classes };
     Cabin { classes, modifiers: code(MODIFIERS), configuration }
-}
-
-/// Returns the terminals and the segment data of a leg, as far as a message can represent them.
-pub(super) fn segment_lines(leg: &Leg, attributes: &SsimAttributes) -> Vec<SegmentLine> {
-    let (departure, arrival) = (leg.designator.departure_airport, leg.arrival_airport);
-    let line = |off, number, value| SegmentLine {
-        board: Some(departure),
-        off,
-        element: Element { number, value },
-    };
-    let fields = attributes.fields();
-    let terminals =
-        TERMINALS.iter().map(|(number, field)| line(Some(arrival), *number, get(&fields, *field)));
-    let mut lines: Vec<SegmentLine> = terminals.filter(|it| !it.element.value.is_empty()).collect();
-    for segment in attributes.segments() {
-        let (board, off) = segment.points(departure, arrival);
-        let number = segment.element().parse().unwrap_or(0);
-        let is_writable = board == Some(departure)
-            && off.is_some()
-            && number >= SEGMENT_ELEMENT_MIN
-            && number != syntax::UTC_OFFSET_ELEMENT
-            && segment.data.is_ascii();
-        // A planner may have changed the operating carrier since the data was filed.
-        let named = operator::of_segment(None, segment.element(), segment.data);
-        if is_writable && named.is_none_or(|it| Some(it) == leg.operating_carrier) {
-            lines.push(line(off, number, codeshare::message_data(number, segment.data)));
-        }
-    }
-    lines
 }

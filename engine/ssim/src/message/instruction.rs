@@ -90,6 +90,12 @@ pub(super) struct Element {
     pub(super) value: String,
 }
 
+impl Element {
+    pub(super) fn new(number: u32, value: &str) -> Self {
+        Self { number, value: value.to_owned() }
+    }
+}
+
 /// A data element of the segment between two stations. `None` is `QQQ`, any station.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct SegmentLine {

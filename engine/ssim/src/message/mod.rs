@@ -8,7 +8,9 @@
 //! - Applying: `days` holds the basic and the ad hoc layer of a flight, `actions` applies an instruction to them, and
 //!   `schedule` traces each resulting leg to the leg that it continues. `edits` finds the planners' edits that keep an
 //!   instruction from taking effect, and `moves` finds the legs that it has probably put on the wrong day.
-//! - Writing: `difference` chooses the action for one flight and day, and `writer` groups equal actions into series.
+//! - Writing: `sent_leg` splits a leg's attributes into the parts of a message, and `unsent` counts the rest.
+//!   `difference` chooses the actions for one flight and day, and `utc_dates` decides whether they can be in UTC. `writer`
+//!   orders the actions, and groups equal ones into series.
 
 mod actions;
 mod clock;
@@ -25,13 +27,17 @@ mod moves;
 mod parse;
 mod routing;
 mod schedule;
+mod sent_leg;
 mod sub_message;
 mod syntax;
+mod unsent;
 mod unused;
+mod utc_dates;
 mod writer;
 
 pub use clock::UtcOffsets;
 pub use dates::MessageOptions;
+pub(crate) use dates::depends_on_week_start;
 pub use edits::PlannerEdit;
 pub use envelope::is_schedule_message;
 pub use error::{MessageError, MessageErrorKind, MessagesRefused};
@@ -40,5 +46,6 @@ pub use moves::{DistantMove, DistantMoves};
 pub use parse::{Messages, SKIPPED_MESSAGES_MAX, parse_messages, parse_valid_messages};
 pub use routing::MessageReport;
 pub use schedule::{LayeredLeg, MESSAGE_LEGS_MAX, MessageOutcome, MessageSchedule, SourceLeg};
+pub use unsent::UnsentField;
 pub use unused::{Leftovers, UnusedInput};
 pub use writer::{FlightVersions, MessageWriter, WrittenMessages};

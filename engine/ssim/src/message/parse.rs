@@ -91,7 +91,7 @@ fn split_greeting(lines: &[InputLine], kind: Kind) -> (&[InputLine], &[InputLine
     let begins = |at: &usize| {
         let (line, words) = (&lines[*at], lines[*at].words());
         let is_equipment =
-            syntax::resembles_equipment(words[0]) && syntax::equipment(&words).is_ok();
+            syntax::resembles_equipment(words[0]) && syntax::equipment(&words, kind).is_ok();
         line.number > lines[at - 1].number + 1 && !is_remark(line) && !is_equipment
     };
     lines.split_at((after_data.max(1)..lines.len()).find(begins).unwrap_or(lines.len()))

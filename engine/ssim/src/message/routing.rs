@@ -129,8 +129,8 @@ impl Router<'_> {
 
     /// Applies the segment lines to the legs of one departure.
     pub(super) fn set_segments(&mut self, legs: &mut [PlannedLeg]) {
-        for line in set_segments(legs, &self.instruction.segments) {
-            self.remark_once(format!("{line} is ignored where the flight has no such segment"));
+        for remark in set_segments(legs, &self.instruction.segments) {
+            self.remark_once(remark);
         }
     }
 

@@ -86,7 +86,7 @@ impl MessageSchedule {
     pub fn add(
         &mut self,
         leg: Leg,
-        attributes: SsimAttributes,
+        mut attributes: SsimAttributes,
         layer: Option<FilingLayer>,
         edit: Option<PlannerEdit>,
     ) {
@@ -99,6 +99,8 @@ impl MessageSchedule {
                 is_continued: false,
             });
         }
+
+        let scheduled_days = attributes.take_scheduled_days();
         let days = self.flights.entry(leg.designator.flight).or_default();
         let day = days.entry(leg.designator.day_of_origin.0).or_default();
         let legs = match layer {
@@ -108,6 +110,13 @@ impl MessageSchedule {
             Some(FilingLayer::Cancelled) => &mut day.ad_hoc.get_or_insert_default().cancelled,
         };
         legs.push(PlannedLeg { leg, attributes, source, is_named: false, is_stated: false });
+
+        if matches!(layer, Some(FilingLayer::AdHoc | FilingLayer::Cancelled))
+            && let Some(days) = scheduled_days
+        {
+            let date = leg.designator.day_of_origin.0.saturating_add(days);
+            day.ad_hoc.get_or_insert_default().dates.insert(leg.itinerary_variation, date);
+        }
         day.original_date = first_leg(day.visible(Kind::Asm)).map(utc_date);
     }
 
@@ -234,7 +243,8 @@ impl MessageSchedule {
         let mut filings = BTreeMap::new();
         for (flight, days) in self.flights {
             let mut legs = Vec::new();
-            for day in days.into_values() {
+            for mut day in days.into_values() {
+                day.store_dates();
                 let layers = match day.ad_hoc {
                     None => vec![(FilingLayer::Basic, day.basic)],
                     Some(ad_hoc) => vec![

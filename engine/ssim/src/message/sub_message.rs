@@ -392,7 +392,7 @@ impl<'a> SubMessage<'a> {
     }
 
     fn equipment_line(&mut self, line: &InputLine) -> Result<(), Cause> {
-        let mut equipment = syntax::equipment(&line.words())?;
+        let mut equipment = syntax::equipment(&line.words(), self.current.kind)?;
         let action = self.current.action;
         match action {
             Action::Eqt | Action::Con => {

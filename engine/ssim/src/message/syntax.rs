@@ -14,6 +14,9 @@ pub(super) const UTC_OFFSET_ELEMENT: u32 = 97;
 /// The maximum number of stations in a leg list.
 pub(super) const STATIONS_MAX: usize = 12;
 
+/// The letters with which lists of booking classes usually begin: the main class of each cabin.
+const CABIN_CLASSES: [char; 8] = ['R', 'P', 'F', 'J', 'C', 'W', 'S', 'Y'];
+
 fn is_letters(word: &str, length: usize) -> bool {
     word.len() == length && word.bytes().all(|byte| byte.is_ascii_uppercase())
 }
@@ -32,6 +35,11 @@ pub(super) fn designator(word: &str) -> Result<FlightId, Cause> {
         || codeshare::flight(word).filter(|flight| has_digits(flight) && !word.contains(' '));
     let expected = "an airline, three or four digits and an optional suffix, such as RB083";
     parse().ok_or_else(|| Cause::invalid("flight designator", word, expected))
+}
+
+/// Returns whether the designator of a flight is read back as that flight.
+pub(super) fn can_name(flight: FlightId) -> bool {
+    codeshare::flight(&codeshare::designator(flight)) == Some(flight)
 }
 
 /// Splits the data elements off the end of a line. The first `fixed` words are never elements.
@@ -95,7 +103,7 @@ pub(super) fn resembles_equipment(word: &str) -> bool {
 }
 
 /// Parses an equipment line such as `J 320 CY.C12Y150 DXAAA`.
-pub(super) fn equipment(words: &[&str]) -> Result<Equipment, Cause> {
+pub(super) fn equipment(words: &[&str], kind: Kind) -> Result<Equipment, Cause> {
     let expected = "a service type, an aircraft type and optional classes, such as J 320 CY";
     let invalid = || Cause::invalid("equipment line", &words.join(" "), expected);
     let (own, elements) = split_elements(words, 2)?;
@@ -103,11 +111,14 @@ pub(super) fn equipment(words: &[&str]) -> Result<Equipment, Cause> {
     // Some senders put a blank before the dot of the configuration.
     let rest = rest.join(" ").replace(" .", ".");
     let rest: Vec<&str> = rest.split_terminator(' ').collect();
-    if rest.len() > 2 || aircraft_type.len() < 3 {
-        return Err(invalid());
-    }
-    let is_registration = |word: &&str| word.parse::<Registration>().is_ok();
-    if !rest.iter().skip(1).all(is_registration) {
+    let (classes, registration) = match rest[..] {
+        [] => (None, None),
+        [word] if resembles_registration(word, kind) => (None, Some(word)),
+        [word] => (Some(word), None),
+        [classes, word] if word.parse::<Registration>().is_ok() => (Some(classes), Some(word)),
+        _ => return Err(invalid()),
+    };
+    if aircraft_type.len() < 3 {
         return Err(invalid());
     }
     Ok(Equipment {
@@ -116,10 +127,34 @@ pub(super) fn equipment(words: &[&str]) -> Result<Equipment, Cause> {
             EQUIPMENT_VARIES => None,
             code => Some(code.parse().map_err(|_| invalid())?),
         },
-        cabin: rest.first().map(|word| cabin(word).ok_or_else(invalid)).transpose()?,
-        registration: rest.get(1).map(|word| (*word).to_owned()),
+        cabin: classes.map(|word| cabin(word).ok_or_else(invalid)).transpose()?,
+        registration: registration.map(str::to_owned),
         elements,
     })
+}
+
+/// Returns whether the only word after an aircraft type is a registration instead of booking classes.
+///
+/// Some words can be both, such as `DAIZB`. They are classes in an SSM, which names no airplane, and if they begin with
+/// the main class of a cabin and include economy.
+pub(super) fn resembles_registration(word: &str, kind: Kind) -> bool {
+    if word.parse::<Registration>().is_err()
+        || !(word.contains('-') || (5..=6).contains(&word.len()))
+    {
+        return false;
+    }
+
+    // A class occurs once, and precedes at most three digits of seats.
+    let is_letter = |it: char| it.is_ascii_uppercase();
+    let repeats = word.char_indices().any(|(at, it)| is_letter(it) && word[..at].contains(it));
+    let has_long_number = word.split(is_letter).any(|digits| digits.len() > 3);
+    if repeats || has_long_number || word.contains('-') || !word.starts_with(is_letter) {
+        return true;
+    }
+
+    let is_usual_cabin =
+        word.starts_with("JC") || (word.starts_with(CABIN_CLASSES) && word.contains('Y'));
+    kind == Kind::Asm && word.ends_with(is_letter) && !is_letters(word, 6) && !is_usual_cabin
 }
 
 /// Parses `classes/modifiers.configuration`. Each part must fit into a segment data record.
