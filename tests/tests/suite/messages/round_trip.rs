@@ -1,5 +1,6 @@
 //! The defining property of exported messages: the SSIM export of one point in time, plus the messages since then,
-//! equals the current schedule. Random flights cross the date line and clock changes, and get random edits.
+//! equals the current schedule. Random flights cross the date line and clock changes, and get random edits. The
+//! receiver applies one message at a time.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -7,12 +8,27 @@ use std::fmt::Write as _;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
-use super::{copy_in, copy_out, load_file, mark, schedule, with_airports};
+use super::details::dated_records;
+use super::{copy_in, copy_out, load_file, mark, with_airports};
 
 const AIRPORTS: [&str; 8] = ["FRA", "MUC", "LHR", "DEL", "JFK", "AKL", "HNL", "SYD"];
 const TYPES: [&str; 4] = ["'320'", "'359'", "'789'", "NULL"];
 const FLIGHTS: u64 = 24;
 const DAYS: u64 = 16;
+
+/// The elements of a flight line and the segment lines with which the sender's flights get their details.
+const DETAILS: [(&str, &str); 9] = [
+    ("6/RB007", "QQQQQQ 99/1"),
+    ("6/RB1234D/1 9/WL", "QQQQQQ 98/2F"),
+    ("1/RB/ZZ 4/ZZ 5/WL", "QQQQQQ 10/ZZ900/WL012"),
+    ("2/NIL 3/WL", "QQQQQQ 50/NIL|QQQQQQ 127/NIL"),
+    ("9/X 3/WL", "QQQQQQ 127/CPB/CORPORATE EXPRESS"),
+    ("2/X", "QQQQQQ 127//ISLAND AIR"),
+    ("2/ZZ", "QQQQQQ 50/ZZ123"),
+    ("1/NIL 4/NIL 6/NIL", "QQQQQQ 10/NIL|QQQQQQ 99/NIL"),
+    ("5/NIL", "QQQQQQ 505/ET"),
+];
+const CABINS: [&str; 4] = ["CY.C12Y150", "DCBAI", "C8Y100", "JCDIZRYBHKMLVSNQOGXEUT/N.Y180"];
 
 /// First days of periods that contain a clock change in Europe, America or the Pacific.
 const STARTS: [&str; 4] = ["2026-10-20", "2027-03-20", "2026-09-22", "2027-03-08"];
@@ -50,6 +66,59 @@ fn insert(random: &SplitMix, flight: u64, start: &str) -> String {
     )
 }
 
+/// Returns a statement that sets the cabin and some data elements of a flight, if it operates.
+fn set_details(random: &SplitMix, flight: u64) -> String {
+    let (elements, segments) = random.pick(&DETAILS);
+    let (days, cabin) = (random.pick(&["1234567", "135"]), random.pick(&CABINS));
+    let message = format!(
+        "SSM|LT|CON|RB{flight:03} {elements}|00XXX00 00XXX00 {days}|J 320 {cabin}|{segments}"
+    );
+    copy_in(&message, "(ON_ERROR ignore)")
+}
+
+/// Starts a server with random flights. Two thirds have details, and one has passenger times around midnight.
+fn with_flights(random: &SplitMix, start: &str) -> Server {
+    let server = with_airports();
+    let dates =
+        format!("SELECT to_char(date '{start}' + n, 'DDMONYY') FROM (VALUES (0), ({DAYS})) v (n)");
+    let period = server.rows(&dates).replace('\n', " ");
+    let legs = "FRA2345/2335 LHR2355/0005|LHR0400/1/0350 JFK0700/1";
+
+    let mut script = copy_in(&format!("SSM|LT|NEW|RB001|{period} 1234567|J 320 Y|{legs}"), "");
+    script.extend((2..=FLIGHTS).map(|flight| insert(random, flight, start)));
+    script.extend((1..=FLIGHTS * 2 / 3).map(|flight| set_details(random, flight)));
+    server.rows(&script);
+    server
+}
+
+/// Applies each message of an export in its own statement, as a mailbox delivers them. Returns the notices.
+#[track_caller]
+pub(super) fn deliver(server: &Server, messages: &str) -> String {
+    let messages = messages.replace('|', "\n");
+    let script: String = messages.split("\n\n").map(|it| copy_in(it, "")).collect();
+    let printed = server.psql(&script);
+    assert!(printed.success, "{}\n{messages}", printed.err);
+    printed.err
+}
+
+/// Returns the legs of a server with their published details, after the statements in `prelude`.
+fn legs_with_details(server: &Server, prelude: &str) -> String {
+    let query = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport,
+        departure_time, arrival_airport, arrival_time, departure_utc_offset, arrival_utc_offset,
+        service_type, aircraft_type, operating_carrier
+        FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 11, 12, 13";
+    let legs = server.rows(&format!("{prelude} {query}"));
+
+    // Segment lines cannot distinguish two legs on one route, which the export reports.
+    let query = "SELECT flight_number FROM legs
+        GROUP BY flight_number, suffix, day_of_origin, departure_airport, arrival_airport
+        HAVING count(*) > 1";
+    let repeated = server.rows(&format!("{prelude} {query}"));
+    let mut records = dated_records(&copy_out(server, &format!("{prelude} COPY ssim TO STDOUT")));
+    records.retain(|record| repeated.lines().all(|it| record.split(' ').next() != Some(it)));
+    legs + "\n" + &records.join("\n")
+}
+
 /// Returns a statement that edits some dates and legs of one flight.
 fn edit(random: &SplitMix, start: &str) -> String {
     let flight = 1 + random.below(FLIGHTS);
@@ -71,7 +140,7 @@ fn edit(random: &SplitMix, start: &str) -> String {
     };
     let shift =
         format!("interval '{} minutes'", random.pick(&[-200, -60, -15, 5, 30, 60, 90, 600]));
-    let assignment = match random.below(12) {
+    let assignment = match random.below(14) {
         0 => {
             return format!(
                 "DELETE FROM legs WHERE flight_number = {flight} AND {dates} AND {legs};\n"
@@ -88,6 +157,7 @@ fn edit(random: &SplitMix, start: &str) -> String {
             random.pick(&AIRPORTS)
         ),
         7 => format!("suffix = '{}'", random.pick(&["", "D"])),
+        8 | 9 => return set_details(random, flight),
         _ => format!(
             "departure_time = departure_time + {shift}, arrival_time = arrival_time + {shift}"
         ),
@@ -102,9 +172,7 @@ fn edit(random: &SplitMix, start: &str) -> String {
 fn check_round_trip(seed: u64) {
     let random = SplitMix::new(seed);
     let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
-    let sender = with_airports();
-    let flights: String = (1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect();
-    sender.rows(&flights);
+    let sender = with_flights(&random, start);
     let mut actions = BTreeSet::new();
     // The second round starts from a schedule that the edits of the first have made irregular.
     for (file_mode, mode) in [("local", "utc"), ("utc", "local"), ("utc", "utc")] {
@@ -119,9 +187,8 @@ fn check_round_trip(seed: u64) {
         let messages = copy_out(&sender, &export);
         let receiver = with_airports();
         load_file(&receiver, &file, "");
-        let applied = receiver.psql(&copy_in(&messages, ""));
-        assert!(applied.success, "seed {seed}, {mode}: {}\n{messages}", applied.err);
-        let (sent, received) = (schedule(&sender), schedule(&receiver));
+        deliver(&receiver, &messages);
+        let [sent, received] = [&sender, &receiver].map(|it| legs_with_details(it, ""));
         assert!(
             sent == received,
             "seed {seed}, {mode}:\n{}\n{messages}",
@@ -141,23 +208,20 @@ fn day_after(server: &Server, start: &str, days: u64) -> String {
 fn check_successive_exports(seed: u64) {
     let random = SplitMix::new(seed);
     let start = STARTS[usize::try_from(seed).unwrap() % STARTS.len()];
-    let (sender, receiver) = (with_airports(), with_airports());
-    sender.rows(&(1..=FLIGHTS).map(|flight| insert(&random, flight, start)).collect::<String>());
+    let (sender, receiver) = (with_flights(&random, start), with_airports());
     let mut since = sender.rows("SELECT now()");
     load_file(
         &receiver,
         &copy_out(&sender, &format!("SET rotabase.as_of = '{since}'; COPY ssim TO STDOUT")),
         "",
     );
-    let legs = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport, departure_time, arrival_airport,
-        arrival_time, service_type, aircraft_type, operating_carrier FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11";
     for round in 0..8 {
         let scripts: [String; 2] =
             std::array::from_fn(|_| (0..8).map(|_| edit(&random, start)).collect());
         let options = format!(
             "TIME_MODE {}, ASM_UNTIL '{}'",
             random.pick(&["utc", "local"]),
-            day_after(&sender, start, round)
+            day_after(&sender, start, 2 * round)
         );
         let (until, messages) = std::thread::scope(|scope| {
             for script in &scripts {
@@ -170,16 +234,15 @@ fn check_successive_exports(seed: u64) {
             );
             (until, copy_out(&sender, &export))
         });
-        let applied = receiver.psql(&copy_in(&messages, ""));
+        let notices = deliver(&receiver, &messages);
         // Exports omit the day of a departure on the flight's date, even if the leg has moved far.
-        let mut warnings = applied.err.lines().filter(|line| line.contains("WARNING"));
+        let mut warnings = notices.lines().filter(|line| line.contains("WARNING"));
         assert!(
-            applied.success && warnings.all(|line| line.contains("moved by more than 12 hours")),
-            "seed {seed}, round {round}: {}\n{messages}",
-            applied.err
+            warnings.all(|line| line.contains("moved by more than 12 hours")),
+            "seed {seed}, round {round}: {notices}\n{messages}"
         );
-        let sent = sender.rows(&format!("\\set QUIET on\nSET rotabase.as_of = '{until}'; {legs}"));
-        let received = receiver.rows(legs);
+        let sent = legs_with_details(&sender, &format!("SET rotabase.as_of = '{until}';"));
+        let received = legs_with_details(&receiver, "");
         assert!(
             sent == received,
             "seed {seed}, round {round}:\n{}\n{messages}",
