@@ -15,8 +15,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use futures::future::join_all;
-use openraft::ChangeMembers;
 use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{ChangeMembers, Precondition};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::position::LogIndex;
 use rotabase_engine::sort::SharedSort as _;
@@ -29,7 +29,7 @@ use super::voter_placement::Voters;
 use crate::node::Node;
 use crate::remote::codec::pack;
 use crate::remote::message::LeaderRequest;
-use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId};
+use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId, TypeConfig};
 use crate::shard::{CAUGHT_UP_ENTRIES, Shard};
 
 /// The timeout of one membership change, after which the shard is reassessed.
@@ -99,6 +99,8 @@ pub(super) async fn reconcile<D: Domain>(
             delayed: &delayed,
         };
         node.inner.pacing.set_target_voters(shard.id, wanted.voters.cloned().unwrap_or_default());
+        // This precedes the read of the replicas, so that a change between the two reads fails the step.
+        let Some(unchanged) = membership_unchanged(&shard) else { continue };
         let Some(replicas) = Replicas::of(&shard) else { continue };
         let Some(step) = replicas.next(wanted, reaches) else { continue };
         changed = true;
@@ -116,14 +118,22 @@ pub(super) async fn reconcile<D: Domain>(
             tracing::debug!(shard = shard.id.0, %reason, "postponing a change of voters");
             continue;
         }
-        if Replicas::of(&shard).is_some_and(|it| it.index == replicas.index) {
-            take(node, &shard, step).await;
+        // Raft checks the precondition again when it proposes a change, but not for a leadership transfer.
+        if membership_unchanged(&shard).as_ref() == Some(&unchanged) {
+            take(node, &shard, step, unchanged).await;
         }
         if !write_nodes.is_empty() {
             catching_up = node.inner.nodes_catching_up();
         }
     }
     changed
+}
+
+/// Returns the condition that a shard still has its present membership.
+fn membership_unchanged<D: Domain>(shard: &Shard<D>) -> Option<Precondition<TypeConfig>> {
+    let metrics = shard.group.raft()?.metrics();
+    let last_membership_log_id = *metrics.borrow_watched().membership_config.log_id();
+    Some(Precondition::LastMembershipLogId { last_membership_log_id })
 }
 
 /// Returns the present and future voters that respond now, if the step changes the voters. An open connection is no such
@@ -147,7 +157,12 @@ async fn responsive_voters<D: Domain>(
     join_all(probes).await.into_iter().flatten().collect()
 }
 
-async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep) {
+async fn take<D: Domain>(
+    node: &Node<D>,
+    shard: &Shard<D>,
+    step: MembershipStep,
+    unchanged: Precondition<TypeConfig>,
+) {
     let Some(raft) = shard.group.raft() else { return };
     step.log(shard.id.0);
 
@@ -155,21 +170,18 @@ async fn take<D: Domain>(node: &Node<D>, shard: &Shard<D>, step: MembershipStep)
     raft.runtime_config().tick(true);
 
     let change = async {
-        let changed = match step {
-            MembershipStep::Learn(replica, node_id) => {
-                raft.add_learner(replica, node_id, false).await
+        let (change, retains) = match step {
+            MembershipStep::Learn(replica, node_address) => {
+                (MembershipChange::AddNodes([(replica, node_address)].into()), true)
             }
-            MembershipStep::Vote(voters) => {
-                raft.change_membership(MembershipChange::ReplaceAllVoters(voters), true).await
-            }
-            MembershipStep::Drop(replicas) => {
-                raft.change_membership(MembershipChange::RemoveNodes(replicas), false).await
-            }
+            MembershipStep::Vote(voters) => (MembershipChange::ReplaceAllVoters(voters), true),
+            MembershipStep::Drop(replicas) => (MembershipChange::RemoveNodes(replicas), false),
             MembershipStep::Hand(node_id) => {
                 let handed = node.transfer_local(shard.id, node_id).await;
                 return handed.map_err(|error| error.to_string());
             }
         };
+        let changed = raft.change_membership_if(change, retains, [unchanged]).await;
         changed.map(|_| ()).map_err(|error| error.to_string())
     };
 
