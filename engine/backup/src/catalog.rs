@@ -63,6 +63,14 @@ impl Catalog {
         catalogs.push(self);
     }
 
+    /// Records that versions before the oldest one may be lost, so that its predecessor is only known up to `until`.
+    pub(crate) fn follow_gap(&mut self, until: i64) {
+        let oldest = self.earlier.first_mut().map(|it| &mut it.after).or(self.after.as_mut());
+        if let Some(after) = oldest {
+            *after = until.min(*after);
+        }
+    }
+
     fn parse(&self) -> Result<Value, BackupError> {
         serde_json::from_str(&self.text).map_err(|error| {
             BackupError::Corrupt(format!("could not read roles and views: {error}"))

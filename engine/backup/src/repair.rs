@@ -10,7 +10,7 @@ use rotabase_engine::threshold::Threshold;
 use crate::catalog::Catalog;
 use crate::chain::Manifest;
 use crate::error::{BackupError, unless_damaged};
-use crate::file::FILE_BYTES;
+use crate::file::{FILE_BYTES, FileName};
 use crate::folder::{Chain, Folder, ends};
 use crate::location::Location;
 use crate::progress::ShardProgress;
@@ -152,10 +152,9 @@ impl Folder {
             self.chain = prefix.chain;
         }
 
-        let kept = self.chain.last().map_or(0, |(file, _)| file.number());
-        let later = surviving.into_iter().filter(|(file, _)| file.number() > kept);
+        let catalogs = later_catalogs(surviving, &manifest);
         self.manifest = Some(manifest);
-        Ok(Some((repair, later.flat_map(|(_, contents)| contents.catalogs).collect())))
+        Ok(Some((repair, catalogs)))
     }
 
     /// Returns the last event entry of each shard in the readable frames of `files`.
@@ -180,4 +179,29 @@ impl Folder {
         }
         Ok(found)
     }
+}
+
+/// Returns the versions of the roles and views in the files after the intact `prefix`. A lost file may have held further
+/// versions, so the next surviving one no longer proves how long its predecessor was valid.
+fn later_catalogs(surviving: Chain, prefix: &Manifest) -> Vec<Catalog> {
+    let mut previous = prefix.file.as_ref().map(FileName::number);
+    let kept = previous.unwrap_or(0);
+    let (mut known_until, mut gap_start) = (prefix.at, None);
+
+    let mut catalogs = Vec::new();
+    for (file, contents) in surviving.into_iter().filter(|(file, _)| file.number() > kept) {
+        if contents.previous.as_ref().map(FileName::number) != previous {
+            gap_start.get_or_insert(known_until.unwrap_or(0));
+        }
+        previous = Some(file.number());
+        known_until = contents.end.and_then(|end| end.at);
+
+        for mut catalog in contents.catalogs {
+            if let Some(start) = gap_start.take() {
+                catalog.follow_gap(start);
+            }
+            catalogs.push(catalog);
+        }
+    }
+    catalogs
 }

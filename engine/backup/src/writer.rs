@@ -132,6 +132,11 @@ impl BackupWriter {
         })
     }
 
+    /// Returns whether the location holds no file of this backup yet.
+    pub fn is_new(&self) -> bool {
+        self.files.is_empty() && self.repair.is_none()
+    }
+
     /// Returns whether the store lacks conditional writes. The writer then neither merges nor deletes files.
     pub fn is_unconditional(&self) -> bool {
         self.ahead.is_unconditional
@@ -264,7 +269,7 @@ impl BackupWriter {
 
     /// Records the roles and views that are valid at `at`, if they have changed since the end of the backup.
     pub fn push_catalog(&mut self, at: i64, text: &str) {
-        self.push_version(self.ahead.at.unwrap_or(at).min(at), at, text);
+        self.push_version(self.ahead.at.unwrap_or(0).min(at), at, text);
     }
 
     /// Like [`Self::push_catalog`], for a change that is known to have happened at `at`.

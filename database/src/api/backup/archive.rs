@@ -4,6 +4,7 @@
 //! entries once it has read them back from the archive. Write nodes keep their whole shards.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use rotabase_backup::{
@@ -17,6 +18,7 @@ use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use tokio::sync::watch;
 
 use super::error::backup_error;
+use super::run::warn_if_new;
 use crate::state::node::Database;
 use crate::state::node::archive_options::ArchiveOptions;
 use crate::state::replica::seeding;
@@ -72,6 +74,7 @@ pub(crate) async fn run(
         return;
     }
 
+    let failures = &database.shared().monitoring.archive_failures;
     let (mut pause, mut archived_revision) = (FIRST, None);
     loop {
         tokio::select! {
@@ -83,8 +86,12 @@ pub(crate) async fn run(
         let revision = Some(database.catalog_revision()).filter(|_| database.writes_archive());
         match archive_once(&database, &log, &archive, &options, revision != archived_revision).await
         {
-            Ok(()) => archived_revision = revision,
+            Ok(()) => {
+                archived_revision = revision;
+                failures.store(0, Ordering::Relaxed);
+            }
             Err(error) => {
+                failures.fetch_add(1, Ordering::Relaxed);
                 tracing::error!(error = error.message, "could not archive the log");
                 pause = RETRY;
             }
@@ -286,6 +293,7 @@ async fn write(
         Err(BackupError::Busy(_)) => return Ok(()),
         opened => opened.map_err(backup_error)?,
     };
+    warn_if_new(&writer, "archive", &options.place);
     push_catalog(database, &mut writer)?;
 
     // An unfinished backup in this location has left the shards at different times, so all of them must catch up.

@@ -13,6 +13,7 @@ use super::repeated_versions::damage_warning;
 use super::source::Source;
 use crate::state::node::freshness::Proof;
 use crate::state::replica::{BACKED_UP, Hello, INSTANT_BARRIER, Message, Upstream, UpstreamError};
+use crate::state::roles::check_version;
 use crate::statement::utility::settings::DAMAGED_AGGREGATES;
 
 /// The interval at which a continuous backup saves new entries.
@@ -167,6 +168,17 @@ pub async fn take_and_reread(
     }
 }
 
+/// Logs a warning if a writer starts from nothing, because an unmounted directory looks like a new one.
+pub(super) fn warn_if_new(writer: &BackupWriter, kind: &str, place: &Location) {
+    if writer.is_new() {
+        tracing::warn!(
+            "starting a new {kind} in \"{}\"; if that location should already hold one of this \
+             database, check its name and that it is mounted",
+            place.name()
+        );
+    }
+}
+
 /// Describes a failure during the repair of the file that `damage` names.
 fn unrepaired(cause: SqlError, damage: String) -> SqlError {
     error!(DATA_CORRUPTED, "could not repair the backup, whose {damage}")
@@ -211,6 +223,11 @@ impl Run {
             }
             tracing::warn!("{problem}, so no file is merged or deleted; avoid overlapping runs");
         }
+
+        if let Some(stored) = writer.catalog() {
+            check_version(stored.as_bytes(), "the backup").map_err(StreamError::Other)?;
+        }
+        warn_if_new(&writer, "backup", place);
         self.writer = Some(writer);
         Ok(())
     }
@@ -326,6 +343,9 @@ async fn follow(
     let mut wanted: Option<(i64, Positions)> = None;
     loop {
         for message in messages.next(IDLE_TIMEOUT).await? {
+            if let Message::Catalog(text, _) = &message {
+                check_version(text, "the node").map_err(StreamError::Other)?;
+            }
             match message {
                 Message::Row(shard, row) => writer.push(shard, &[row]).await?,
                 // The first version goes into the first file, so that an unfinished backup has it too.

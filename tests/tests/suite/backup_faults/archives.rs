@@ -53,3 +53,14 @@ fn an_archive_must_be_durable() {
         assert!(error.contains(message), "{error}");
     }
 }
+
+#[test]
+fn a_failing_archive_appears_in_the_metrics() {
+    let site = Site::new();
+    site.back_up(&site.create("other", &[]));
+    insert(&site.create("plan", &[]), 4);
+
+    let server = site.start("plan", &[WITH_ARCHIVE, ["--set", "log_keep=0 days"]].concat());
+    server.wait_for_log("could not archive the log");
+    assert!(server.metric("rotabase_archive_consecutive_failures") >= 1.0);
+}

@@ -1,8 +1,9 @@
 //! The roles and views in a backup.
 
+use rotabase_tests::command::{back_up, restore};
 use rotabase_tests::faulty_s3::LOCATION;
 
-use super::{Site, assert_fails, insert, stop};
+use super::{Site, assert_fails, data_files, insert, stop};
 
 #[test]
 fn a_barrier_token_selects_the_roles_of_its_time() {
@@ -73,4 +74,49 @@ fn a_follower_stores_only_the_changes_of_a_large_catalog() {
     site.keep(&[]).expect_success();
     let bytes: usize = site.s3.objects().values().map(Vec::len).sum();
     assert!(bytes < 150_000, "{bytes}");
+}
+
+#[test]
+fn a_restore_warns_if_a_lost_file_may_have_held_the_roles_of_its_time() {
+    let site = Site::new();
+    let (server, backup) = (site.create("plan", &[]), site.path("backup"));
+
+    // Each file is too small to be merged with its predecessor.
+    let runs =
+        [("CREATE ROLE anna SUPERUSER", 1500), ("DROP ROLE anna", 300), ("CREATE ROLE ben", 1)];
+    let times = runs.map(|(change, rotations)| {
+        server.run(&format!(
+            "{change}; INSERT INTO rotations (name)
+             SELECT md5(random()::text) FROM generate_series(1, {rotations});"
+        ));
+        let time = server.run("SELECT now();");
+        let printed = back_up(&server, &backup);
+        assert!(printed.success, "{printed:?}");
+        assert_eq!(printed.err.contains("starting a new backup"), change == runs[0].0);
+        time
+    });
+
+    let files = data_files(&backup);
+    assert_eq!(files.len(), 3);
+    std::fs::remove_file(&files[1]).unwrap();
+    back_up(&server, &backup).expect_success();
+
+    let printed = restore(&backup, &site.path("gap"), &["--until", times[1].trim()]);
+    assert!(printed.success && printed.err.contains("check them"), "{printed:?}");
+    let printed = restore(&backup, &site.path("end"), &[]);
+    assert!(printed.success && !printed.err.contains("check them"), "{printed:?}");
+}
+
+#[test]
+fn a_catalog_of_a_later_format_is_refused_and_kept() {
+    let site = Site::new();
+    stop(site.create("plan", &[]));
+    let (file, later) =
+        (site.path("plan/catalog.json"), r#"{"version": 2, "roles": {}, "new": 1}"#);
+    std::fs::write(&file, later).unwrap();
+
+    let error = site.try_start("plan", &[]).unwrap_err();
+    assert!(error.contains("catalog.json") && error.contains("later version"), "{error}");
+    assert_fails(&site.run(&["backup", "--data", "plan", "--to", "backup"]), "later version");
+    assert_eq!(std::fs::read_to_string(&file).unwrap(), later);
 }
