@@ -5,7 +5,8 @@ use std::process::Command;
 
 use crate::tool;
 
-fn openssl(directory: &Path, arguments: &[&str]) {
+/// Runs `openssl` in a directory.
+pub fn openssl(directory: &Path, arguments: &[&str]) {
     let mut program = Command::new("openssl");
     tool::run(program.current_dir(directory).args(arguments), "").expect_success();
 }

@@ -15,7 +15,6 @@ use rotabase_raft::config::{ROUND_TRIP_DEFAULT_MS, ROUND_TRIP_MAX_MS};
 use rotabase_raft::net::{Plain, Security};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
-use tokio_rustls::rustls::ServerConfig;
 
 use crate::address;
 use crate::backup::{ArchiveOptions, LocationError};
@@ -465,12 +464,6 @@ impl Config {
             Some(tls) => Arc::new(tls),
             None => Arc::new(Plain),
         })
-    }
-
-    /// Returns the TLS configuration for nodes that connect to the PostgreSQL port with the node ALPN protocol, or
-    /// `None` without peer certificates.
-    pub fn tls_of_nodes(&self) -> Result<Option<Arc<ServerConfig>>, TlsError> {
-        Ok(self.node_tls()?.map(|tls| tls.server_config()))
     }
 
     fn node_tls(&self) -> Result<Option<PeerTls>, TlsError> {

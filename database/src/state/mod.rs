@@ -13,4 +13,5 @@ pub(crate) mod session;
 pub(crate) mod sqlstate;
 #[cfg(test)]
 pub(crate) mod test_positions;
+pub(crate) mod tls;
 pub(crate) mod write_node;

@@ -4,6 +4,7 @@
 
 mod backup;
 mod build_info;
+mod certificates;
 mod check;
 mod cluster;
 mod demo;
@@ -205,13 +206,17 @@ struct ReplicaArguments {
 
 impl ReplicaArguments {
     /// Returns the replica options, or `None` if no upstream is specified.
-    fn options(&self, config: &crate::config::Config) -> Result<Option<ReplicaOptions>, CliError> {
+    fn options(
+        &self,
+        config: &crate::config::Config,
+        certificates: &mut certificates::Certificates,
+    ) -> Result<Option<ReplicaOptions>, CliError> {
         let named = self.replica_of.iter().filter(|node| !node.trim().is_empty());
         let nodes = named.map(|node| address::reached(node, LISTEN_PORT));
         let nodes = nodes.collect::<Result<Vec<_>, _>>().map_err(CliError::Cluster)?;
         let security: Arc<dyn Security> = match (&config.peer_certificate, &self.replica_ca) {
-            (Some(_), None) => config.node_security()?,
-            (None, authority) => Arc::new(crate::replica::UpstreamTls::new(authority.as_deref())?),
+            (Some(_), None) => certificates.node_security(),
+            (None, authority) => certificates.upstream_security(authority.as_deref())?,
             (Some(_), Some(_)) => {
                 let message = "--replica-ca cannot be combined with peer_certificate: peer_ca verifies the upstream";
                 return Err(CliError::Cluster(message.to_owned()));

@@ -1,4 +1,4 @@
-//! Reloads a running server's configuration, on SIGHUP or `pg_reload_conf()`.
+//! Reloads a running server's configuration, on SIGHUP or `pg_reload_conf()`, and its renewed certificates.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -7,8 +7,10 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use rotabase_console::Console;
+use rotabase_database::unstable::publish_certificates;
 use rotabase_engine::env::Random;
 
+use super::certificates::{Certificates, Presented};
 use super::error::CliError;
 use super::logging;
 use super::serve::{console_options, server_config};
@@ -18,6 +20,9 @@ use crate::descriptors::DescriptorBudget;
 use crate::http::HttpTls;
 use crate::protocol::{ServerControl, Tls};
 use crate::{environment, setting_table};
+
+/// The interval at which the ports take over renewed certificates.
+const RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// The sources of a configuration, kept for reloading.
 #[derive(Clone, Debug)]
@@ -48,6 +53,9 @@ pub(crate) struct Reloader {
     pub(crate) console: Option<Console>,
     /// The TLS configuration of the HTTP server.
     pub(crate) tls: HttpTls,
+    pub(crate) certificates: Mutex<Certificates>,
+    /// The certificates that the PostgreSQL and HTTP ports use.
+    pub(crate) presented: Mutex<Presented>,
 }
 
 impl Reloader {
@@ -75,7 +83,8 @@ impl Reloader {
         DescriptorBudget::now().fit(&mut read);
         let (next, kept) = running.changed_to(&read);
         // Load the certificates first, so that a failure changes nothing.
-        let server = server_config(&next, self.random.as_ref())?;
+        let mut certificates = self.certificates.lock();
+        certificates.reload(&next)?;
         for name in kept {
             tracing::warn!("parameter \"{name}\" cannot be changed without restarting the server");
         }
@@ -85,11 +94,10 @@ impl Reloader {
             tracing::info!("parameter \"{name}\" changed to \"{value}\"");
         }
         logging::follow(&next);
-        *self.tls.write() = server.tls.as_ref().map(Tls::of_http);
         if let Some(console) = &self.console {
             console.configure(console_options(&next));
         }
-        self.control.configure(server);
+        self.configure_ports(&next, certificates.presented());
         self.database.set_session_defaults(SessionDefaults {
             consistency: next.consistency,
             settings: next.session_defaults.clone().into_iter().collect(),
@@ -98,6 +106,32 @@ impl Reloader {
         });
         self.publish_settings(&next);
         Ok(next)
+    }
+
+    /// Calls [`Self::renew_certificates`] periodically, and never returns.
+    pub(crate) async fn keep_renewing_certificates(&self) {
+        loop {
+            tokio::time::sleep(RENEWAL_INTERVAL).await;
+            self.renew_certificates();
+        }
+    }
+
+    /// Passes renewed certificates to the ports and to the metrics.
+    pub(crate) fn renew_certificates(&self) {
+        let running = self.running.lock();
+        let presented = self.certificates.lock().presented();
+        if !presented.is_same(&self.presented.lock()) {
+            self.configure_ports(&running, presented);
+        }
+    }
+
+    fn configure_ports(&self, config: &Config, presented: Presented) {
+        let server = server_config(config, &presented, self.random.as_ref());
+        *self.tls.write() = server.tls.as_ref().map(Tls::of_http);
+        self.control.configure(server);
+
+        publish_certificates(&self.database, presented.reports());
+        *self.presented.lock() = presented;
     }
 
     /// Publishes the effective settings to `SHOW` and the system catalog.

@@ -13,6 +13,7 @@ use rotabase_engine::env::Random;
 use tokio::net::TcpListener;
 use tokio::signal::unix::Signal;
 
+use super::certificates::{Certificates, Presented};
 use super::endpoints::Endpoints;
 use super::error::CliError;
 use super::reload::{Reloader, Source};
@@ -39,7 +40,7 @@ const HTTP_GRACE: Duration = Duration::from_secs(2);
 pub(crate) struct Probes(Option<HttpServer>);
 
 impl Probes {
-    /// Starts to respond, if possible. [`Serving::start`] reports an unusable port or certificate.
+    /// Starts to respond, if possible. [`Serving::start`] reports an unusable port.
     pub(crate) async fn start(address: SocketAddr, config: &Config) -> Self {
         let tls = HttpTls::default();
         if let (Some(certificate), Some(key)) = (&config.tls_certificate, &config.tls_key) {
@@ -75,11 +76,14 @@ impl Serving {
         listeners: Listeners,
         config: &Config,
         source: &Source,
+        certificates: Certificates,
         random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
         // The listeners inherit the supervisor. Their connections do not.
         let supervisor = database.supervisor().clone();
-        supervisor.task(Self::start_listeners(database, listeners, config, source, random)).await
+        supervisor
+            .task(Self::start_listeners(database, listeners, config, source, certificates, random))
+            .await
     }
 
     async fn start_listeners(
@@ -87,6 +91,7 @@ impl Serving {
         listeners: Listeners,
         config: &Config,
         source: &Source,
+        certificates: Certificates,
         random: Arc<dyn Random>,
     ) -> Result<Self, CliError> {
         let metrics = Arc::new(Metrics::default());
@@ -94,9 +99,8 @@ impl Serving {
         let has_tcp = listeners.has_tcp();
         let http_listener = bind(config.http).await?;
         let port = http_listener.local_addr().map_or(0, |address| address.port());
-        let server_config = server_config(config, random.as_ref())?;
+        let server_config = server_config(config, &certificates.presented(), random.as_ref());
         let tls = HttpTls::default();
-        *tls.write() = server_config.tls.as_ref().map(Tls::of_http);
         let console = (config.console && database.node_type() == NodeType::Full).then(|| {
             Console::new(database.clone(), console_options(config), Arc::clone(&random), port)
         });
@@ -117,7 +121,10 @@ impl Serving {
             random,
             console: console.clone(),
             tls: Arc::clone(&tls),
+            certificates: Mutex::new(certificates),
+            presented: Mutex::default(),
         });
+        reloader.renew_certificates();
         reloader.publish_settings(config);
         // The database must not keep open itself.
         let weak = Arc::downgrade(&reloader);
@@ -188,6 +195,7 @@ impl Serving {
             }
             reason = self.database_health.wait_for_failure() => Some(reason),
             () = reloading => None,
+            () = self.reloader.keep_renewing_certificates() => None,
         };
         let repairs = failure.is_some() && self.database_health.is_closing_for_repair();
         if repairs {
@@ -307,20 +315,17 @@ async fn bind(address: SocketAddr) -> Result<TcpListener, CliError> {
         .map_err(|error| CliError::io(format!("listen on {address}"), error))
 }
 
-/// Builds the protocol server's configuration, and loads the TLS certificates.
+/// Builds the protocol server's configuration.
 pub(super) fn server_config(
     config: &Config,
+    certificates: &Presented,
     random: &dyn Random,
-) -> Result<ServerConfig, CliError> {
-    let tls = match (&config.tls_certificate, &config.tls_key) {
-        (Some(certificate), Some(key)) => Some(Tls::load(certificate, key)?),
-        _ => None,
-    };
+) -> ServerConfig {
     let mut secret = [0; 32];
     for part in secret.chunks_exact_mut(8) {
         part.copy_from_slice(&random.next_u64().to_be_bytes());
     }
-    Ok(ServerConfig {
+    ServerConfig {
         connections_max: config.connections_max,
         connections_reserved: config.connections_reserved,
         authentication_timeout: config.authentication_timeout(),
@@ -332,9 +337,9 @@ pub(super) fn server_config(
             tls_required: config.tls_required,
             secret,
         },
-        tls,
-        nodes: config.tls_of_nodes()?,
-    })
+        tls: certificates.clients.as_deref().map(Tls::of),
+        nodes: certificates.peers.as_ref().map(|it| it.server_config()),
+    }
 }
 
 /// Builds the console's options from the server configuration.

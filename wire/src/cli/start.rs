@@ -8,6 +8,7 @@ use std::process::Command;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::certificates::Certificates;
 use super::cluster::needs_peer;
 use super::error::CliError;
 use super::reload::Source;
@@ -29,12 +30,17 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let source =
         Source { data: data.to_owned(), file: server.config.clone(), flags: arguments.settings() };
     let mut config = source.load()?;
-    let peer = peer_options(&config, data, join.as_deref())?;
+    let peer = peer_addresses(&config, data, join.as_deref())?;
     let only_socket = arguments.no_tcp.then(|| socket_directory(&config)).transpose()?;
     logging::start(&config)?;
     let was_there = directory::is_database(data);
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);
+
+    let mut certificates = Certificates::load(&config)?;
+    let security = certificates.node_security();
+    let peer = peer.map(|(address, join)| PeerOptions { address, join, security });
+
     let mut addresses = None;
     let served = runtime::new()?.block_on(async {
         let asked_to_stop = stop_signal_or_end_of_input(arguments.stop_on_stdin_close)?;
@@ -42,7 +48,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
         let random = Arc::new(SystemRandom::new());
         let mut asked_to_stop = std::pin::pin!(asked_to_stop);
         let database_config = DatabaseConfig {
-            replica: replica.options(&config)?,
+            replica: replica.options(&config, &mut certificates)?,
             peer,
             node_type: config.node_type,
             archive: config.archive_of(data)?,
@@ -74,7 +80,8 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             Some(directory) => listen_in(directory, &config).await?,
             None => listen(&config).await?,
         };
-        let serving = Serving::start(opened, listeners, &config, &source, random).await?;
+        let serving =
+            Serving::start(opened, listeners, &config, &source, certificates, random).await?;
         addresses = Some(serving.addresses());
         let endpoints = serving.endpoints();
         print(&if arguments.json { endpoints.to_json() } else { endpoints.to_string() })?;
@@ -126,12 +133,12 @@ fn socket_directory(config: &Config) -> Result<PathBuf, CliError> {
     }
 }
 
-/// Returns the cluster options, or `None` for a single node.
-fn peer_options(
+/// Returns this node's peer address and that of the node to join, or `None` for a single node.
+fn peer_addresses(
     config: &Config,
     data: &Path,
     join: Option<&str>,
-) -> Result<Option<PeerOptions>, CliError> {
+) -> Result<Option<(String, Option<String>)>, CliError> {
     let Some(address) = config.peer.clone() else {
         if join.is_some() {
             let message =
@@ -145,9 +152,8 @@ fn peer_options(
         }
         return Ok(None);
     };
-    let security = config.node_security()?;
     let join = join.map(|join| address::reached(join, PEER_PORT)).transpose();
-    Ok(Some(PeerOptions { address, join: join.map_err(CliError::Cluster)?, security }))
+    Ok(Some((address, join.map_err(CliError::Cluster)?)))
 }
 
 /// Builds the database configuration from the server's settings.

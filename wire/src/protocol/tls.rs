@@ -1,19 +1,20 @@
-//! TLS: loads the server certificate, performs handshakes, and distinguishes nodes from clients by ALPN.
+//! TLS: performs handshakes, and distinguishes nodes from clients by ALPN.
 
 use std::path::Path;
 use std::sync::Arc;
 
 use pgwire::api::auth::sasl::scram::ScramServerAuth;
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use rotabase_database::unstable::{CertificateFiles, Credentials, HandshakeLog};
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::ServerConfig;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::server::Acceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 
 use crate::cluster::{NODE_PROTOCOL, TlsError};
+
+static CLIENTS: HandshakeLog = HandshakeLog::new("a client");
+static NODES: HandshakeLog = HandshakeLog::new("a read replica or backup");
 
 /// The server's TLS configuration for clients.
 pub struct Tls {
@@ -33,29 +34,15 @@ impl std::fmt::Debug for Tls {
 impl Tls {
     /// Reads a certificate chain and its key, both PEM.
     pub fn load(certificate: &Path, key: &Path) -> Result<Self, TlsError> {
-        let unreadable = |path: &Path, reason: String| TlsError::File {
-            path: path.display().to_string(),
-            reason,
-        };
-        let pem = std::fs::read(certificate)
-            .map_err(|error| unreadable(certificate, error.to_string()))?;
-        let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(&pem)
-            .collect::<Result<_, _>>()
-            .map_err(|error| unreadable(certificate, error.to_string()))?;
-        if chain.is_empty() {
-            return Err(unreadable(certificate, "the file contains no certificate".to_owned()));
-        }
-        let private = PrivateKeyDer::from_pem_file(key)
-            .map_err(|error| unreadable(key, error.to_string()))?;
-        #[expect(deprecated, reason = "ring lacks only post-quantum key exchange")]
-        let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions()?
-            .with_no_client_auth()
-            .with_single_cert(chain, private)?;
-        config.alpn_protocols = vec![b"postgresql".to_vec()];
+        let (certificate, key) = (certificate.to_owned(), key.to_owned());
+        let files = CertificateFiles { certificate, key, authority: None, peer_address: None };
+        Ok(Self::of(&Credentials::load(files)?))
+    }
+
+    pub(crate) fn of(credentials: &Credentials) -> Self {
         let mut scram = ScramServerAuth::new();
-        let binds = scram.configure_certificate(&pem).is_ok();
-        Ok(Self { config: Arc::new(config), scram: binds.then_some(scram) })
+        let binds = scram.configure_certificate(credentials.pem()).is_ok();
+        Self { config: credentials.server_config(), scram: binds.then_some(scram) }
     }
 
     /// Returns a configuration with the same certificate for HTTPS.
@@ -67,7 +54,9 @@ impl Tls {
 
     /// Performs the TLS handshake with a client.
     pub(crate) async fn accept(&self, socket: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
-        TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await
+        let address = socket.peer_addr().ok();
+        let stream = TlsAcceptor::from(Arc::clone(&self.config)).accept(socket).await;
+        stream.inspect_err(|error| CLIENTS.record(address, error, None))
     }
 }
 
@@ -78,6 +67,7 @@ pub(crate) async fn accept_direct(
     tls: Option<&Tls>,
     nodes: Option<&Arc<ServerConfig>>,
 ) -> std::io::Result<(TlsStream<TcpStream>, bool)> {
+    let address = socket.peer_addr().ok();
     let hello = LazyConfigAcceptor::new(Acceptor::default(), socket).await?;
     let has_protocol = {
         let client_hello_message = hello.client_hello();
@@ -87,10 +77,6 @@ pub(crate) async fn accept_direct(
     let none = || std::io::Error::other("no certificate is configured for this type of connection");
     let config = nodes.or(tls.map(|tls| &tls.config)).ok_or_else(none)?;
     let stream = hello.into_stream(Arc::clone(config)).await;
-    if nodes.is_some()
-        && let Err(error) = &stream
-    {
-        tracing::warn!(%error, "could not negotiate TLS with a node");
-    }
-    Ok((stream?, nodes.is_some()))
+    let log = if nodes.is_some() { &NODES } else { &CLIENTS };
+    Ok((stream.inspect_err(|error| log.record(address, error, None))?, nodes.is_some()))
 }

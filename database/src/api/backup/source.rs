@@ -12,6 +12,7 @@ use super::conninfo::{self, Options};
 use super::tls::Certificates;
 use crate::state::node::DATABASE_NAME;
 use crate::state::replica::{CONNECT_TIMEOUT, Upstream, UpstreamError};
+use crate::state::tls::PinnedName;
 
 /// The port of a node that is named without one.
 const PORT_DEFAULT: &str = "7432";
@@ -200,6 +201,7 @@ fn take_certificates(
     let (authority, certificate, key) = (file("sslrootcert"), file("sslcert"), file("sslkey"));
     let mode = options.entry("sslmode".to_owned()).or_default();
     let verifies = matches!(mode.as_str(), "verify-ca" | "verify-full");
+    let pinned_name = if mode == "verify-full" { PinnedName::Checked } else { PinnedName::Ignored };
     match mode.as_str() {
         "disable" => return Ok(Certificates::default()),
         "allow" => "prefer".clone_into(mode),
@@ -213,7 +215,7 @@ fn take_certificates(
         let home = (mode == "require").then(home).flatten()?;
         Some(Path::new(&home).join(".postgresql/root.crt")).filter(|file| file.exists())
     });
-    Ok(Certificates { authority, certificate, key, verifies })
+    Ok(Certificates { authority, certificate, key, verifies, pinned_name })
 }
 
 /// Whether a libpq option that `tokio_postgres` does not implement can be ignored, because every connection already

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::task::{Context, Poll};
 
 use futures::future::BoxFuture;
@@ -14,7 +14,9 @@ use tokio_rustls::client::TlsStream as Encrypted;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::{TlsConnector, rustls};
 
-use crate::state::cluster::{TlsError, certificates, client_tls, private_key};
+use crate::state::tls::{
+    Authority, KeyPair, NODE_PROTOCOL, PinnedName, TlsError, client_builder, explained,
+};
 
 /// The certificate files and the verification mode of a client.
 #[derive(Clone, Debug, Default)]
@@ -25,11 +27,15 @@ pub(crate) struct Certificates {
     pub(super) key: Option<PathBuf>,
     /// Whether the server's certificate must be signed by `authority` and match the host name.
     pub(super) verifies: bool,
+    pub(super) pinned_name: PinnedName,
 }
 
 /// A TLS client configuration for `tokio_postgres`.
 #[derive(Clone)]
-pub(crate) struct Encryption(Arc<ClientConfig>);
+pub(crate) struct Encryption {
+    config: Arc<ClientConfig>,
+    authority: Option<PathBuf>,
+}
 
 impl Certificates {
     /// Loads the files and builds the TLS client configuration.
@@ -41,12 +47,19 @@ impl Certificates {
                     .to_owned(),
             });
         }
-        let builder = client_tls::builder(self.authority.as_deref())?;
+        let authority = self.authority.as_deref().map(Authority::load).transpose()?;
+        let builder = client_builder(authority, self.pinned_name)?;
         let mut config = match (&self.certificate, &self.key) {
             (Some(certificate), Some(key)) => {
-                let mut config =
-                    builder.with_client_auth_cert(certificates(certificate)?, private_key(key)?)?;
-                config.alpn_protocols = vec![crate::state::cluster::NODE_PROTOCOL.to_vec()];
+                let pair = KeyPair::load(certificate, key)?;
+                // This is no error, because a node without peer certificates requests none from its clients.
+                if let Err(error) = pair.check_client_usage() {
+                    static WARNING: Once = Once::new();
+                    WARNING.call_once(|| tracing::warn!("{error}"));
+                }
+
+                let mut config = builder.with_client_cert_resolver(pair.resolver());
+                config.alpn_protocols = vec![NODE_PROTOCOL.to_vec()];
                 config
             }
             _ => builder.with_no_client_auth(),
@@ -54,7 +67,7 @@ impl Certificates {
         // Also offer `postgresql`, because a server without peer certificates rejects a client that offers only the
         // ALPN protocol for connections between nodes.
         config.alpn_protocols.push(b"postgresql".to_vec());
-        Ok(Encryption(Arc::new(config)))
+        Ok(Encryption { config: Arc::new(config), authority: self.authority.clone() })
     }
 }
 
@@ -66,15 +79,12 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> MakeTlsConnect<S> for E
     fn make_tls_connect(&mut self, host: &str) -> Result<Connector, Self::Error> {
         // The host is empty for a Unix socket, which never uses TLS.
         let host = if host.is_empty() { "localhost" } else { host };
-        Ok(Connector(
-            TlsConnector::from(Arc::clone(&self.0)),
-            ServerName::try_from(host.to_owned())?,
-        ))
+        Ok(Connector(self.clone(), ServerName::try_from(host.to_owned())?))
     }
 }
 
 /// Performs the TLS handshake of one connection.
-pub(crate) struct Connector(TlsConnector, ServerName<'static>);
+pub(crate) struct Connector(Encryption, ServerName<'static>);
 
 impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> TlsConnect<S> for Connector {
     type Stream = Stream<S>;
@@ -82,8 +92,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send + 'static> TlsConnect<S> for Conne
     type Future = BoxFuture<'static, io::Result<Stream<S>>>;
 
     fn connect(self, stream: S) -> Self::Future {
-        let Self(connector, name) = self;
-        Box::pin(async move { Ok(Stream(connector.connect(name, stream).await?)) })
+        let Self(Encryption { config, authority }, name) = self;
+        Box::pin(async move {
+            let encrypted = TlsConnector::from(config).connect(name, stream).await;
+            encrypted.map(Stream).map_err(|error| explained(error, authority.as_deref()))
+        })
     }
 }
 

@@ -1,7 +1,7 @@
 //! TLS for a read replica without peer certificates. The replica negotiates it like any PostgreSQL client.
 
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
@@ -12,7 +12,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 
-use crate::state::cluster::{TlsError, client_tls};
+use crate::state::tls::{Authority, PinnedName, TlsError, client_builder, explained};
 
 /// PostgreSQL's `SSLRequest` message: its length and the code 80877103.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
@@ -21,16 +21,17 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 0x04, 0xd2, 0x16, 0x2f];
 #[derive(Debug)]
 pub struct UpstreamTls {
     config: Arc<ClientConfig>,
-    is_required: bool,
+    authority: Option<PathBuf>,
 }
 
 impl UpstreamTls {
     /// With a certificate authority (a PEM file), behaves like libpq's `sslmode=verify-full`. Without one, behaves like
     /// `sslmode=prefer`: it encrypts if the upstream supports TLS, and accepts any certificate.
     pub fn new(authority: Option<&Path>) -> Result<Self, TlsError> {
+        let trusted = authority.map(Authority::load).transpose()?;
         Ok(Self {
-            config: Arc::new(client_tls::builder(authority)?.with_no_client_auth()),
-            is_required: authority.is_some(),
+            config: Arc::new(client_builder(trusted, PinnedName::Checked)?.with_no_client_auth()),
+            authority: authority.map(Path::to_owned),
         })
     }
 }
@@ -41,14 +42,17 @@ impl Security for UpstreamTls {
         mut socket: TcpStream,
         address: &str,
     ) -> BoxFuture<'static, io::Result<Connection>> {
-        let (connector, is_required) =
-            (TlsConnector::from(Arc::clone(&self.config)), self.is_required);
+        let (connector, authority) =
+            (TlsConnector::from(Arc::clone(&self.config)), self.authority.clone());
         let name = ServerName::try_from(super::upstream::address(address).0.to_owned());
         Box::pin(async move {
             socket.write_all(&SSL_REQUEST).await?;
             let connection: Connection = match socket.read_u8().await? {
-                b'S' => Box::new(connector.connect(name.map_err(io::Error::other)?, socket).await?),
-                b'N' if !is_required => Box::new(socket),
+                b'S' => {
+                    let stream = connector.connect(name.map_err(io::Error::other)?, socket).await;
+                    Box::new(stream.map_err(|error| explained(error, authority.as_deref()))?)
+                }
+                b'N' if authority.is_none() => Box::new(socket),
                 b'N' => {
                     let message = "upstream has no tls_certificate, but --replica-ca requires TLS";
                     return Err(io::Error::other(message));

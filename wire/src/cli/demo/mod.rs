@@ -48,7 +48,7 @@ The roles anna and ben can edit the schedule. The role guest is read-only.
 Ctrl-C ends the demo and removes its data.";
 
 /// The maximum number of read replicas.
-const REPLICAS_MAX: usize = 8;
+const REPLICAS_MAX: usize = 12;
 
 /// The arguments of `rotabase demo`.
 #[derive(Args, Debug)]
@@ -117,7 +117,9 @@ pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
         let asked_to_stop = stop_signal_or_hangup()?;
         let database = open_with_schedule(database_config(data, &config, &random), day).await?;
         let listeners = listen(&config).await?;
-        let serving = Serving::start(database, listeners, &config, &source, random).await?;
+        let certificates = super::certificates::Certificates::load(&config)?;
+        let serving =
+            Serving::start(database, listeners, &config, &source, certificates, random).await?;
         print(&serving.endpoints().to_string())?;
         print(&format!("{SUGGESTIONS}\n{ROLES_AND_EXIT}"))?;
         serving.run(asked_to_stop, None).await

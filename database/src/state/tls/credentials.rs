@@ -1,0 +1,158 @@
+//! One loaded version of a server's certificate, and the reasons for which others would reject it.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use rustls_pki_types::{ServerName, UnixTime};
+use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
+use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
+use tokio_rustls::rustls::{ClientConfig, ServerConfig};
+
+use super::fields::Fields;
+use super::files::{Authority, KeyPair, NO_CLIENT_USAGE, TlsError, unusable};
+use super::handshakes::explain;
+use super::verifier::{PinnedName, ServerVerifier, client_builder};
+use super::{NODE_PROTOCOL, host_of, provider};
+
+/// The remaining validity from which the log announces the expiry.
+const EXPIRY_WARNING_SECONDS: u64 = 14 * 24 * 3600;
+
+/// The seconds between 1970 and 2000.
+const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
+
+/// The PEM files of a certificate.
+#[derive(Clone, Debug)]
+pub struct CertificateFiles {
+    /// The certificate chain.
+    pub certificate: PathBuf,
+    /// The private key.
+    pub key: PathBuf,
+    /// For mutual TLS between nodes, the certificate authority of all nodes.
+    pub authority: Option<PathBuf>,
+    /// The address at which peers reach this node, if it is a cluster member.
+    pub peer_address: Option<String>,
+}
+
+/// A certificate with its key and certificate authority, as they were read together.
+#[derive(Debug)]
+pub struct Credentials {
+    pub(crate) files: CertificateFiles,
+    pub(crate) pair: KeyPair,
+    pub(super) authority: Option<Authority>,
+    client_verifier: Arc<dyn ClientCertVerifier>,
+    server: Arc<ServerConfig>,
+    /// The configuration for connecting to other nodes, if there is a certificate authority.
+    pub(crate) client: Option<Arc<ClientConfig>>,
+}
+
+impl Credentials {
+    /// Reads all files.
+    pub fn load(files: CertificateFiles) -> Result<Self, TlsError> {
+        let authority = files.authority.as_deref().map(Authority::load).transpose()?;
+        Self::with_authority(files, authority)
+    }
+
+    /// Reads the certificate and its key.
+    pub(super) fn with_authority(
+        files: CertificateFiles,
+        authority: Option<Authority>,
+    ) -> Result<Self, TlsError> {
+        let pair = KeyPair::load(&files.certificate, &files.key)?;
+
+        let (client_verifier, client, protocol) = match &authority {
+            None => (WebPkiClientVerifier::no_client_auth(), None, b"postgresql".as_slice()),
+            Some(authority) => {
+                let mut client = client_builder(Some(authority.clone()), PinnedName::Checked)?
+                    .with_client_cert_resolver(pair.resolver());
+                client.alpn_protocols = vec![NODE_PROTOCOL.to_vec()];
+
+                let roots = Arc::clone(&authority.roots);
+                let verifier = WebPkiClientVerifier::builder_with_provider(roots, provider())
+                    .build()
+                    .map_err(|error| unusable(&authority.path, error))?;
+                (verifier, Some(Arc::new(client)), NODE_PROTOCOL)
+            }
+        };
+
+        let mut server = ServerConfig::builder_with_provider(provider())
+            .with_safe_default_protocol_versions()?
+            .with_client_cert_verifier(Arc::clone(&client_verifier))
+            .with_cert_resolver(pair.resolver());
+        server.alpn_protocols = vec![protocol.to_vec()];
+        Ok(Self { files, pair, authority, client_verifier, server: Arc::new(server), client })
+    }
+
+    /// Returns the configuration for accepting connections.
+    pub fn server_config(&self) -> Arc<ServerConfig> {
+        Arc::clone(&self.server)
+    }
+
+    /// Returns the content of the certificate's file.
+    pub fn pem(&self) -> &[u8] {
+        &self.pair.pem
+    }
+
+    /// Returns the earliest expiry in the chain, in seconds since 1970.
+    pub fn expires_at(&self) -> Option<u64> {
+        self.pair.chain().iter().filter_map(|it| Fields::of(it)).map(|it| it.not_after).min()
+    }
+
+    /// Fails if these credentials would be rejected for a kind of reason that does not apply to the `current` ones.
+    pub fn check_replaces(&self, current: &Self) -> Result<(), TlsError> {
+        for problem in [Self::date_problem, Self::problem] {
+            if let (Some(reason), None) = (problem(self), problem(current)) {
+                return Err(unusable(&self.files.certificate, reason));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a warning if the certificate is rejected now, or expires soon.
+    pub(super) fn warning(&self) -> Option<String> {
+        let soon = UnixTime::now().as_secs() + EXPIRY_WARNING_SECONDS;
+        let expiry = self.expires_at().filter(|expiry| *expiry < soon);
+        let expiry = expiry.map(|at| format!("the certificate expires at {}: renew it", utc(at)));
+
+        let reason = self.problem().or(expiry)?;
+        Some(format!("\"{}\": {reason}", self.files.certificate.display()))
+    }
+
+    fn problem(&self) -> Option<String> {
+        self.date_problem().or_else(|| self.peer_problem())
+    }
+
+    fn date_problem(&self) -> Option<String> {
+        let now = UnixTime::now().as_secs();
+        let mut chain = self.pair.chain().iter().filter_map(|it| Fields::of(it));
+        let invalid = chain.find(|it| !(it.not_before..=it.not_after).contains(&now))?;
+
+        Some(if now > invalid.not_after {
+            format!("the certificate expired at {}: renew it", utc(invalid.not_after))
+        } else {
+            format!("the certificate is not valid before {}", utc(invalid.not_before))
+        })
+    }
+
+    /// Verifies the certificate as another node with the same certificate authority would.
+    fn peer_problem(&self) -> Option<String> {
+        let authority = self.authority.as_ref()?;
+        if self.pair.check_client_usage().is_err() {
+            return Some(NO_CLIENT_USAGE.to_owned());
+        }
+
+        let ((own, intermediates), now) = (self.pair.chain().split_first()?, UnixTime::now());
+        let as_server = || {
+            let host = ServerName::try_from(host_of(self.files.peer_address.as_ref()?)).ok()?;
+            let verifier = ServerVerifier::new(Some(authority.clone()), PinnedName::Checked);
+            verifier.verify_server_cert(own, intermediates, &host, &[], now).err()
+        };
+        let as_client = self.client_verifier.verify_client_cert(own, intermediates, now).err();
+        Some(explain(&as_client.or_else(as_server)?, Some(&authority.path)))
+    }
+}
+
+/// Formats a time of a certificate, whose year is at most 9999.
+fn utc(unix_seconds: u64) -> String {
+    crate::state::sqlstate::utc((unix_seconds.cast_signed() - UNIX_TO_2000_SECONDS) * 1_000_000)
+}

@@ -1,0 +1,91 @@
+//! Reads the fields of an X.509 certificate (RFC 5280, section 4.1) that rustls does not expose.
+
+use der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use der::{Reader as _, SliceReader, Tagged as _};
+
+/// Encoded object identifiers.
+const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
+const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
+const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
+
+/// The tags of the optional fields `version` and `extensions`.
+const VERSION_TAG: u8 = 0xa0;
+const EXTENSIONS_TAG: u8 = 0xa3;
+
+/// The fields of one certificate. Times are in seconds since 1970.
+pub(super) struct Fields<'c> {
+    pub(super) not_before: u64,
+    pub(super) not_after: u64,
+    issuer: &'c [u8],
+    subject: &'c [u8],
+    extensions: Vec<AnyRef<'c>>,
+}
+
+impl<'c> Fields<'c> {
+    /// Returns `None` if the certificate is malformed.
+    pub(super) fn of(certificate: &'c [u8]) -> Option<Self> {
+        let mut fields = items(first_content(first_content(certificate)?)?);
+        fields.retain(|field| field.tag().octet() != VERSION_TAG);
+        let [_serial, _algorithm, issuer, validity, subject, ..] = fields[..] else { return None };
+        let [not_before, not_after] = items(validity.value())[..] else { return None };
+
+        let extensions = fields.iter().find(|field| field.tag().octet() == EXTENSIONS_TAG);
+        let extensions = extensions.and_then(|field| first_content(field.value()));
+        Some(Self {
+            not_before: seconds(not_before)?,
+            not_after: seconds(not_after)?,
+            issuer: issuer.value(),
+            subject: subject.value(),
+            extensions: extensions.map(items).unwrap_or_default(),
+        })
+    }
+
+    pub(super) fn is_self_issued(&self) -> bool {
+        self.issuer == self.subject
+    }
+
+    pub(super) fn has_extensions(&self) -> bool {
+        !self.extensions.is_empty()
+    }
+
+    /// Returns whether the certificate lists its usages, and omits that of a TLS client.
+    pub(super) fn lacks_client_usage(&self) -> bool {
+        let usages = find(&self.extensions, EXTENDED_KEY_USAGE).and_then(first_content);
+        usages.is_some_and(|usages| items(usages).iter().all(|it| it.value() != CLIENT_AUTH))
+    }
+
+    /// Returns the subject's common name, unless alternative names supersede it.
+    pub(super) fn common_name(&self) -> Option<&'c str> {
+        if find(&self.extensions, ALTERNATIVE_NAMES).is_some() {
+            return None;
+        }
+        let name =
+            items(self.subject).iter().find_map(|set| find(&items(set.value()), COMMON_NAME));
+        std::str::from_utf8(name?).ok()
+    }
+}
+
+/// Splits consecutive DER values, up to the first invalid one.
+fn items(bytes: &[u8]) -> Vec<AnyRef<'_>> {
+    let Ok(mut reader) = SliceReader::new(bytes) else { return Vec::new() };
+    std::iter::from_fn(|| reader.decode::<AnyRef<'_>>().ok()).collect()
+}
+
+fn first_content(bytes: &[u8]) -> Option<&[u8]> {
+    items(bytes).first().map(|item| item.value())
+}
+
+/// Returns the value of the extension or attribute with an object identifier.
+fn find<'c>(entries: &[AnyRef<'c>], identifier: &[u8]) -> Option<&'c [u8]> {
+    entries.iter().find_map(|entry| match items(entry.value())[..] {
+        [key, .., value] if key.value() == identifier => Some(value.value()),
+        _ => None,
+    })
+}
+
+fn seconds(time: AnyRef<'_>) -> Option<u64> {
+    let short = time.decode_as::<UtcTime>().map(|it| it.to_unix_duration());
+    let long = |_| time.decode_as::<GeneralizedTime>().map(|it| it.to_unix_duration());
+    Some(short.or_else(long).ok()?.as_secs())
+}
