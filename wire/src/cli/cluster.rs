@@ -147,7 +147,11 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), CliError> {
         Ok::<_, CliError>(answer)
     })?;
     match answer {
-        AdminResponse::Status(status) => describe(&status).iter().try_for_each(|line| print(line)),
+        AdminResponse::Status(status) => {
+            describe(&status).iter().try_for_each(|line| print(line))?;
+            warn_of_system_voters(&status);
+            Ok(())
+        }
         AdminResponse::Done
         | AdminResponse::Admitted(_)
         | AdminResponse::Condition(_)
@@ -300,13 +304,50 @@ fn describe_voters(status: &ClusterStatus) -> String {
     }
 }
 
+fn list(node_ids: &[NodeId]) -> String {
+    let sorted: std::collections::BTreeSet<_> = node_ids.iter().collect();
+    sorted.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
+}
+
+/// Formats the end of the first line. Scripts read every later line as a node or a data shard.
+fn describe_system_shard(status: &ClusterStatus) -> String {
+    let Some(shard) = status.system.first() else { return String::new() };
+    let leader = shard.leader.as_ref().map_or("-".to_owned(), |it| it.id.to_string());
+    let voters = list(&shard.voters);
+
+    let target = list(&Vec::from_iter(status.placement.system.clone()));
+    let is_moving = !target.is_empty() && target != voters;
+    let moving = if is_moving { format!(" (target {target})") } else { String::new() };
+    format!("; system shard: voters {voters}{moving}, leader {leader}")
+}
+
+/// Warns of unreachable voters of the system shard, which the column `votes` does not count.
+#[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
+fn warn_of_system_voters(status: &ClusterStatus) {
+    let drained = status.members.iter().find(|it| it.draining && it.connected);
+    let first_step = drained.map_or("add a node".to_owned(), |member| {
+        format!("run `rotabase cluster undrain {}`", member.node_id)
+    });
+
+    let absent = status.members.iter().filter(|it| !it.connected && !status.removed);
+    for node in absent.map(|it| it.node_id) {
+        if status.system.iter().any(|shard| shard.voters.contains(&node)) {
+            eprintln!(
+                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. \
+                 If it is lost, {first_step}, and then run `rotabase cluster remove {node}`."
+            );
+        }
+    }
+}
+
 /// Formats the output of `rotabase cluster status`.
 fn describe(status: &ClusterStatus) -> Vec<String> {
     let mut lines = vec![format!(
-        "cluster {}, {}, as seen by node {}",
+        "cluster {}, {}, as seen by node {}{}",
         status.cluster,
         describe_voters(status),
-        status.node_id
+        status.node_id,
+        describe_system_shard(status)
     )];
     if status.removed {
         lines.push(format!("node {} was removed from the cluster", status.node_id));
@@ -328,10 +369,6 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
         lines
             .push(format!("{node:>5}  {address:<24} {state:<13} {led:>6} {votes:>6}  {node_type}"));
     }
-    let list = |node_ids: &Vec<NodeId>| {
-        let sorted: std::collections::BTreeSet<_> = node_ids.iter().collect();
-        sorted.into_iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
-    };
     let header = ("shard", "leader", "term", "last", "voters", "learners");
     let (shard, leader, term, last, voters, learners) = header;
     lines.push(format!("{shard:>5}  {leader:>6} {term:>6} {last:>10}  {voters:<10} {learners}"));
@@ -339,7 +376,8 @@ fn describe(status: &ClusterStatus) -> Vec<String> {
         let leader = shard.leader.as_ref().map_or("-".to_owned(), |it| it.id.to_string());
         let (voters, learners) = (list(&shard.voters), list(&shard.learners));
         let (number, term, last) = (shard.shard.0, shard.term, shard.last_index.0);
-        let placed = status.placement.of(shard.shard).map(|it| it.iter().copied().collect());
+        let placed: Option<Vec<_>> =
+            status.placement.of(shard.shard).map(|it| it.iter().copied().collect());
         let moving = match placed {
             Some(placed) if list(&placed) != voters => format!("  (target {})", list(&placed)),
             _ => String::new(),

@@ -20,6 +20,7 @@ use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use super::options::PeerOptions;
+use super::start_checks::{check_can_join, check_not_cloned};
 use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
 use crate::state::sqlstate::utc;
 
@@ -76,6 +77,8 @@ pub(crate) async fn open(
     let control = open_control(&config.path, failures, cluster)?;
 
     let identity = net::Identity { cluster, shards, node_id };
+    check_not_cloned(&config.path, &control, &identity, &address, &*peer.security).await?;
+
     let network = Network::start(&identity, listener, Arc::clone(&peer.security));
     network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
     network.raise_level(level);
@@ -123,6 +126,7 @@ async fn open_data(
 ) -> Result<(Arc<DirectoryStore>, Admission)> {
     let exists = Db::exists(&config.path.join(LOG_DIRECTORY));
     if let (false, Some(seed)) = (exists, &peer.join) {
+        check_can_join(&config.path)?;
         let admission = ask_to_join(config, peer, seed, address).await?;
         let cluster = admission.cluster;
         let shards = admission.shards;

@@ -13,11 +13,11 @@
 
 mod catalog;
 mod catalog_log;
-pub(crate) mod client_tls;
 mod log_repair;
 mod member;
 mod options;
-mod security;
+pub(crate) mod security;
+mod start_checks;
 
 pub(crate) use catalog::{
     MemberCatalog, catch_up, exchange_catalog, follow, open_catalog, replicate_change,
@@ -32,5 +32,6 @@ pub use member::{CLUSTER_DIRECTORY, is_member};
 pub(crate) use member::{open, single_node_config};
 pub use options::PeerOptions;
 pub use rotabase_raft::NodeType;
-pub use security::{NODE_PROTOCOL, PeerTls, TlsError};
-pub(crate) use security::{certificates, private_key};
+pub use security::PeerTls;
+
+pub use crate::state::tls::{NODE_PROTOCOL, TlsError};

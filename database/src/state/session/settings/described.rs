@@ -30,6 +30,14 @@ impl SessionSettings {
         self.defaults = Arc::clone(&self.shared.all);
     }
 
+    /// Sets the values by which a client with several hosts recognises that this node accepts no writes.
+    pub(crate) fn report_read_only(&mut self) {
+        for name in ["default_transaction_read_only", "transaction_read_only"] {
+            self.set_fixed(name, "on".to_owned());
+        }
+        self.defaults = Arc::clone(&self.shared.all);
+    }
+
     /// Changes a setting's default; `None` selects the built-in one. The current value changes too, unless the session
     /// has set it. An invalid default is ignored.
     pub(crate) fn follow_default(&mut self, name: &str, default: Option<&str>) {

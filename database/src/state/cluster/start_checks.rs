@@ -1,0 +1,129 @@
+//! The checks that keep a starting node from harming its cluster.
+
+use std::fs;
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use rotabase_engine::db::OpenDirectory;
+use rotabase_engine::log::write_meta;
+use rotabase_engine::position::ShardId;
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_raft::DirectoryStore;
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask, known_members};
+use rotabase_raft::net::{Identity, Security};
+
+use super::{CLUSTER_DIRECTORY, is_member};
+use crate::state::node::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
+
+/// The file that marks a directory as the copy of a running member. It is stored with the cluster state, which
+/// `rotabase recover` discards.
+const CLONE_MARKER: &str = "CLONED";
+
+/// The name of the system shard's metadata record with the peer address of the last start. The member list has it too,
+/// but after a crash, its newest changes are applied only once the node has contacted its peers.
+const LAST_ADDRESS: &str = "address";
+
+/// How long a node that has changed its address waits for a response from the former one.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// The name and size of the file that tests whether a new node can store data.
+const TRIAL_FILE: &str = ".write-test";
+const TRIAL_BYTES: usize = 1 << 20;
+
+/// Fails if this node also runs at its stored address, or did so at an earlier start. Without that memory, a supervisor
+/// would retry until the original restarts, and the peers would then adopt the clone.
+pub(super) async fn check_not_cloned(
+    data: &Path,
+    control: &DirectoryStore,
+    identity: &Identity,
+    address: &str,
+    security: &dyn Security,
+) -> Result<()> {
+    let (node, directory) = (identity.node_id, data.join(CLUSTER_DIRECTORY));
+    let marker = directory.join(CLONE_MARKER);
+    let recorded = control.log_store().meta(ShardId(0), LAST_ADDRESS)?;
+    let recorded = recorded.map(|it| String::from_utf8_lossy(&it).into_owned());
+    let stored = match &recorded {
+        Some(recorded) => recorded.clone(),
+        None => known_members(control)?.remove(&node).unwrap_or_else(|| address.to_owned()),
+    };
+
+    let detail = if marker.exists() {
+        format!("An earlier start found node {node} running at {stored}.")
+    } else if stored != address && runs_at(&stored, identity, security).await {
+        let marked = fs::write(&marker, "").and_then(|()| OpenDirectory::open(&directory)?.sync());
+        if let Err(error) = marked {
+            tracing::error!(%error, "could not create \"{}\"", marker.display());
+        }
+        format!("Node {node} is running at {stored}.")
+    } else {
+        if recorded.as_deref() != Some(address) {
+            write_meta(control.log_store(), LAST_ADDRESS, address.as_bytes())?;
+        }
+        return Ok(());
+    };
+
+    Err(error!(
+        OBJECT_NOT_IN_PREREQUISITE_STATE,
+        "data directory \"{}\" is a clone of node {node}",
+        data.display()
+    )
+    .with_detail(detail)
+    .with_hint(format!(
+        "To add a node, join with an empty directory. To move node {node}, stop it before you copy \
+         its directory. If it has stopped for good and this copy is current, delete \"{}\".",
+        marker.display()
+    )))
+}
+
+/// Returns whether the process at `address` has this identity.
+async fn runs_at(address: &str, identity: &Identity, security: &dyn Security) -> bool {
+    let response =
+        tokio::time::timeout(PROBE_TIMEOUT, ask(address, security, &AdminRequest::Status)).await;
+    let Ok(Ok(Ok(AdminResponse::Status(status)))) = response else { return false };
+    (status.cluster, status.node_id) == (identity.cluster, identity.node_id)
+}
+
+/// Fails if a directory without a log cannot hold a new member. After the admission, the same failure would leave a
+/// dead member in the cluster.
+pub(super) fn check_can_join(data: &Path) -> Result<()> {
+    const DETAIL: &str = "The node has not joined the cluster.";
+
+    if is_member(data)
+        || [LOG_DIRECTORY, CLUSTER_DIRECTORY].iter().any(|it| has_data_files(&data.join(it)))
+    {
+        return Err(error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "data directory \"{}\" has files of an earlier node, but no usable log",
+            data.display()
+        )
+        .with_detail(DETAIL)
+        .with_hint("If a disk is not mounted, mount it. Otherwise join with an empty directory."));
+    }
+
+    // A subdirectory can be a mount point or a link to another disk.
+    let stores = [LOG_DIRECTORY, CLUSTER_DIRECTORY, PROJECTIONS_DIRECTORY].map(|it| data.join(it));
+    let existing = stores.into_iter().filter(|store| store.symlink_metadata().is_ok());
+    for directory in existing.chain([data.to_owned()]) {
+        try_writing(&directory).map_err(|error| {
+            let message = format!("could not write to directory \"{}\"", directory.display());
+            SqlError::from_file_error(&message, &error)
+                .with_detail(DETAIL)
+                .with_hint("Check the directory's owner, permissions, mount and free space.")
+        })?;
+    }
+    Ok(())
+}
+
+/// Returns whether a directory has table files or write-ahead logs of RocksDB.
+fn has_data_files(store: &Path) -> bool {
+    let mut files = fs::read_dir(store).into_iter().flatten().flatten();
+    files.any(|file| file.path().extension().is_some_and(|it| it == "sst" || it == "log"))
+}
+
+fn try_writing(directory: &Path) -> io::Result<()> {
+    let file = directory.join(TRIAL_FILE);
+    let written = fs::write(&file, vec![0_u8; TRIAL_BYTES]);
+    written.and(fs::remove_file(&file))
+}
