@@ -44,6 +44,7 @@ settings:
 # `tls_certificate: /etc/rotabase/certificates/tls.crt`. Use absolute paths. A peer certificate must be valid for the
 # nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. With write nodes, it must also be valid for
 # `*.RELEASE-rotabase-write-nodes.NAMESPACE.svc`. Read replicas and the jobs present it too.
+# Running servers load a renewed certificate. A changed certificate authority needs `SELECT pg_reload_conf()` in each pod.
 certificatesSecret: ""
 
 logArchive:
@@ -57,6 +58,10 @@ serviceAccountName: ""
 # Scheduling constraints for Rotabase's pods.
 nodeSelector: {}
 tolerations: []
+
+# If null, the pods of each kind are spread over hosts and zones where possible. A list replaces those two constraints.
+# Each entry defaults to `maxSkew: 1`, `whenUnsatisfiable: ScheduleAnyway` and a selector for the pods of the same kind.
+topologySpreadConstraints: null
 
 # Read replicas, reachable through the service RELEASE-rotabase-replicas.
 replicas:

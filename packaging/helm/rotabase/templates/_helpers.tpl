@@ -104,6 +104,22 @@ tolerations:
 {{- end }}
 {{- end }}
 
+{{/* Spreads the pods of one component. The defaults are here, because `helm upgrade --reuse-values` omits new values. */}}
+{{- define "rotabase.spread" -}}
+{{- $constraints := .root.Values.topologySpreadConstraints }}
+{{- if kindIs "invalid" $constraints }}
+{{- $constraints = list (dict "topologyKey" "kubernetes.io/hostname") (dict "topologyKey" "topology.kubernetes.io/zone") }}
+{{- end }}
+{{- $selector := dict "matchLabels" (include "rotabase.selector" . | fromYaml) -}}
+topologySpreadConstraints:
+{{- range $constraints }}
+{{- $constraint := dict "maxSkew" 1 "whenUnsatisfiable" "ScheduleAnyway" "labelSelector" $selector }}
+{{- range $key, $value := . }}{{ $_ := set $constraint $key $value }}{{ end }}
+  - {{ toYaml $constraint | indent 4 | trim }}
+{{- else }} []
+{{- end }}
+{{- end }}
+
 {{- define "rotabase.containerSettings" -}}
 image: {{ include "rotabase.image" . }}
 imagePullPolicy: {{ .Values.image.pullPolicy }}

@@ -24,13 +24,7 @@ spec:
     spec:
       {{- include "rotabase.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: 90
-      topologySpreadConstraints:
-        - maxSkew: 1
-          topologyKey: kubernetes.io/hostname
-          whenUnsatisfiable: ScheduleAnyway
-          labelSelector:
-            matchLabels:
-              {{- include "rotabase.selector" $part | nindent 14 }}
+      {{- include "rotabase.spread" $part | nindent 6 }}
       containers:
         - name: rotabase
           {{- include "rotabase.server" . | nindent 10 }}
