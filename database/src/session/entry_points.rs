@@ -59,8 +59,11 @@ impl Session {
         Box::pin(async move {
             // A long script or pipeline of quick statements never waits, and would keep its worker.
             tokio::task::coop::consume_budget().await;
+
+            let observation = self.observe(prepared, &parameters);
             let result = guarded(pin!(self.execute_one(prepared, parameters, options))).await;
-            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+            let result = result.unwrap_or_else(|error| Err(self.recover_from_panic(error)));
+            self.observe_result(observation, prepared, result)
         })
     }
 
@@ -72,8 +75,9 @@ impl Session {
     ) -> BoxFuture<'s, Vec<Result<Execution>>> {
         Box::pin(async move {
             let waiting = runs.len();
+            let observation = self.observe_pipelined(prepared, runs);
             let results = guarded(pin!(self.execute_runs(prepared, runs))).await;
-            results.unwrap_or_else(|error| {
+            let results = results.unwrap_or_else(|error| {
                 // Return the error for every parameter set that was taken from `runs`. Take at least one, so that the
                 // caller makes progress.
                 if runs.len() == waiting {
@@ -81,7 +85,9 @@ impl Session {
                 }
                 let error = self.recover_from_panic(error);
                 (runs.len()..waiting).map(|_| Err(error.clone())).collect()
-            })
+            });
+            self.observe_results(observation, prepared, &results);
+            results
         })
     }
 
@@ -89,7 +95,9 @@ impl Session {
     fn ending_copy(&mut self, options: ExecuteOptions) -> BoxFuture<'_, Result<String>> {
         Box::pin(async move {
             let result = guarded(pin!(self.end_copy(options))).await;
-            result.unwrap_or_else(|error| Err(self.recover_from_panic(error)))
+            let result = result.unwrap_or_else(|error| Err(self.recover_from_panic(error)));
+            self.observe_copy_end(result.as_deref());
+            result
         })
     }
 
@@ -120,6 +128,7 @@ impl SessionApi for Session {
 
     fn parse(&mut self, text: &str) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
         let parsed = reject_zero_byte(text).and_then(|()| catch_panic(|| sql::parse(text))?);
+        let parsed = parsed.inspect_err(|error| self.log_failure(text, error));
         let statements = parsed.inspect_err(|_| self.fail_transaction())?;
         let statements = statements.into_iter().filter(|statement| !statement.is_empty());
         Ok(statements.map(SessionStatement::unbound).map(unbound).collect())
@@ -129,7 +138,9 @@ impl SessionApi for Session {
         &mut self,
         text: &str,
     ) -> Result<Vec<Arc<Prepared<SessionStatement>>>> {
-        let statements = self.parsing(text).await.inspect_err(|_| self.fail_transaction())?;
+        self.follow();
+        let parsed = self.parsing(text).await.inspect_err(|error| self.log_failure(text, error));
+        let statements = parsed.inspect_err(|_| self.fail_transaction())?;
         Ok(statements.into_iter().map(unbound).collect())
     }
 
@@ -138,7 +149,7 @@ impl SessionApi for Session {
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        self.preparing(text, parameter_oids).await
+        self.preparing(text, parameter_oids).await.inspect_err(|error| self.log_failure(text, error))
     }
 
     fn describe_again(
@@ -185,7 +196,8 @@ impl SessionApi for Session {
     fn copy_data(&mut self, data: &[u8]) -> Result<bool> {
         let Some(copy) = &mut self.copy else { return Ok(false) };
         let result = catch_panic(|| copy.spool(data)).flatten();
-        if result.is_err() {
+        if let Err(error) = &result {
+            self.observe_copy_end(Err(error));
             self.fail();
         }
         result.map(|()| false)
@@ -200,6 +212,8 @@ impl SessionApi for Session {
     }
 
     fn copy_abort(&mut self) {
+        let aborted = SqlError::new(SqlState::QUERY_CANCELED, "COPY from stdin was aborted");
+        self.observe_copy_end(Err(&aborted));
         self.copy = None;
     }
 
@@ -215,6 +229,9 @@ impl SessionApi for Session {
         }
 
         let synced = self.after_sync(ended);
+        if let Err(error) = &synced {
+            self.log_failure(&self.entry.statement(), error);
+        }
         if self.entry.is_active() {
             self.show_idle();
         }
@@ -229,6 +246,7 @@ impl SessionApi for Session {
 
     fn resume_portal(&self, prepared: &Prepared<SessionStatement>) {
         self.entry.begin(&prepared.statement.statement, self.context.now());
+        self.log_resumption(prepared);
     }
 
     fn transaction_status(&self) -> u8 {
@@ -324,6 +342,10 @@ impl SessionApi for Session {
 
     fn log(&self, message: &str, detail: Option<&str>) {
         self.write_log(message, detail);
+    }
+
+    fn log_rejected(&self, prepared: &Prepared<SessionStatement>, error: &SqlError) {
+        self.log_failure(prepared.statement.statement.commented_text(), error);
     }
 
     async fn close(self) {

@@ -3,13 +3,16 @@
 //! The messages use PostgreSQL's wording, so that its log analysers work. Passwords are always redacted.
 
 use std::borrow::Cow;
+use std::net::SocketAddr;
 
 use rotabase_queries::catalog::SessionRow;
-use rotabase_queries::sql::Effect;
+use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_queries::sql::{Effect, without_literals};
 
 use super::client::Session;
+use crate::state::node::session_registry::SessionActivity;
 use crate::state::session::bound::SessionStatement;
-use crate::state::session::redaction::without_password;
+use crate::state::session::redaction::{HIDDEN, without_password};
 
 /// The `tracing` target of session log entries. They are written regardless of `log_level`, because their own settings
 /// enable them.
@@ -18,32 +21,97 @@ pub const LOG_TARGET: &str = "rotabase::log";
 /// The maximum number of bytes of a statement, or of its parameters, in one log entry.
 const LOGGED_BYTES_MAX: usize = 16 << 10;
 
+/// Writes a log entry tagged with a session's user, database, application and client address.
+pub(super) fn write_entry(
+    session: &SessionActivity,
+    message: &str,
+    detail: Option<&str>,
+    error: Option<(SqlState, &str)>,
+) {
+    let SessionRow { pid, user, database, application_name, client_address, client_port, .. } =
+        session.row();
+    let client = match (client_address, client_port) {
+        (Some(address), Some(port)) => format!("{address}:{port}"),
+        // Embedded sessions have negative process ids and no connection.
+        _ if pid < 0 => "[embedded]".to_owned(),
+        _ => "[local]".to_owned(),
+    };
+
+    let message = in_one_entry(message);
+    let detail = detail.map(in_one_entry);
+    let reason = error.map(|(_, reason)| in_one_entry(reason));
+    tracing::info!(
+        target: LOG_TARGET,
+        sqlstate = error.map(|(state, _)| state.0),
+        reason = reason.as_deref(),
+        detail = detail.as_deref(),
+        user,
+        database,
+        application = application_name,
+        client,
+        session = pid,
+        "{message}"
+    );
+}
+
+/// Logs a failed statement. `prefix` can have its duration.
+pub(super) fn write_failure(
+    session: &SessionActivity,
+    prefix: &str,
+    text: &str,
+    error: &SqlError,
+    parameters: Option<&str>,
+) {
+    // The syntax error may be a missing or misspelt PASSWORD.
+    let names_role =
+        |word: &str| ["role", "user", "group"].iter().any(|it| word.eq_ignore_ascii_case(it));
+    let may_have_password =
+        error.state == SqlState::SYNTAX_ERROR && text.split_whitespace().any(names_role);
+    let masked = may_have_password.then(|| without_literals(text));
+    let text = without_password(masked.as_deref().unwrap_or(text));
+
+    // The error message can quote the redacted part.
+    let reason = if text.ends_with(HIDDEN) { HIDDEN.into() } else { logged_reason(error) };
+    let message = format!("{prefix}statement failed: {text}");
+    write_entry(session, &message, parameters, Some((error.state, &reason)));
+}
+
+/// Returns an error message for the log. A syntax error quotes part of the statement, and that part can be a password.
+pub fn logged_reason(error: &SqlError) -> Cow<'_, str> {
+    match (error.state, error.position) {
+        (SqlState::SYNTAX_ERROR, Some(at)) => format!("syntax error at character {at}").into(),
+        (SqlState::SYNTAX_ERROR, None) => "syntax error".into(),
+        _ => without_password(&error.message),
+    }
+}
+
+/// Logs a client that was refused a session, over any protocol.
+pub fn log_refused_login(
+    user: &str,
+    client: Option<SocketAddr>,
+    application: Option<&str>,
+    error: &SqlError,
+) {
+    tracing::info!(
+        user = &*in_one_entry(user),
+        application,
+        client = client.map(tracing::field::display),
+        sqlstate = error.state.0,
+        reason = %in_one_entry(&error.message),
+        "connection refused"
+    );
+}
+
 impl Session {
-    /// Writes a log entry tagged with the session's user, database, application and client address.
+    /// Writes a log entry of this session.
     pub(crate) fn write_log(&self, message: &str, detail: Option<&str>) {
-        let SessionRow { pid, user, database, application_name, .. } = self.entry.row();
-        let client = self.client_address();
-        let message = in_one_entry(message);
-        let detail = detail.map(in_one_entry);
-        tracing::info!(
-            target: LOG_TARGET,
-            detail = detail.as_deref(),
-            user,
-            database,
-            application = application_name,
-            client,
-            session = pid,
-            "{message}"
-        );
+        write_entry(self.entry.activity(), message, detail, None);
     }
 
-    fn client_address(&self) -> String {
-        let SessionRow { pid, client_address, client_port, .. } = self.entry.row();
-        match (client_address, client_port) {
-            (Some(address), Some(port)) => format!("{address}:{port}"),
-            // Embedded sessions have negative process ids and no connection.
-            _ if pid < 0 => "[embedded]".to_owned(),
-            _ => "[local]".to_owned(),
+    /// Logs a statement that failed before or after its execution, unless `log_min_error_statement` disables that.
+    pub(crate) fn log_failure(&self, text: &str, error: &SqlError) {
+        if self.context.settings.error_log().is_on {
+            write_failure(self.entry.activity(), "", text, error, None);
         }
     }
 
@@ -52,7 +120,7 @@ impl Session {
         let statement = &prepared.statement;
         let named = statement.executes().and_then(|name| self.statements.get(name).ok());
         let effect = named.map_or(statement.effect(), |it| it.statement.statement.effect());
-        (effect, without_password(statement.text()).into_owned())
+        (effect, without_password(statement.commented_text()).into_owned())
     }
 
     /// Logs a change to `objects`, which are "roles" with their grants, or "views". It may still be uncommitted.

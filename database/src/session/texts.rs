@@ -51,7 +51,8 @@ impl Session {
         };
         let mut replies = Vec::with_capacity(statements.len());
         for (index, statement) in statements.iter().enumerate() {
-            let values = self.values(&statement.parameters, parameters)?;
+            let values = self.values(&statement.parameters, parameters);
+            let values = values.inspect_err(|error| self.log_rejected(statement, error))?;
             let ends_transaction = index + 1 == statements.len();
             let options = ExecuteOptions { row_limit: 0, ends_transaction };
             let execution = self.execute(statement, values, options).await?;

@@ -10,6 +10,7 @@ use sqlparser::ast;
 
 use super::copy_options::{CopyOptions, ScheduleLoad};
 use super::parse::position::Positions;
+use super::parse::scan::trailing_comments;
 use super::temporary::OnCommit;
 use super::utility::{ExplainOptions, Utility, ViewChange};
 
@@ -20,6 +21,7 @@ pub struct ParsedStatement {
     pub(super) source: Source,
     /// The names in a utility statement that start with a database. Only the binder can check that database.
     pub(super) database_qualified: Vec<Vec<ast::Ident>>,
+    pub(super) query_id: i64,
 }
 
 /// The text that a statement was parsed from.
@@ -276,6 +278,23 @@ impl ParsedStatement {
     /// The statement as it was written, without the semicolon.
     pub fn text(&self) -> &str {
         &self.source.text[self.source.range.clone()]
+    }
+
+    /// Like [`Self::text`], with the trailing comments, in which tracing libraries identify the request.
+    pub fn commented_text(&self) -> &str {
+        let Source { text, range, .. } = &self.source;
+        &text[range.start..range.end + trailing_comments(&text[range.end..]).len()]
+    }
+
+    /// Returns a hash that is equal for statements that differ only in literals, comments and layout.
+    pub fn query_id(&self) -> i64 {
+        self.query_id
+    }
+
+    /// Whether the statement is a `COPY (SUBSCRIBE …)`, which runs until it is cancelled.
+    pub fn is_subscription(&self) -> bool {
+        let Node::Copy(copy) = &self.node else { return false };
+        matches!(&copy.subject, CopySubject::Node(node) if matches!(**node, Node::Subscribe(_)))
     }
 
     /// Returns the statement's byte range in the text that it was parsed from.

@@ -33,6 +33,7 @@ pub struct Template {
     /// The number and the spelling of each fixed literal.
     fixed: Vec<(usize, Box<str>)>,
     tag: &'static str,
+    query_id: i64,
     /// The bytes of the text before and after the statement, such as a semicolon. `None` if they vary, because the shape
     /// omits comments.
     margins: Option<(usize, usize)>,
@@ -75,6 +76,7 @@ impl Template {
             slots: Vec::new(),
             fixed: Vec::new(),
             tag: statement.tag(),
+            query_id: statement.query_id,
             margins: Some((range.start, text.len() - range.end)),
             bytes: nodes * NODE_BYTES + text.len(),
         })
@@ -96,7 +98,12 @@ impl Template {
         };
         let source =
             Source { positions: Arc::new(Positions::new(&text)), text, range, memory: None };
-        ParsedStatement { node: Node::Unparsed(self.tag), source, database_qualified: Vec::new() }
+        ParsedStatement {
+            node: Node::Unparsed(self.tag),
+            source,
+            database_qualified: Vec::new(),
+            query_id: self.query_id,
+        }
     }
 
     /// Returns the parameter values for a result of [`Self::statement`]. Returns `None` if a literal is invalid or would

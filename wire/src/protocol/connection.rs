@@ -5,10 +5,10 @@
 //! write. After an error in the extended protocol, messages are discarded until the next Sync. [`super::simple`] and
 //! [`super::extended`] implement the two query protocols.
 
-use std::borrow::Cow;
 use std::pin::pin;
 use std::sync::Arc;
 
+use rotabase_database::unstable::logged_reason;
 use rotabase_queries::error::{SqlError, SqlState};
 use rotabase_queries::exec::Settings;
 use rotabase_raft::offload;
@@ -22,7 +22,7 @@ use super::timeouts::Timeouts;
 use super::values::put_row;
 use crate::session::{
     Formats, HiddenAtBind, Portal, Prepared, RowCursor, RowsTag, SessionApi, Wakeup,
-    catch_async_panic, without_password,
+    catch_async_panic,
 };
 
 /// Whether the message loop continues.
@@ -42,8 +42,6 @@ pub(crate) struct Connection<S: SessionApi> {
     /// The tables that were hidden when the unnamed portal was bound.
     pub(crate) hidden_at_bind: HiddenAtBind,
     pub(crate) metrics: Arc<ProtocolMetrics>,
-    /// The number of pipelined executions of the last statement that ran together.
-    pub(super) runs: u32,
     /// Set after an error in the extended protocol, to discard messages until the next Sync.
     skipping: bool,
     wakeup: Arc<Wakeup>,
@@ -63,7 +61,6 @@ impl<S: SessionApi> Connection<S> {
             portal: None,
             hidden_at_bind: HiddenAtBind::default(),
             metrics,
-            runs: 1,
             skipping: false,
             wakeup,
             timeouts: Timeouts::default(),
@@ -233,7 +230,7 @@ impl<S: SessionApi> Connection<S> {
     /// Sends a statement's error and marks the transaction as failed.
     pub(crate) fn report(&mut self, error: &SqlError) {
         self.notices();
-        tracing::debug!(sqlstate = error.state.0, reason = %logged_reason(error), "statement failed");
+        tracing::debug!(sqlstate = error.state.0, reason = %logged_reason(error), "sending an error");
         self.metrics.error(error.state);
         self.link.output.error(error);
         self.session.fail();
@@ -291,15 +288,6 @@ impl<S: SessionApi> Connection<S> {
             }
             RowsTag::Fixed(tag) => self.complete(tag),
         }
-    }
-}
-
-/// An error message for the log. A syntax error quotes part of the statement, and that part can be a password.
-fn logged_reason(error: &SqlError) -> Cow<'_, str> {
-    match (error.state, error.position) {
-        (SqlState::SYNTAX_ERROR, Some(at)) => format!("syntax error at character {at}").into(),
-        (SqlState::SYNTAX_ERROR, None) => "syntax error".into(),
-        _ => without_password(&error.message),
     }
 }
 

@@ -10,7 +10,6 @@ use rotabase_queries::types::{Datum, PgType};
 use super::connection::{Connection, send_rows};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
-use super::statement_log::ExecutionKind;
 use super::values::read_parameter;
 use crate::session::api::PLAN_CHANGED;
 use crate::session::portals::{Taken, cannot_run, no_portal};
@@ -62,7 +61,8 @@ impl<S: SessionApi> Connection<S> {
         let now = if timeless { 0 } else { self.session.transaction_time() };
         let context = ReadContext { settings: &settings, now };
         let names = BindNames { portal, statement };
-        let (parameters, formats) = read_bind(body, names, &prepared, &context)?;
+        let (parameters, formats) = read_bind(body, names, &prepared, &context)
+            .inspect_err(|error| self.session.log_rejected(&prepared, error))?;
         let hidden = HiddenAtBind(self.session.hidden_tables()?);
         let bound = Portal { prepared, parameters, formats, state: PortalState::Ready };
         if portal.is_empty() {
@@ -204,20 +204,11 @@ impl<S: SessionApi> Connection<S> {
         limit: u64,
     ) -> Outcome<()> {
         match std::mem::replace(&mut portal.state, PortalState::Spent) {
-            PortalState::Ready => {
-                let watched =
-                    self.watch(ExecutionKind::Portal(name), &portal.prepared, &portal.parameters);
-                self.start(name, portal, limit).await?;
-                self.log_end(watched);
-                Ok(())
-            }
+            PortalState::Ready => self.start(name, portal, limit).await,
             PortalState::Rows(mut cursor) => {
                 self.session.resume_portal(&portal.prepared);
                 cursor.rows.resume(self.session.statement_timeout());
-                let watched = self.watch(ExecutionKind::Further(name), &portal.prepared, &[]);
-                self.read_portal(portal, cursor, limit).await?;
-                self.log_end(watched);
-                Ok(())
+                self.read_portal(portal, cursor, limit).await
             }
             PortalState::Exhausted(tag) => {
                 self.complete_rows(&tag, 0);

@@ -32,8 +32,7 @@ impl<S: SessionApi> Connection<S> {
         prepared: &Arc<Prepared<S::Statement>>,
     ) -> Vec<PipelinedExecution> {
         let mut runs = Vec::new();
-        if self.watches_each()
-            || prepared.columns.is_some()
+        if prepared.columns.is_some()
             || !self.link.input.has_more_than_sync()
             || !self.session.can_pipeline(prepared)
         {
@@ -111,7 +110,6 @@ impl<S: SessionApi> Connection<S> {
         further: Vec<PipelinedExecution>,
     ) -> Outcome<()> {
         let last = further.len();
-        self.runs = u32::try_from(last + 1).unwrap_or(u32::MAX);
         let described: Vec<bool> = further.iter().map(|run| run.described).collect();
         let mut runs: VecDeque<_> =
             std::iter::once(first).chain(further.into_iter().map(|run| run.parameters)).collect();

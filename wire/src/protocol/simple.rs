@@ -6,7 +6,6 @@ use std::sync::Arc;
 use super::connection::{Connection, send_rows};
 use super::failure::Outcome;
 use super::input::{Body, Frame};
-use super::statement_log::ExecutionKind;
 use crate::session::{ExecuteOptions, Execution, Prepared, RowCursor, SessionApi};
 
 impl<S: SessionApi> Connection<S> {
@@ -38,7 +37,6 @@ impl<S: SessionApi> Connection<S> {
         prepared: &Arc<Prepared<S::Statement>>,
         options: ExecuteOptions,
     ) -> Outcome<()> {
-        let watched = self.watch(ExecutionKind::Text, prepared, &[]);
         let execute = self.session.execute(prepared, Vec::new(), options);
         let executed = self.link.drive(pin!(execute)).await;
         self.metrics.executed(prepared.command, &executed);
@@ -62,8 +60,6 @@ impl<S: SessionApi> Connection<S> {
             Execution::CopyOut(copy) => self.copy_out(copy).await?,
             Execution::Empty => self.link.output.empty_query(),
         }
-
-        self.log_end(watched);
         Ok(())
     }
 }

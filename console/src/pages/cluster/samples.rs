@@ -19,6 +19,18 @@ const SAMPLES_MAX: usize = 90;
 
 const SAMPLED_EVERY: Duration = Duration::from_secs(10);
 
+/// The settings of the sampling session. It belongs to no user, so it stays out of the logs and statistics.
+const SETTINGS: [(&str, &str); 8] = [
+    ("application_name", "console"),
+    ("log_connections", "off"),
+    ("log_disconnections", "off"),
+    ("log_duration", "off"),
+    ("log_min_duration_statement", "-1"),
+    ("log_min_error_statement", "panic"),
+    ("log_statement", "none"),
+    ("pg_stat_statements.track", "none"),
+];
+
 /// The built-in role that every database has.
 const OWNER: &str = "rotabase";
 
@@ -43,7 +55,7 @@ async fn take(database: &Database) -> Result<Sample, SqlError> {
     const SAMPLE: &str = "SELECT (SELECT sum(xact_commit + xact_rollback) FROM pg_stat_database),
         (SELECT sum(last_index) FROM rotabase.shards), (SELECT count(*) FROM pg_stat_activity WHERE pid <> pg_backend_pid()),
         (SELECT max(extract(epoch FROM lag)) FROM rotabase.projections)";
-    let settings = vec![("application_name".to_owned(), "console".to_owned())];
+    let settings = SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     let mut session =
         database.session_of(OWNER, ClientInfo { settings, ..ClientInfo::default() })?;
     let rows = texts(&mut session, SAMPLE, &[]).await;

@@ -308,7 +308,8 @@ impl Worker {
             Source::Text(sql) => (self.session.parse_cancellable(&sql).await?, Vec::new()),
             Source::Prepared(statement, parameters) => {
                 let plan = self.plan_of(&statement)?;
-                let values = self.decode(&plan, &parameters)?;
+                let values = self.decode(&plan, &parameters);
+                let values = values.inspect_err(|error| self.session.log_rejected(&plan, error))?;
                 (vec![plan], values)
             }
         };

@@ -235,6 +235,11 @@ impl SessionEntry {
         self.known.row()
     }
 
+    /// Returns the session's identity and activity, for log entries.
+    pub(crate) fn activity(&self) -> &Arc<SessionActivity> {
+        &self.known
+    }
+
     /// Counts a committed or rolled-back transaction.
     pub(crate) fn end_transaction(&self, committed: bool) {
         self.registry.counts[if committed { 1 } else { 2 }].fetch_add(1, Ordering::Relaxed);
@@ -258,7 +263,7 @@ impl SessionActivity {
         statement.map(|it| without_password(it.text()).into_owned()).unwrap_or_default()
     }
 
-    fn row(&self) -> SessionRow {
+    pub(crate) fn row(&self) -> SessionRow {
         let time = |at: &AtomicI64| Some(at.load(Ordering::Relaxed)).filter(|at| *at != 0);
         let state = match (self.active.load(Ordering::Relaxed), self.status.load(Ordering::Relaxed))
         {

@@ -15,8 +15,8 @@ use crate::pgbench::pgbench_hint;
 use crate::statement::{Definition, DefinitionNode, DroppedFunction, ObjectClass, ObjectKind};
 use crate::utility::Utility;
 
-/// The extensions that count as installed. Every PostgreSQL database has them, so scripts refer to them.
-const EXTENSIONS: [&str; 1] = ["plpgsql"];
+/// The extensions that count as installed. Scripts for PostgreSQL refer to them.
+const EXTENSIONS: [&str; 2] = ["pg_stat_statements", "plpgsql"];
 
 /// An optional schema and an object name.
 pub(super) type Name<'a> = (Option<&'a str>, &'a str);

@@ -47,8 +47,9 @@ pub use rotabase_executor::names::quote;
 pub use rotabase_executor::relation::{PUBLIC, TEMPORARY};
 pub use state::{
     ActivityRow, BOOTSTRAP_ROLE, CopyRow, CursorRow, GrantRow, GrantTarget, NoState, NodeRow,
-    PreparedRow, ProjectionRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow, SessionRow,
-    SettingRow, ShardRow, Stop, StorageRow, SystemState, role_oid,
+    PreparedRow, ProjectionRow, ReceiverRow, ReplayRow, ReplicaRow, ReplicationRow, ReplyRow,
+    RoleRow, ServerSettingRow, SessionRow, SettingRow, ShardRow, StatementRow, Stop, StorageRow,
+    SystemState, role_oid,
 };
 pub use system::System;
 pub(crate) use system_columns::{SystemColumn, XMIN};

@@ -13,6 +13,32 @@ use super::setting_unit::SettingUnit;
 /// The name and OID of the superuser role that every database has.
 pub const BOOTSTRAP_ROLE: (&str, u32) = ("rotabase", 10);
 
+/// The statistics of one role's executions of one statement.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct StatementRow {
+    /// The OID of the role.
+    pub role: u32,
+    /// The hash of the statement's normal form.
+    pub query_id: i64,
+    /// The statement without its literals.
+    pub query: String,
+    /// The number of executions.
+    pub calls: i64,
+    /// The number of returned or changed rows.
+    pub rows: i64,
+    /// The sum of the durations.
+    pub total_ms: f64,
+    /// The shortest duration.
+    pub min_ms: f64,
+    /// The longest duration.
+    pub max_ms: f64,
+    /// The mean duration.
+    pub mean_ms: f64,
+    /// The population standard deviation of the durations.
+    pub stddev_ms: f64,
+}
+
 /// A role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RoleRow {
@@ -115,6 +141,51 @@ pub struct ReplicationRow {
     pub has_caught_up: bool,
     /// The sum, over all shards, of the last log index that was sent.
     pub sent_entries: i64,
+    /// The receiver's latest report. Backups and the replicas of older releases send none.
+    pub reply: Option<ReplyRow>,
+}
+
+/// The progress that a read replica has reported to its upstream.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplyRow {
+    /// The host and port at which the replica accepts clients, once it does.
+    pub address: Option<String>,
+    /// The LSN up to which the replica has received the log.
+    pub received_entries: i64,
+    /// The LSN up to which its queries see the log.
+    pub readable_entries: i64,
+    /// The age of its readable data, if known.
+    pub lag: Option<std::time::Duration>,
+    /// The report's arrival, in microseconds since 2000-01-01 UTC.
+    pub at: i64,
+}
+
+/// The part of the log that the queries of a read replica see.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReplayRow {
+    /// The LSN of its end.
+    pub entries: i64,
+    /// The timestamp of its newest event, in microseconds since 2000-01-01 UTC.
+    pub newest: Option<i64>,
+}
+
+/// The stream that a read replica receives. Times are in microseconds since 2000-01-01 UTC.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReceiverRow {
+    /// The upstream's host.
+    pub host: String,
+    /// The upstream's port.
+    pub port: u16,
+    /// The role as which the replica has connected.
+    pub user: String,
+    /// The LSN at the start of the stream.
+    pub start_entries: i64,
+    /// The LSN up to which the log has arrived.
+    pub received_entries: i64,
+    /// The arrival of the latest message.
+    pub received_at: i64,
+    /// The writable node's LSN and time in the latest heartbeat.
+    pub heartbeat: Option<(i64, i64)>,
 }
 
 /// A prepared statement of a session.
@@ -342,6 +413,12 @@ pub trait SystemState: Debug + Send + Sync {
     fn server_settings(&self) -> Vec<ServerSettingRow> {
         Vec::new()
     }
+    /// Returns the rows of `pg_stat_statements`.
+    fn statement_statistics(&self) -> Vec<StatementRow> {
+        Vec::new()
+    }
+    /// Discards the statistics of a role and a query id. `None` selects all.
+    fn reset_statement_statistics(&self, _role: Option<u32>, _query_id: Option<i64>) {}
     /// Makes the server reload its configuration. Returns whether that succeeded.
     fn reload(&self) -> bool {
         true
@@ -365,6 +442,14 @@ pub trait SystemState: Debug + Send + Sync {
     /// The replication streams that this node sends.
     fn replication_streams(&self) -> Vec<ReplicationRow> {
         Vec::new()
+    }
+    /// The readable part of the log, if this node is a read replica.
+    fn replay(&self) -> Option<ReplayRow> {
+        None
+    }
+    /// The replication stream that this node receives.
+    fn receiver(&self) -> Option<ReceiverRow> {
+        None
     }
     /// All shards.
     fn shards(&self) -> Vec<ShardRow> {

@@ -156,11 +156,17 @@ pub(crate) fn prepare(cursor: &mut TokenCursor<'_>, source: &Source) -> Result<N
     let inner = cursor.over(cursor.rest());
     let range = start..source.range.end;
     let source = Source { range, ..source.clone() };
+    let query_id = super::scan::normal_form::query_id(inner.rest());
     let node = parse_statement(inner, &source)?;
     Ok(Node::Prepare {
         name,
         types,
-        statement: Arc::new(ParsedStatement { node, source, database_qualified: Vec::new() }),
+        statement: Arc::new(ParsedStatement {
+            node,
+            source,
+            database_qualified: Vec::new(),
+            query_id,
+        }),
     })
 }
 

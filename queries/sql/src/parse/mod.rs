@@ -108,7 +108,8 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<ParsedSta
             ) => cursor.three_part_names(),
             _ => Vec::new(),
         };
-        statements.push(ParsedStatement { node, source, database_qualified });
+        let query_id = scan::normal_form::query_id(tokens);
+        statements.push(ParsedStatement { node, source, database_qualified, query_id });
     }
     if statements.is_empty() {
         let source = Source { text, range: 0..0, positions: lexed.positions, memory: None };
@@ -116,6 +117,7 @@ pub fn parse_within(text: &str, budget: &PlanningBudget) -> Result<Vec<ParsedSta
             node: Node::Empty,
             source,
             database_qualified: Vec::new(),
+            query_id: 0,
         });
     }
     Ok(statements)

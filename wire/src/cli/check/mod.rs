@@ -118,7 +118,11 @@ impl Check {
         let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
         let random = Arc::new(SystemRandom::new());
         let mut directory = arguments.new_directory(&random)?;
-        let flags = vec![("log_level".to_owned(), "error".to_owned())];
+        let flags = vec![
+            ("log_level".to_owned(), "error".to_owned()),
+            // A failed import becomes a finding.
+            ("session_defaults".to_owned(), "{ log_min_error_statement = 'panic' }".to_owned()),
+        ];
         let config = Source { data: directory.path().to_owned(), file: None, flags }.load()?;
         logging::start(&config)?;
         directory::prepare(directory.path(), Some(&config))?;

@@ -5,6 +5,7 @@
 //! running statements share.
 
 mod described;
+mod error_log;
 mod idempotency_key;
 mod reverted_scenario;
 pub(crate) mod support;
@@ -51,6 +52,8 @@ pub(crate) struct SessionSettings {
     replaced: BTreeMap<String, String>,
     statement_timeout: Option<Duration>,
     log: StatementLog,
+    error_log: error_log::ErrorLog,
+    tracks_statements: bool,
     message_level: MessageLevel,
     consistency: Consistency,
     read_after: Option<Positions>,
@@ -112,6 +115,8 @@ impl SessionSettings {
             replaced: BTreeMap::new(),
             statement_timeout: None,
             log: StatementLog::default(),
+            error_log: error_log::ErrorLog::default(),
+            tracks_statements: true,
             message_level: MessageLevel::default(),
             consistency: Consistency::Session,
             read_after: None,
@@ -395,6 +400,11 @@ impl SessionSettings {
         self.log
     }
 
+    /// `pg_stat_statements.track`.
+    pub(crate) fn tracks_statements(&self) -> bool {
+        self.tracks_statements
+    }
+
     /// `client_min_messages`.
     pub(crate) fn message_level(&self) -> MessageLevel {
         self.message_level
@@ -515,6 +525,7 @@ impl SessionSettings {
                 Arc::make_mut(&mut self.shared).search_path = search_path(value, &self.shared.user);
             }
             "statement_timeout" => self.statement_timeout = timeout(value),
+            "pg_stat_statements.track" => self.tracks_statements = value != "none",
             "client_min_messages" => self.message_level = MessageLevel::named(value),
             name if name.starts_with("log_") => self.parse_log(name, value),
             "rotabase.consistency" => {
@@ -553,7 +564,7 @@ impl SessionSettings {
             ("log_statement", _) => self.log.statements = Logged::Nothing,
             ("log_duration", value) => self.log.durations = value == "on",
             ("log_min_duration_statement", value) => self.log.slower_than = duration(value),
-            _ => {}
+            _ => self.error_log.parse(name, value),
         }
     }
 

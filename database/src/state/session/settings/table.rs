@@ -61,12 +61,15 @@ pub(super) struct Setting {
 }
 
 /// The settings that only a superuser may change, because other roles could use them to evade logging.
-const FOR_SUPERUSERS: [&str; 5] = [
+const FOR_SUPERUSERS: [&str; 8] = [
     "log_connections",
     "log_disconnections",
     "log_duration",
     "log_min_duration_statement",
+    "log_min_error_statement",
+    "log_parameter_max_length_on_error",
     "log_statement",
+    "pg_stat_statements.track",
 ];
 
 /// Returns whether only a superuser may change the setting `name`.
@@ -331,6 +334,20 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Minimum duration of statements to log, in milliseconds. -1 disables this logging.",
     ),
     setting(
+        "log_min_error_statement",
+        "error",
+        SettingKind::Word(super::error_log::SEVERITIES),
+        false,
+        "Logs each failed statement, unless the value is log, fatal or panic.",
+    ),
+    setting(
+        "log_parameter_max_length_on_error",
+        "0",
+        SettingKind::Int(-1, 1_073_741_823),
+        false,
+        "Bytes of each parameter to log with a failed statement. -1 logs the whole values.",
+    ),
+    setting(
         "log_statement",
         "none",
         SettingKind::Word(&["none", "ddl", "mod", "all"]),
@@ -369,6 +386,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         "scram-sha-256",
         SettingKind::Word(&["scram-sha-256"]),
         ALWAYS_MET,
+    ),
+    setting(
+        "pg_stat_statements.track",
+        "top",
+        SettingKind::Word(&["none", "top", "all"]),
+        false,
+        "With none, pg_stat_statements and the latency histogram omit the session's statements.",
     ),
     accepted(
         "plan_cache_mode",

@@ -17,6 +17,7 @@ pub(crate) mod scenario_changes;
 mod session;
 mod sets;
 pub(crate) mod sizes;
+mod statements;
 mod statistics;
 mod views;
 
@@ -44,6 +45,7 @@ static TABLES: &[&FunctionTable] = &[
     &sets::TABLE,
     &sizes::TABLE,
     &information_schema::TABLE,
+    &statements::TABLE,
     &statistics::TABLE,
     &views::TABLE,
 ];

@@ -8,6 +8,7 @@ mod monitoring;
 mod relations;
 mod replication;
 mod roles;
+mod statements;
 mod statistics;
 mod types;
 mod views;
@@ -28,6 +29,7 @@ pub(super) static GENERATORS: &[&[RowGenerator]] = &[
     relations::GENERATORS,
     replication::GENERATORS,
     roles::GENERATORS,
+    statements::GENERATORS,
     statistics::GENERATORS,
     types::GENERATORS,
     views::GENERATORS,

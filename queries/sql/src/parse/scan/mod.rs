@@ -2,6 +2,7 @@
 //! ends operators and strings elsewhere, and cannot be interrupted.
 
 mod escapes;
+pub(crate) mod normal_form;
 mod operator;
 mod string;
 
@@ -96,6 +97,16 @@ fn gap(text: &str) -> Gap {
             rest @ [b'/', b'*', ..] if let Some(bytes) = block_comment(rest) => bytes,
             _ => return gap,
         };
+    }
+}
+
+/// Returns the comments at the start of `rest`, the text after a statement. Those after its semicolon count only if no
+/// statement follows.
+pub(crate) fn trailing_comments(rest: &str) -> &str {
+    let (comments, after) = rest.split_at(gap(rest).bytes);
+    match after.strip_prefix(';').map(str::trim_ascii_end) {
+        Some(last) if !last.is_empty() && gap(last).bytes == last.len() => rest.trim_ascii_end(),
+        _ => comments.trim_ascii_end(),
     }
 }
 

@@ -1,0 +1,76 @@
+//! `pg_stat_statements` and the latency histogram.
+
+use std::fmt::Write as _;
+
+use rotabase_tests::server::Server;
+
+#[tokio::test]
+async fn executions_are_grouped_without_their_literals() {
+    let server = Server::start();
+    let client = server.connect().await;
+    let insert = client.prepare("INSERT INTO airports (code) VALUES ($1)").await.unwrap();
+    let inserts = ["FRA", "MUC", "HAM"].map(|code| client.execute_raw(&insert, [code]));
+    futures::future::try_join_all(inserts).await.unwrap();
+
+    server.run(&"SELECT code FROM airports WHERE code = 'FRA' /* secret */;".repeat(5));
+    server.run(
+        "select CODE from airports\n where code=$$none$$;
+         PREPARE one AS SELECT code FROM airports WHERE code = $1; EXECUTE one('MUC');
+         SELECT n, E'secret' FROM generate_series(1, 5000) n ORDER BY 1;
+         COPY airports (code) TO STDOUT;
+         COPY airports (code) FROM STDIN;\nCGN\n\\.\n",
+    );
+    assert!(!server.psql("SELECT 1 / 0;").success);
+    assert_eq!(server.metric("rotabase_statement_seconds_count").to_string(), "15");
+
+    assert_eq!(
+        server.run("SELECT query, calls, rows FROM pg_stat_statements ORDER BY query;"),
+        "COPY airports (code) FROM STDIN|1|1\n\
+         COPY airports (code) TO STDOUT|1|3\n\
+         INSERT INTO airports (code) VALUES ($1)|3|3\n\
+         PREPARE one AS SELECT code FROM airports WHERE code = $1|1|0\n\
+         SELECT code FROM airports WHERE code = $1|7|6\n\
+         SELECT n, $1 FROM generate_series($2, $3) n ORDER BY 1|1|5000\n"
+    );
+
+    server.run("SELECT pg_sleep(0.01); SELECT pg_sleep(0.03);");
+    let times = "SELECT min_exec_time >= 10, max_exec_time >= 30,
+            abs(total_exec_time - min_exec_time - max_exec_time) < 0.001,
+            abs(mean_exec_time + stddev_exec_time - max_exec_time) < 0.001
+        FROM pg_stat_statements WHERE query = 'SELECT pg_sleep($1)';";
+    assert_eq!(server.run(times), "t|t|t|t\n");
+}
+
+#[test]
+fn only_superusers_see_and_reset_the_statements_of_others() {
+    let server = Server::start();
+    server.run("CREATE EXTENSION IF NOT EXISTS pg_stat_statements; CREATE ROLE anna;");
+    let shown = "SET ROLE anna; VALUES (1);
+        SELECT DISTINCT query, queryid IS NULL FROM pg_stat_statements ORDER BY 2;";
+    assert_eq!(server.rows(shown), "1\nVALUES ($1)|f\n<insufficient privilege>|t");
+    let refused = server.psql("SET ROLE anna; SELECT pg_stat_statements_reset();");
+    assert!(refused.err.contains("permission denied"), "{refused:?}");
+
+    let remaining = "SELECT count(*) FROM pg_stat_statements
+        WHERE userid = 'anna'::regrole OR query LIKE 'CREATE%';";
+    for (reset, expected) in [
+        ("(0, 0, queryid) FROM pg_stat_statements WHERE query = 'VALUES ($1)'", "3\n"),
+        ("('anna'::regrole)", "2\n"),
+        ("()", "0\n"),
+    ] {
+        server.run(&format!("SELECT pg_stat_statements_reset{reset};"));
+        assert_eq!(server.run(remaining), expected, "{reset}");
+    }
+}
+
+#[test]
+fn rare_statements_make_room_for_new_ones() {
+    let server = Server::start();
+    let mut script = "VALUES (1);".repeat(3);
+    (0..1100).for_each(|number| write!(script, "SELECT 1 AS c{number};").unwrap());
+    server.run(&script);
+
+    let kept = "SELECT count(*) BETWEEN 950 AND 1000, max(calls), bool_or(query LIKE '%c1099')
+        FROM pg_stat_statements;";
+    assert_eq!(server.run(kept), "t|3|t\n");
+}
