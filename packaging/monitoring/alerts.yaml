@@ -48,6 +48,36 @@ groups:
         annotations:
           summary: "A shard has only {{ $value }} voters"
           description: The cluster tolerates fewer failures than configured. Add a node, or run `rotabase cluster voters`.
+      - alert: RotabaseVoterUnreachable
+        # The best-connected member counts. A dead voter need not be a scrape target, so RotabaseDown can miss it.
+        expr: count by (job) (min by (job, shard) (rotabase_shard_voters - rotabase_shard_voters_reachable) > 0)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} shards, counting the system shard, have an unreachable voter"
+          description: >-
+            Stop no other node. `rotabase cluster status` names the voter, so restart it. If it is lost, run
+            `rotabase cluster undrain` for a drained node or add one, and then `rotabase cluster remove` for the lost one.
+      - alert: RotabaseCertificateExpires
+        expr: rotabase_certificate_expiry_timestamp_seconds - time() < 14 * 86400 > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.setting }} of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
+          description: Replace the certificate and its key. The node loads them, or logs the reason why it cannot.
+      - alert: RotabaseCertificateExpired
+        expr: rotabase_certificate_expiry_timestamp_seconds <= time()
+        labels: { severity: critical }
+        annotations:
+          summary: "The {{ $labels.setting }} of {{ $labels.instance }} has expired"
+          description: New connections fail, so restart no node. Replace the certificate and its key.
+      - alert: RotabaseArchiveFailing
+        expr: rotabase_archive_consecutive_failures > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot archive its log, so its disk fills up"
+          description: Search its log for "could not archive the log", and check the mount or credentials of log_archive.
       - alert: RotabaseLogDamaged
         expr: rotabase_damaged_aggregates > 0
         labels: { severity: critical }

@@ -125,3 +125,31 @@ tests:
           - { labels: '{alertname="RotabaseDown"}', value: 1 }
           - { labels: '{alertname="RotabaseRestarts"}', value: 1 }
           - { labels: '{alertname="RotabaseBackupMissing"}', value: 1 }
+
+  - name: One member is cut off, and later the system shard keeps a dead voter
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_shard_voters{job="rotabase", instance="a", shard="system"}', values: "3x20" }
+      - { series: 'rotabase_shard_voters{job="rotabase", instance="b", shard="system"}', values: "3x20" }
+      - { series: 'rotabase_shard_voters_reachable{job="rotabase", instance="a", shard="system"}', values: "3x9 2x10" }
+      - { series: 'rotabase_shard_voters_reachable{job="rotabase", instance="b", shard="system"}', values: "0x9 2x10" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 11m, exp_samples: [] }
+      - { expr: *firing, eval_time: 13m, exp_samples: [{ labels: '{alertname="RotabaseVoterUnreachable"}', value: 1 }] }
+
+  - name: A certificate expires and is renewed
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_certificate_expiry_timestamp_seconds{setting="peer_certificate"}', values: "600x14 9e6x15" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 6m, exp_samples: [{ labels: '{alertname="RotabaseCertificateExpires"}', value: 1 }] }
+      - { expr: *firing, eval_time: 11m, exp_samples: [{ labels: '{alertname="RotabaseCertificateExpired"}', value: 1 }] }
+      - { expr: *firing, eval_time: 25m, exp_samples: [] }
+
+  - name: The archive fails briefly, and later for good
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_archive_consecutive_failures{job="rotabase", instance="a"}', values: "1 2 0x7 1+1x20" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 20m, exp_samples: [] }
+      - { expr: *firing, eval_time: 26m, exp_samples: [{ labels: '{alertname="RotabaseArchiveFailing"}', value: 1 }] }

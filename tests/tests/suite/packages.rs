@@ -167,8 +167,9 @@ fn container_sets_its_password_and_reports_readiness() {
     assert!(version.stdout.starts_with(b"rotabase "), "other commands are passed on");
 }
 
-/// The metrics that appear only after the server has served a backup.
-const SOMETIMES: [&str; 1] = ["rotabase_backup_age_seconds"];
+/// The metrics that appear only after the server has served a backup, or if it has a certificate.
+const SOMETIMES: [&str; 2] =
+    ["rotabase_backup_age_seconds", "rotabase_certificate_expiry_timestamp_seconds"];
 
 #[test]
 fn alerts_and_dashboard_use_only_existing_metrics() {

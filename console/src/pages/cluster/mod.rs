@@ -4,6 +4,7 @@ mod nodes;
 mod page;
 mod problems;
 pub(crate) mod samples;
+mod upkeep;
 
 use std::sync::Arc;
 

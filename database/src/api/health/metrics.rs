@@ -6,11 +6,13 @@ use std::time::Duration;
 
 use rotabase_engine::aggregates::AggregateStats;
 use rotabase_queries::catalog::StorageRow;
+use rotabase_raft::cluster::ClusterStatus;
 use rotabase_raft::net::Traffic;
 use rotabase_raft::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics, ShardStatus};
 
 use super::{DatabaseHealth, Health as _};
-use crate::api::metrics::{Metrics, Observed};
+use crate::api::metrics::{Metrics, Observed, Samples};
+use crate::state::node::statement_statistics::LATENCY_BOUNDS_MICROSECONDS;
 
 /// The name, help text and accessor of a counter in [`NodeMetrics`].
 type NodeCounter = (&'static str, &'static str, fn(&NodeMetrics) -> &AtomicU64);
@@ -96,6 +98,7 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
         read(|watched| float(count(watched.database.node().leaderless().count()))),
     );
     register_commits(&weak, metrics);
+    register_monitoring(&weak, metrics);
     register_traffic(watched, metrics);
     if watched.database.traffic().is_some() {
         metrics.gauge(
@@ -123,6 +126,79 @@ fn register_voters(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
         "Voters per shard, as set by `rotabase cluster voters`.",
         reading(watched, |watched| {
             watched.database.shared().membership().map_or(0.0, |it| f64::from(it.state().voters))
+        }),
+    );
+    metrics.gauges(
+        "rotabase_shard_voters",
+        "Voters of each shard, including the system shard.",
+        by_shard(watched, |_, shard| shard.voters.len()),
+    );
+    metrics.gauges(
+        "rotabase_shard_voters_reachable",
+        "Voters of each shard, including the system shard, that this node is connected to.",
+        by_shard(watched, |status, shard| {
+            shard.voters.iter().filter(|voter| status.is_connected(**voter)).count()
+        }),
+    );
+}
+
+/// Returns a gauge callback that evaluates `value` for each shard whose voters this member knows.
+fn by_shard(
+    watched: &Weak<DatabaseHealth>,
+    value: fn(&ClusterStatus, &ShardStatus) -> usize,
+) -> impl Fn() -> Samples + Send + Sync + use<> {
+    let weak = Weak::clone(watched);
+    move || {
+        let status =
+            weak.upgrade().and_then(|it| Some(it.database.shared().membership()?.status()));
+        let Some(status) = status.filter(|it| !it.removed) else { return Vec::new() };
+
+        let system = status.system.iter().map(|shard| ("system".to_owned(), shard));
+        let data = status.shards.iter().map(|shard| (shard.shard.to_string(), shard));
+        system
+            .chain(data)
+            .filter(|(_, shard)| !shard.voters.is_empty())
+            .map(|(name, shard)| (format!("shard=\"{name}\""), float(count(value(&status, shard)))))
+            .collect()
+    }
+}
+
+/// Registers the statement latencies, the expiry of certificates and the failures of the archive.
+fn register_monitoring(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
+    let weak = Weak::clone(watched);
+    metrics.histogram_read(
+        "rotabase_statement_seconds",
+        "Duration of successful and failed statements of all clients, in seconds. \
+         Excludes subscriptions.",
+        move || {
+            let latencies = weak.upgrade()?.database.shared().monitoring.statements.latencies();
+            Some(Observed {
+                bounds_microseconds: &LATENCY_BOUNDS_MICROSECONDS,
+                buckets: latencies.buckets.to_vec(),
+                sum_microseconds: u64::try_from(latencies.sum.as_micros()).unwrap_or(u64::MAX),
+            })
+        },
+    );
+
+    let weak = Weak::clone(watched);
+    metrics.gauges(
+        "rotabase_certificate_expiry_timestamp_seconds",
+        "Expiry of each certificate chain that this node presents, in seconds since 1970.",
+        move || {
+            let Some(watched) = weak.upgrade() else { return Vec::new() };
+            let certificates = watched.database.shared().monitoring.certificates.lock();
+            certificates
+                .iter()
+                .map(|it| (format!("setting=\"{}\"", it.setting), float(it.expires_at)))
+                .collect()
+        },
+    );
+
+    metrics.gauge(
+        "rotabase_archive_consecutive_failures",
+        "Runs of log archiving that have failed on this node since the last successful one.",
+        reading(watched, |watched| {
+            float(watched.database.shared().monitoring.archive_failures.load(Ordering::Relaxed))
         }),
     );
 }

@@ -91,6 +91,7 @@ pub(crate) struct DatabaseState {
     /// The time at which the last backup taken from this node completed, in microseconds since 2000-01-01 UTC. 0 if
     /// there has been none since startup.
     pub(crate) backed_up: AtomicI64,
+    pub(crate) monitoring: super::monitoring::Monitoring,
     /// The source of this node's report. An embedded database has none.
     pub(crate) reporter: std::sync::OnceLock<crate::state::node::report::Reporter>,
     /// The cluster IDs of the databases that this one was derived from, as far as this node's log records them.

@@ -157,7 +157,7 @@ fn the_server_log_has_the_consoles_logins_statements_and_exports() {
     client.sql("SELECT 1 / 0");
 
     let log = server.wait_for_log("statement failed: SELECT 1 / 0");
-    for text in ["28P01", "console login", "connection authorized", "from the console", "COPY "] {
+    for text in ["28P01", "console login", "connection authorized", "from the console", "STDOUT"] {
         let is_entry =
             |line: &str| [text, "user=\"anna\"", "console"].iter().all(|it| line.contains(it));
         assert!(log.lines().any(is_entry), "no {text} in\n{log}");

@@ -161,8 +161,12 @@ fn events_page_is_current() {
 
 #[test]
 fn metrics_page_is_current() {
-    // Some metrics appear only on a cluster node, after an error, or after a backup.
-    let server = Server::start_with(&["--peer", &format!("127.0.0.1:{}", free_port())]);
+    // Some metrics appear only on a cluster node, with a certificate, after an error, or after a backup.
+    let data = tempfile::tempdir().unwrap();
+    rotabase_tests::certificates::make(data.path(), "ca", "node");
+    let settings = "tls_certificate = 'node.crt'\ntls_key = 'node.key'";
+    std::fs::write(data.path().join("rotabase.toml"), settings).unwrap();
+    let server = Server::start_on(data.path(), &["--peer", &format!("127.0.0.1:{}", free_port())]);
     assert!(!server.psql("SELECT 1/0;").success);
     let backups = tempfile::tempdir().unwrap();
     let mut backup = Command::new(binary());

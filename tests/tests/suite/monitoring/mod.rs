@@ -1,5 +1,10 @@
 //! Tests of monitoring: Prometheus metrics and the relations of the `rotabase` schema.
 
+mod certificates;
+mod failed_statements;
+mod members;
+mod statement_statistics;
+
 use rotabase_tests::server::Server;
 
 /// Returns the statement counter of a command as text, to avoid comparing floats.
