@@ -29,7 +29,7 @@ pub(super) struct ImportCounts {
     pub(super) released_count: u64,
     /// The number of legs in the file that stay deleted.
     pub(super) deleted: u64,
-    /// Whether an export has turned a planner's edit into filed values.
+    /// Whether an export has turned a planner's edit or one of its own options into filed values.
     pub(super) files_edits: bool,
     pub(super) warnings: LegWarnings,
 }
@@ -70,12 +70,14 @@ impl ImportCounts {
     /// Returns a warning if an export has ended the protection of planners' edits.
     pub(super) fn filed_edits_warning(&self) -> Option<SqlError> {
         self.files_edits.then(|| {
-            error!(WARNING, "the planners' edits in this export now count as filed values")
+            error!(WARNING, "the edits and options in this export now count as filed values")
                 .with_detail(
                     "The next file that lacks these edits reverts them, \
-                     and overruled_edits() will not list them.",
+                     and overruled_edits() will not list them. \
+                     Its seats and terminals take precedence over the options \
+                     CONFIGURATIONS and TERMINALS of later exports.",
                 )
-                .with_hint("To keep them as edits, roll back or undo this import.")
+                .with_hint("To keep them as edits and options, roll back or undo this import.")
         })
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{Filing, FilingLayer, Leg};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{Result, SqlError};
-use rotabase_ssim::SsimAttributes;
+use rotabase_ssim::{SsimAttributes, SsimDetails};
 
 /// A dated leg from an SSIM file. After matching, its id is that of the corresponding stored leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,10 +28,26 @@ impl FileLeg {
 
     /// Returns whether two legs have the same seats, code shares and other filed data.
     pub(super) fn has_attributes_of(&self, other: &Self) -> bool {
-        let read =
-            |leg: &Self| SsimAttributes::from_stored(FilingLayer::split(&leg.attributes).1).ok();
         self.attributes == other.attributes
-            || read(self).zip(read(other)).is_some_and(|(one, other)| one.has_data_of(&other))
+            || self
+                .decoded()
+                .zip(other.decoded())
+                .is_some_and(|(one, other)| one.has_data_of(&other))
+    }
+
+    /// Returns whether this leg has seats or a terminal that `filed` lacks, as the options of an export supply them.
+    pub(super) fn adds_seats_or_terminal_to(&self, filed: &Self) -> bool {
+        let details = |leg: &Self| leg.decoded().map(|it| SsimDetails::of(&it)).unwrap_or_default();
+        let new = details(self);
+        let old = details(filed);
+
+        (new.seats.is_some() && old.seats.is_none())
+            || (new.departure_terminal.is_some() && old.departure_terminal.is_none())
+            || (new.arrival_terminal.is_some() && old.arrival_terminal.is_none())
+    }
+
+    fn decoded(&self) -> Option<SsimAttributes> {
+        SsimAttributes::from_stored(FilingLayer::split(&self.attributes).1).ok()
     }
 }
 

@@ -3,7 +3,7 @@
 //!
 //! Where the new file repeats the last one, the planners' value is kept. Where it differs, the file's value wins.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_queries::projection::LegRow;
@@ -119,10 +119,15 @@ impl Merger<'_> {
         let indexes = matches(file, known, itinerary);
         let outside =
             known.iter().find(|it| it.is_imported && it.reach != Reach::Inside && !it.is_matched);
+        let variations = coverage.is_export.then(|| known_variations(file, &indexes, known));
         for (leg, index) in file.iter().zip(indexes) {
+            let mut leg = leg.clone();
+            if let Some(variations) = &variations {
+                leg.leg.itinerary_variation = variations[&leg.leg.itinerary_variation];
+            }
             match index {
-                Some(index) => self.merge_matched(leg.clone(), &known[index], known),
-                None => self.add_beside(leg.clone(), outside),
+                Some(index) => self.merge_matched(leg, &known[index], known),
+                None => self.add_beside(leg, outside),
             }
         }
 
@@ -157,7 +162,7 @@ impl Merger<'_> {
         }
 
         if coverage.is_export {
-            self.result.keep_numbers(first_change);
+            self.result.keep_numbers(first_change, known);
         }
     }
 
@@ -205,6 +210,7 @@ impl Merger<'_> {
             self.result.tally.files_edits |= self.options.coverage.is_export
                 && known.filed.map_or(!known.is_imported && leg == now.leg, |filed| {
                     agrees_with_edit(&filed.leg, &now.leg, &file.leg)
+                        || (has_new_attributes && file.adds_seats_or_terminal_to(filed))
                 });
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
@@ -336,8 +342,9 @@ impl FlightMerge {
     }
 
     /// Drops the changes from the index `first` on, if they only set leg sequences and itinerary variations. An export
-    /// assigns those to fit the format.
-    fn keep_numbers(&mut self, first: usize) {
+    /// assigns those to fit the format. The deleted legs of the `day` then keep their filed numbers too, so that they stay
+    /// in one flight with the others.
+    fn keep_numbers(&mut self, first: usize, day: &[KnownLeg<'_>]) {
         let numbered_as = |leg: &Leg, other: &Leg| Leg {
             leg_sequence: other.leg_sequence,
             itinerary_variation: other.itinerary_variation,
@@ -354,13 +361,49 @@ impl FlightMerge {
             return;
         };
 
+        if legs.is_empty() {
+            return;
+        }
+
         self.changes.truncate(first);
-        for leg in legs {
+        let deleted = day.iter().filter(|it| it.is_matched && it.now.is_none());
+        for leg in legs.into_iter().chain(deleted.map(|it| *it.leg())) {
             if let Some(filed) = self.filed.iter_mut().rfind(|it| it.leg.id == leg.id) {
                 filed.leg = numbered_as(&filed.leg, &leg);
             }
         }
     }
+}
+
+/// Maps the itinerary variations of one day of an export to those of the `known` legs that match, by `indexes`.
+///
+/// An export numbers each series anew. Its numbers would separate a flight from its legs that are deleted, entered by
+/// hand or not selected, and a flight without its first leg can have another date.
+fn known_variations(
+    file: &[FileLeg],
+    indexes: &[Option<usize>],
+    known: &[KnownLeg<'_>],
+) -> BTreeMap<i32, i32> {
+    let exported = || file.iter().map(|it| it.leg.itinerary_variation);
+    let matched =
+        || exported().zip(indexes).filter_map(|(it, index)| Some((it, &known[(*index)?])));
+
+    // A stored leg takes precedence over a deleted one.
+    let stored = matched().filter_map(|(variation, known)| Some((variation, &known.now?.leg)));
+    let mut variations = BTreeMap::new();
+    for (variation, leg) in stored.chain(matched().map(|(variation, it)| (variation, it.leg()))) {
+        variations.entry(variation).or_insert(leg.itinerary_variation);
+    }
+
+    // A new flight must not share the number of a known one.
+    let mut taken: BTreeSet<i32> = variations.values().copied().collect();
+    for variation in exported() {
+        variations.entry(variation).or_insert_with(|| {
+            let mut candidates = [variation].into_iter().chain(1..ID_VARIATIONS);
+            candidates.find(|it| taken.insert(*it)).unwrap_or(variation)
+        });
+    }
+    variations
 }
 
 /// Returns the filed dates of the unmatched flights that a planner has retimed across the boundary of the file's dates.

@@ -115,6 +115,37 @@ async fn a_delay_past_midnight_does_not_extend_an_exports_period() {
 }
 
 #[tokio::test]
+async fn an_exports_variations_do_not_separate_a_flight_from_its_deleted_first_leg() {
+    // The second leg departs on the next UTC date.
+    let series = [("JFK-ORD-FRA", 1290)];
+    let sender = Fixture::new(&series).await;
+    let mut partner = Fixture::new(&series).await;
+    sender.planner((FIRST + 1, FIRST + 1), Action::Delay(10)).await;
+    partner.planner((FIRST + 3, FIRST + 3), Action::DropFirstLeg).await;
+    sender.database.run("UPDATE legs SET itinerary_variation = 7").await;
+    partner.database.load(&sender.database.export("").await, "").await;
+
+    partner.carrier((FIRST + 4, FIRST + 4), Action::Cancel);
+    partner.load_periods(&[(FIRST + 4, FIRST + 4)], "(REPLACE)").await;
+    let left =
+        "SELECT day_of_origin, departure_airport FROM legs WHERE day_of_origin > '2026-11-03'";
+    assert_eq!(partner.database.client.rows(left).await, ["2026-11-04|ORD"]);
+}
+
+#[tokio::test]
+async fn an_export_of_first_legs_does_not_separate_them_from_their_flights() {
+    let series = [("JFK-ORD-FRA", 1290)];
+    let sender = Fixture::new(&series).await;
+    let partner = Fixture::new(&series).await;
+    sender.planner((FIRST + 1, FIRST + 1), Action::ChangeType("319")).await;
+    partner.database.load(&sender.database.export("WHERE leg_sequence = 1").await, "").await;
+
+    let legs = "SELECT itinerary_variation, aircraft_type = '319' FROM legs
+        WHERE day_of_origin = '2026-11-02' ORDER BY leg_sequence";
+    assert_eq!(partner.database.client.rows(legs).await, ["1|t", "1|f"]);
+}
+
+#[tokio::test]
 async fn a_later_leg_has_the_date_of_its_first_leg() {
     let it = Fixture::new(&[("JFK-ORD-FRA", 1290)]).await;
     it.load_periods(&[(FIRST + 1, FIRST + 2)], "(REPLACE)").await;
