@@ -16,7 +16,7 @@ use super::value;
 use super::writer::{SsimExportError, SsimLeftOut};
 
 /// The highest itinerary variation that fits into a record.
-const VARIATION_MAX: u32 = 999;
+pub(super) const VARIATION_MAX: u32 = 999;
 const SEQUENCE_MAX: u8 = 99;
 const MINUTE_MICROSECONDS: i64 = 60_000_000;
 
@@ -26,7 +26,7 @@ pub(super) struct Shape {
     pub(super) departure_airport: AirportCode,
     pub(super) arrival_airport: AirportCode,
     /// Minutes from midnight UTC of the day of origin.
-    departure_minutes: i64,
+    pub(super) departure_minutes: i64,
     arrival_minutes: i64,
     pub(super) departure_offset: i32,
     pub(super) arrival_offset: i32,

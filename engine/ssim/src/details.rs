@@ -116,6 +116,14 @@ fn seats(text: &str) -> Option<i32> {
     total
 }
 
+/// Returns the classes of a configuration that specifies all its seats, such as `CY` for `C12Y156PP2VV320`.
+pub(super) fn seated_classes(configuration: &str) -> Option<String> {
+    seats(configuration)?;
+    let cabin = configuration.split(VERSION_CODE).next()?;
+    let codes = cabin.split(|it: char| it.is_ascii_digit());
+    Some(codes.filter(|it| !CARGO_CODES.contains(it)).collect())
+}
+
 /// Splits a text before its first character that does not match.
 fn split_leading(text: &str, matches: fn(&char) -> bool) -> (&str, &str) {
     text.split_at(text.find(|it| !matches(&it)).unwrap_or(text.len()))

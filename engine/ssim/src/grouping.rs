@@ -11,6 +11,7 @@ use super::attributes::SsimAttributes;
 use super::chain::{self, Moment, Shape};
 use super::expansion::Period;
 use super::series;
+use super::variations::{self, Series};
 use super::writer::SsimLeftOut;
 
 /// A minute in microseconds.
@@ -38,17 +39,23 @@ pub struct FlightSeries {
 /// day of origin, itinerary variation and departure.
 pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeries> {
     let mut ungrouped = Ungrouped::new(legs.iter().map(|(leg, _)| *leg));
+    let chains = chain::chains(legs, &mut SsimLeftOut::default());
+    let mut exported: Vec<Series<'_>> =
+        chains.iter().flat_map(|(chain, days)| variations::series_of(chain, days)).collect();
+    // If the numbers run out, an export keeps the stored ones too.
+    let _ = variations::renumber(&mut exported);
+
     let mut all = Vec::new();
-    for (chain, days) in chain::chains(legs, &mut SsimLeftOut::default()) {
-        let variation = i32::try_from(chain.variation).unwrap_or(i32::MAX);
-        for period in series::cover(&days) {
-            for (sequence, shape) in (1..).zip(&chain.legs) {
-                let Some(values) = SharedValues::of_shape(shape) else { continue };
-                let legs = period.dates().filter_map(|day| ungrouped.take(day, &values, variation));
-                all.push(FlightSeries::new((variation, sequence), period, legs.collect()));
-            }
+    for Series { chain, period, variation } in exported {
+        let stored = i32::try_from(chain.variation).unwrap_or(i32::MAX);
+        let variation = i32::try_from(variation).unwrap_or(i32::MAX);
+        for (sequence, shape) in (1..).zip(&chain.legs) {
+            let Some(values) = SharedValues::of_shape(shape) else { continue };
+            let legs = period.dates().filter_map(|day| ungrouped.take(day, &values, stored));
+            all.push(FlightSeries::new((variation, sequence), period, legs.collect()));
         }
     }
+
     ungrouped.group_remainder(&mut all);
     all.sort_by_key(|series| {
         let first = series.legs.first();
@@ -153,9 +160,8 @@ impl Ungrouped {
         }
         for (((numbers, _), _), legs) in groups {
             let days: Vec<i32> = legs.iter().map(day).collect();
-            let mut legs = legs.into_iter();
             for period in series::cover(&days) {
-                let covered = legs.by_ref().take(period.dates().count());
+                let covered = period.dates().map(|day| legs[days.partition_point(|it| *it < day)]);
                 all.push(FlightSeries::new(numbers, period, covered.collect()));
             }
         }

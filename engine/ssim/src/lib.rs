@@ -34,9 +34,10 @@
 //! # Writing
 //!
 //! [`SsimWriter`] takes the legs of one flight at a time, each with its [`SsimAttributes`]. `chain` joins the legs that
-//! share a day of origin, `series` groups equal chains into periods and days of operation, and `writer` emits the
-//! records in local time or UTC. Imported legs survive a round trip with their ids, which are derived from the record
-//! ([`leg_id`]). A leg that SSIM cannot represent is omitted and reported.
+//! share a day of origin, `series` groups equal chains into periods and days of operation, `variations` numbers them,
+//! and `writer` emits the records in local time or UTC. A leg that keeps its numbers survives a round trip with its id,
+//! which is derived from the record ([`leg_id`]). A leg that SSIM cannot represent is omitted and reported.
+//! [`ExportDefaults`] adapts the filed seats and terminals to a planner's edits, for files and messages.
 //!
 //! In both directions, the aircraft type `EQV` ("equipment varies") means a leg without an aircraft type.
 //!
@@ -57,6 +58,7 @@ mod codeshare;
 mod details;
 mod error;
 mod expansion;
+mod export_defaults;
 mod export_scope;
 mod findings;
 mod grammar;
@@ -74,6 +76,7 @@ mod sections;
 mod segment;
 mod series;
 mod value;
+mod variations;
 mod waiting;
 mod writer;
 
@@ -84,6 +87,7 @@ pub use carrier_record::SsimCarrier;
 pub use details::SsimDetails;
 pub use error::{ERRORS_MAX, SsimError, SsimRefused, SsimWarning};
 pub use expansion::{PERIOD_DAYS_MAX, SsimRecord};
+pub use export_defaults::{ExportDefaults, InvalidDefault};
 #[doc(hidden)]
 pub use export_scope::ExportScope;
 pub use grouping::{FlightSeries, flight_series};
@@ -94,8 +98,8 @@ pub use message::{
     DistantMove, DistantMoves, FlightVersions, Instruction, LayeredLeg, Leftovers,
     MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageOptions, MessageOutcome,
     MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused, PlannerEdit,
-    SKIPPED_MESSAGES_MAX, SourceLeg, UnusedInput, UtcOffsets, WrittenMessages, is_schedule_message,
-    parse_messages, parse_valid_messages,
+    SKIPPED_MESSAGES_MAX, SourceLeg, UnsentField, UnusedInput, UtcOffsets, WrittenMessages,
+    is_schedule_message, parse_messages, parse_valid_messages,
 };
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
-pub use writer::{SsimExportError, SsimLeftOut, SsimWriter};
+pub use writer::{CarrierOptions, SsimExportError, SsimLeftOut, SsimWriter, SsimWritten};

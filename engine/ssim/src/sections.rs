@@ -1,20 +1,22 @@
 //! Divides a carrier's export into sections, so that no period claims a day whose legs the export omits.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::export_scope::ExportScope;
 use super::value::TimeMode;
 
-/// A set of days of origin whose carrier blocks have the same period.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Section {
-    /// The days between two days with omitted legs, identified by the earlier of those.
-    Complete { after: Option<i32> },
-    /// All days with omitted legs.
-    Incomplete,
+/// A range of days of origin with one carrier record. The ranges of a carrier's sections do not overlap.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Section {
+    /// The first and the last day of origin.
+    pub(super) days: (i32, i32),
+    /// The first and the last date of a flight, in the file's time mode.
+    period: (i32, i32),
+    /// Whether the export omits no leg of these days.
+    pub(super) is_complete: bool,
 }
 
-/// The claims of a section's carrier records.
+/// The claims of a section's carrier record.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Heading {
     pub(super) period: (i32, i32),
@@ -32,43 +34,51 @@ pub(super) struct Sections {
 }
 
 impl Sections {
-    /// Returns the section of a day of origin.
-    pub(super) fn of(&self, day: i32) -> Section {
-        let after = self.omitted.range(..=day).next_back().copied();
-        if after == Some(day) { Section::Incomplete } else { Section::Complete { after } }
-    }
-
-    /// Returns the heading of each section that covers a flight. With `selects_flights`, days are complete only for
-    /// the flights in the file.
-    pub(super) fn headings(
-        &self,
-        mode: TimeMode,
-        selects_flights: bool,
-    ) -> BTreeMap<Section, Heading> {
-        let mut headings = BTreeMap::new();
+    /// Returns the sections that cover a flight, in ascending order.
+    pub(super) fn divide(&self) -> Vec<Section> {
+        let mut sections: Vec<Section> = Vec::new();
         for &(day, date) in &self.covered {
-            let section = self.of(day);
-            let complete_days = match section {
-                Section::Incomplete => None,
-                _ if mode == TimeMode::Local || self.omitted.is_empty() => ExportScope::ALL_DAYS,
-                Section::Complete { .. } => Some((day, day)),
-            };
-            let scope = ExportScope {
-                complete_days: complete_days.filter(|_| !selects_flights),
-                omits_unwritable: self.omits_unwritable,
-                selects_flights,
-                flight_days: (selects_flights && section != Section::Incomplete)
-                    .then_some((day, day)),
+            let is_complete = !self.omitted.contains(&day);
+            let continues = |last: &Section| {
+                if last.is_complete {
+                    self.omitted.range(last.days.1..=day).next().is_none()
+                } else {
+                    !is_complete
+                }
             };
 
-            let heading =
-                headings.entry(section).or_insert(Heading { period: (date, date), scope });
-            heading.period = (heading.period.0.min(date), heading.period.1.max(date));
-            let ExportScope { complete_days, flight_days, .. } = &mut heading.scope;
-            if let Some((_, last)) = complete_days.as_mut().or(flight_days.as_mut()) {
-                *last = day.max(*last);
+            match sections.last_mut() {
+                Some(last) if continues(last) => {
+                    last.days.1 = day;
+                    last.period = (last.period.0.min(date), last.period.1.max(date));
+                }
+                _ => sections.push(Section { days: (day, day), period: (date, date), is_complete }),
             }
         }
-        headings
+        sections
+    }
+
+    /// Returns the heading of a section. With `selects_flights`, days are complete only for the flights in the file.
+    pub(super) fn heading(
+        &self,
+        section: Section,
+        mode: TimeMode,
+        selects_flights: bool,
+    ) -> Heading {
+        let complete_days = if selects_flights || !section.is_complete {
+            None
+        } else if mode == TimeMode::Local || self.omitted.is_empty() {
+            ExportScope::ALL_DAYS
+        } else {
+            Some(section.days)
+        };
+
+        let scope = ExportScope {
+            complete_days,
+            omits_unwritable: self.omits_unwritable,
+            selects_flights,
+            flight_days: (selects_flights && section.is_complete).then_some(section.days),
+        };
+        Heading { period: section.period, scope }
     }
 }

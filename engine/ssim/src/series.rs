@@ -3,12 +3,46 @@
 use rotabase_engine::schedule::DayOfOrigin;
 
 use super::expansion::{PERIOD_DAYS_MAX, Period};
+use super::message::depends_on_week_start;
+use super::value;
 
-/// Returns periods that contain exactly `dates`, which must be strictly ascending.
-///
-/// The algorithm is greedy. Each period starts at the first uncovered date, and is weekly or fortnightly, whichever
+/// Returns periods that contain exactly `dates`, wherever the receiver starts to count fortnights. The dates must be
+/// strictly ascending. The periods can interleave.
+pub(super) fn cover(dates: &[i32]) -> Vec<Period> {
+    cover_shifted(dates, &[0])
+}
+
+/// Like [`cover`], for periods that are written later by each of `shifts`, in days.
+pub(super) fn cover_shifted(dates: &[i32], shifts: &[i32]) -> Vec<Period> {
+    let mut periods = Vec::new();
+    for period in consecutive_periods(dates) {
+        if !shifts.iter().any(|days| depends_on_week_start(&shifted(period, *days))) {
+            periods.push(period);
+            continue;
+        }
+
+        for weekday in 0..7 {
+            let dates: Vec<i32> =
+                period.dates().filter(|it| DayOfOrigin(*it).weekday() == weekday).collect();
+            periods.append(&mut consecutive_periods(&dates));
+        }
+    }
+    periods
+}
+
+/// Returns the period whose dates are later by `days`.
+pub(super) fn shifted(period: Period, days: i32) -> Period {
+    Period {
+        from: period.from + days,
+        to: period.to + days,
+        days: value::days_moved(period.days, days),
+        ..period
+    }
+}
+
+/// Covers dates greedily. Each period starts at the first uncovered date, and is weekly or fortnightly, whichever
 /// covers more dates.
-pub(super) fn cover(mut dates: &[i32]) -> Vec<Period> {
+fn consecutive_periods(mut dates: &[i32]) -> Vec<Period> {
     let mut periods = Vec::new();
     while !dates.is_empty() {
         let weekly = longest(dates, false);
@@ -78,7 +112,8 @@ mod tests {
             let dates: BTreeSet<i32> = dates.into_iter().chain(5000..5000 + run).collect();
             let dates: Vec<i32> = dates.into_iter().collect();
             let periods = cover(&dates);
-            let named: Vec<i32> = periods.iter().flat_map(Period::dates).collect();
+            let mut named: Vec<i32> = periods.iter().flat_map(Period::dates).collect();
+            named.sort_unstable();
             prop_assert_eq!(named, dates);
             for period in periods {
                 prop_assert_eq!(period.day_that_never_occurs(), None);

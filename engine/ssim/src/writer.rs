@@ -1,12 +1,10 @@
 //! Writes legs as an SSIM file in local time or UTC.
 //!
 //! Legs arrive in flight order. The writer groups an airline's legs into series, and writes them when the next airline
-//! begins. A combination of flight, itinerary variation and leg sequence may occur only once per carrier block. If its
-//! dates need several records, the additional records go into additional blocks of the same airline. All blocks of
-//! one [`Section`] declare the same period.
+//! begins. Each [`Section`] of the airline becomes one carrier block, in which the records of a flight are adjacent.
+//! Series that keep a shared itinerary variation go into further blocks with the same period.
 
-use std::collections::BTreeMap;
-use std::rc::Rc;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Carrier, DAY_MINUTES, DayOfOrigin, FlightId, Leg, UtcTime};
 
@@ -14,13 +12,13 @@ use super::attributes::SsimAttributes;
 use super::chain::{self, Chain, Moment, Shape, Written};
 use super::codeshare;
 use super::error::ERRORS_MAX;
-use super::expansion::Period;
 use super::export_scope::ExportScope;
 use super::operator;
 use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, RECORD_BYTES};
 use super::sections::{Heading, Section, Sections};
 use super::series;
 use super::value::{self, TimeMode};
+use super::variations::{self, Series};
 
 /// The airline designator for a file without legs, which still needs a carrier record.
 const NO_AIRLINE: &str = "XX";
@@ -94,6 +92,38 @@ impl SsimLeftOut {
     }
 }
 
+/// The choices for the carrier records of a file.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CarrierOptions {
+    /// Whether the schedule's status is confirmed instead of planned.
+    pub is_confirmed: bool,
+    /// Whether legs are eligible for electronic tickets by default. `None` leaves the field blank.
+    pub e_ticketing: Option<bool>,
+    /// Whether all series keep their itinerary variation, for which the carrier record is repeated.
+    pub keeps_variations: bool,
+}
+
+/// The report about a finished file.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SsimWritten {
+    /// The omitted legs.
+    pub left_out: SsimLeftOut,
+    /// The flights with more series than itinerary variations, for which the carrier record is repeated.
+    pub repeated_flights: BTreeSet<FlightId>,
+    /// The number of the first record of each run of one flight's records.
+    flight_starts: Vec<(u64, FlightId)>,
+}
+
+impl SsimWritten {
+    /// Returns the flight of the leg or segment data record with this 1-based number.
+    pub fn flight_of_record(&self, record: u64) -> Option<FlightId> {
+        let started = self.flight_starts.partition_point(|(first, _)| *first <= record);
+        self.flight_starts[..started].last().map(|(_, flight)| *flight)
+    }
+}
+
 /// A streaming writer of SSIM files.
 #[derive(Debug)]
 pub struct SsimWriter {
@@ -102,9 +132,10 @@ pub struct SsimWriter {
     selects_flights: bool,
     flight: Option<FlightId>,
     legs: Vec<Written>,
-    left_out: SsimLeftOut,
-    /// The current airline's series, by their section and the index of their carrier block.
-    blocks: BTreeMap<Section, BTreeMap<usize, Vec<Series>>>,
+    options: CarrierOptions,
+    written: SsimWritten,
+    /// The current airline's flights. Its sections are known only after the last one.
+    flights: Vec<FlightChains>,
     /// The number of records written so far, including zero records.
     records: u64,
     serial: u32,
@@ -113,20 +144,29 @@ pub struct SsimWriter {
     sections: BTreeMap<Carrier, Sections>,
 }
 
-/// A chain and its period of days of origin. Each leg of the chain becomes one record.
+/// The chains of a flight, each with its days of origin in ascending order.
 #[derive(Debug)]
-struct Series {
+struct FlightChains {
     flight: FlightId,
-    chain: Rc<Chain>,
-    period: Period,
+    chains: BTreeMap<Chain, Vec<i32>>,
 }
 
-impl Series {
-    /// Returns the days from the day of origin to the first departure.
-    fn first_days(&self, mode: TimeMode) -> i32 {
-        moments(&self.chain.legs[0], mode).0.days
+impl FlightChains {
+    fn series_in(&self, section: Section) -> Vec<Series<'_>> {
+        let mut series = Vec::new();
+        for (chain, days) in &self.chains {
+            let start = days.partition_point(|day| *day < section.days.0);
+            let end = days.partition_point(|day| *day <= section.days.1);
+            if start < end {
+                series.append(&mut variations::series_of(chain, &days[start..end]));
+            }
+        }
+        series
     }
 }
+
+/// The series under one carrier record.
+type Block<'c> = Vec<(FlightId, Series<'c>)>;
 
 /// Returns a leg's departure and arrival, with days counted from the day of origin.
 fn moments(shape: &Shape, mode: TimeMode) -> (Moment, Moment) {
@@ -147,8 +187,9 @@ impl SsimWriter {
             selects_flights: false,
             flight: None,
             legs: Vec::new(),
-            left_out: SsimLeftOut::default(),
-            blocks: BTreeMap::new(),
+            options: CarrierOptions::default(),
+            written: SsimWritten::default(),
+            flights: Vec::new(),
             records: 0,
             serial: 0,
             trailer: None,
@@ -160,6 +201,12 @@ impl SsimWriter {
     #[must_use]
     pub fn in_utc(self) -> Self {
         Self { mode: TimeMode::Utc, ..self }
+    }
+
+    /// Sets the choices for the carrier records.
+    #[must_use]
+    pub fn with_options(self, options: CarrierOptions) -> Self {
+        Self { options, ..self }
     }
 
     /// Extends the period of an airline's schedule to the date of a cancelled leg, so that a receiver that replaces the
@@ -192,7 +239,7 @@ impl SsimWriter {
     /// error for an unrepresentable leg may be returned by a later call or by [`Self::finish`].
     pub fn leg(&mut self, leg: &Leg, out: &mut Vec<u8>) -> Result<(), SsimExportError> {
         self.leg_with(leg, None, out);
-        self.left_out.as_result()
+        self.written.left_out.as_result()
     }
 
     /// Adds a leg with its attributes, and appends any completed records to `out`. Legs must arrive in flight order. An
@@ -211,7 +258,7 @@ impl SsimWriter {
             && let Some(reason) = SsimExportError::utc_reason_for(leg)
         {
             self.sections.entry(flight.carrier).or_default().omits_unwritable = true;
-            return self.left_out.add(SsimExportError::new(leg, reason));
+            return self.written.left_out.add(SsimExportError::new(leg, reason));
         }
         self.legs.push((*leg, attributes.cloned()));
     }
@@ -222,7 +269,12 @@ impl SsimWriter {
     }
 
     /// Writes the rest of the file, and returns the omitted legs.
-    pub fn finish_with(mut self, out: &mut Vec<u8>) -> SsimLeftOut {
+    pub fn finish_with(self, out: &mut Vec<u8>) -> SsimLeftOut {
+        self.finish_with_report(out).left_out
+    }
+
+    /// Writes the rest of the file, and returns the report about it.
+    pub fn finish_with_report(mut self, out: &mut Vec<u8>) -> SsimWritten {
         self.end_flight();
         if let Some(flight) = self.flight {
             self.end_airline(flight.carrier, out);
@@ -242,61 +294,71 @@ impl SsimWriter {
             self.write_block(airline, Heading { period: (today, today), scope }, &[], out);
         }
         self.write_trailer(b'E', out);
-        self.left_out
+        self.written
     }
 
-    /// Groups the current flight's legs into series.
+    /// Groups the current flight's legs into chains.
     fn end_flight(&mut self) {
         let Some(flight) = self.flight else { return };
         let sections = self.sections.entry(flight.carrier).or_default();
-        let left_out_before = self.left_out.count;
-        let chains = chain::chains(std::mem::take(&mut self.legs), &mut self.left_out);
-        sections.omits_unwritable |= self.left_out.count > left_out_before;
+        let left_out = &mut self.written.left_out;
+        let left_out_before = left_out.count;
+        let chains = chain::chains(std::mem::take(&mut self.legs), left_out);
+        sections.omits_unwritable |= left_out.count > left_out_before;
 
-        let mut blocks_used: BTreeMap<(Section, u32), usize> = BTreeMap::new();
-        for (chain, days) in chains {
-            let chain = Rc::new(chain);
-            for days in days
-                .chunk_by(|one, next| sections.of(*one) == sections.of(*next))
-                .collect::<Vec<_>>()
-            {
-                let section = sections.of(days[0]);
-                for period in series::cover(days) {
-                    let dated = |day| (day, flight_date(day, &chain.legs[0], self.mode));
-                    sections.covered.extend([period.from, period.to].map(dated));
-
-                    let used = blocks_used.entry((section, chain.variation)).or_default();
-                    let block = self.blocks.entry(section).or_default().entry(*used).or_default();
-                    block.push(Series { flight, chain: Rc::clone(&chain), period });
-                    *used += 1;
-                }
-            }
+        for (chain, days) in &chains {
+            let shift = flight_date(0, &chain.legs[0], self.mode);
+            sections.covered.extend(days.iter().map(|day| (*day, day + shift)));
+        }
+        if !chains.is_empty() {
+            self.flights.push(FlightChains { flight, chains });
         }
     }
 
     fn end_airline(&mut self, carrier: Carrier, out: &mut Vec<u8>) {
         let sections = self.sections.remove(&carrier).unwrap_or_default();
-        if self.blocks.is_empty() {
+        let flights = std::mem::take(&mut self.flights);
+        if flights.is_empty() {
             return;
         }
 
-        for (section, heading) in sections.headings(self.mode, self.selects_flights) {
-            let blocks = self.blocks.remove(&section).unwrap_or_default();
-            if blocks.is_empty() && section != Section::Incomplete {
+        for section in sections.divide() {
+            let heading = sections.heading(section, self.mode, self.selects_flights);
+            let blocks = self.blocks_of(section, &flights);
+            if blocks.is_empty() && section.is_complete {
                 // All flights of the section are cancelled.
                 self.write_block(carrier, heading, &[], out);
             }
-            for series in blocks.into_values() {
-                self.write_block(carrier, heading, &series, out);
+            for block in blocks {
+                self.write_block(carrier, heading, &block, out);
             }
         }
+    }
+
+    /// Numbers the series of a section. They form one block, unless some of a flight share a variation.
+    fn blocks_of<'c>(&mut self, section: Section, flights: &'c [FlightChains]) -> Vec<Block<'c>> {
+        let mut blocks: BTreeMap<usize, Block<'c>> = BTreeMap::new();
+        for chains in flights {
+            let mut series = chains.series_in(section);
+            if !self.options.keeps_variations && variations::renumber(&mut series).is_err() {
+                self.written.repeated_flights.insert(chains.flight);
+            }
+
+            let mut blocks_used: BTreeMap<u32, usize> = BTreeMap::new();
+            for series in series {
+                let used = blocks_used.entry(series.variation).or_default();
+                blocks.entry(*used).or_default().push((chains.flight, series));
+                *used += 1;
+            }
+        }
+        blocks.into_values().collect()
     }
 
     fn write_block(
         &mut self,
         carrier: Carrier,
         heading: Heading,
-        series: &[Series],
+        block: &[(FlightId, Series<'_>)],
         out: &mut Vec<u8>,
     ) {
         if self.records == 0 {
@@ -304,9 +366,13 @@ impl SsimWriter {
         }
         self.write_trailer(b'C', out);
         self.write_carrier(carrier, heading, out);
-        for it in series {
-            for (at, shape) in it.chain.legs.iter().enumerate() {
-                self.write_leg(it, at, shape, out);
+        for (flight, series) in block {
+            let starts = &mut self.written.flight_starts;
+            if starts.last().is_none_or(|(_, last)| last != flight) {
+                starts.push((self.records + 1, *flight));
+            }
+            for at in 0..series.chain.legs.len() {
+                self.write_leg(*flight, series, at, out);
             }
         }
         while !self.records.is_multiple_of(BLOCK_RECORDS) {
@@ -334,20 +400,23 @@ impl SsimWriter {
         line.put(22, &date(to));
         line.put(29, &date(today));
         line.put(36, b"SCHEDULE");
-        line.put(72, b"P");
+        line.put(72, if self.options.is_confirmed { b"C" } else { b"P" });
         heading.scope.put(&mut line);
+        if let Some(is_eligible) = self.options.e_ticketing {
+            line.put(189, if is_eligible { b"ET" } else { b"EN" });
+        }
         line.put(191, &value::time_text(minutes));
         self.write(&line, "", out);
         self.write_zeros(4, out);
     }
 
-    fn write_leg(&mut self, series: &Series, at: usize, shape: &Shape, out: &mut Vec<u8>) {
-        let mut leg = leg_line(series, at, shape, self.mode);
+    fn write_leg(&mut self, flight: FlightId, series: &Series<'_>, at: usize, out: &mut Vec<u8>) {
+        let shape = &series.chain.legs[at];
+        let mut leg = leg_line(flight, series, at, self.mode);
         let segments = || shape.attributes.iter().flat_map(SsimAttributes::segments);
         let named = shape.attributes.as_ref().and_then(operator::of_attributes);
         // If a planner has changed the operating carrier, the leg overrides the imported attributes.
-        let is_as_named =
-            named.filter(|it| *it != series.flight.carrier) == shape.operating_carrier;
+        let is_as_named = named.filter(|it| *it != flight.carrier) == shape.operating_carrier;
         if !is_as_named {
             operator::put(&mut leg, shape.operating_carrier);
         }
@@ -411,22 +480,24 @@ impl SsimWriter {
 }
 
 /// Builds the record for the leg at index `at` of a series.
-fn leg_line(series: &Series, at: usize, shape: &Shape, mode: TimeMode) -> Line {
-    let Series { flight, chain, period } = series;
+fn leg_line(flight: FlightId, series: &Series<'_>, at: usize, mode: TimeMode) -> Line {
+    let shape = &series.chain.legs[at];
     let (departure, arrival) = moments(shape, mode);
+    let period = series::shifted(series.period, departure.days);
+
     let mut line = Line::new(b'3');
     line.put(2, flight.suffix.to_string().as_bytes());
     line.put(3, flight.carrier.as_str().as_bytes());
     line.put(6, format!("{:4}", flight.number.get()).as_bytes());
-    line.put(10, &value::two_digits(chain.variation));
-    if chain.variation > 99 {
-        line.put(128, &value::two_digits(chain.variation / 100)[1..]);
+    line.put(10, &value::two_digits(series.variation));
+    if series.variation > 99 {
+        line.put(128, &value::two_digits(series.variation / 100)[1..]);
     }
     line.put(12, &value::two_digits(u32::try_from(at + 1).expect("a flight has at most 99 legs")));
     line.put(14, shape.service_type.as_str().as_bytes());
-    line.put(15, &date(period.from + departure.days));
-    line.put(22, &date(period.to + departure.days));
-    line.put(29, &value::days_text(value::days_moved(period.days, departure.days)));
+    line.put(15, &date(period.from));
+    line.put(22, &date(period.to));
+    line.put(29, &value::days_text(period.days));
     line.put(36, if period.fortnightly { b"2" } else { b" " });
     line.put(37, shape.departure_airport.as_str().as_bytes());
     line.put(40, &clock(departure));
@@ -446,7 +517,8 @@ fn leg_line(series: &Series, at: usize, shape: &Shape, mode: TimeMode) -> Line {
         line.put(76, DEFAULT_CLASSES.as_bytes());
     }
     // In UTC, date variations count from the flight's UTC date.
-    let shift = series.first_days(TimeMode::Local) - series.first_days(mode);
+    let first_days = |mode| moments(&series.chain.legs[0], mode).0.days;
+    let shift = first_days(TimeMode::Local) - first_days(mode);
     let days = [departure.days + shift, arrival.days + shift].map(value::date_variation_text);
     line.put(193, &days.map(|it| it.expect(CHECKED)));
     line

@@ -111,9 +111,14 @@ async fn expanding_the_series_gives_exactly_the_legs() {
         assert_eq!(client.rows(&expanded).await, client.rows(&legs).await, "seed {seed}");
         if exportable {
             let file = server.run("COPY ssim TO STDOUT");
-            let records = file.lines().filter(|line| line.starts_with('3')).count();
-            let series = client.one("SELECT count(*) FROM flight_series").await;
-            assert_eq!(series, records.to_string(), "seed {seed}");
+            let records = file.lines().filter(|line| line.starts_with('3'));
+            let records: Vec<String> =
+                records.map(|it| format!("{}{}", &it[1..13], &it[14..21])).collect();
+            let series = "SELECT rpad(suffix, 1) || rpad(carrier, 3) || lpad(flight_number::text, 4)
+                    || lpad((itinerary_variation % 100 * 100 + leg_sequence)::text, 4, '0')
+                    || to_char(period_from + departure_day_offset, 'DDMONYY')
+                FROM flight_series ORDER BY carrier, flight_number, suffix, itinerary_variation, leg_sequence";
+            assert_eq!(client.rows(series).await, records, "seed {seed}");
         }
     }
 }

@@ -5,15 +5,19 @@ use std::collections::BTreeMap;
 use proptest::prelude::*;
 use rotabase_engine::schedule::{BlockTime, DayOfOrigin, Leg, LegId, UtcTime};
 use rotabase_model::plain_leg;
-use rotabase_ssim::{SsimExportError, SsimWriter, leg_id};
+use rotabase_ssim::{CarrierOptions, SsimExportError, SsimWriter, leg_id};
 
 use crate::samples;
 
 fn write(legs: &[Leg]) -> Result<Vec<u8>, SsimExportError> {
+    write_with(legs, CarrierOptions::default())
+}
+
+fn write_with(legs: &[Leg], options: CarrierOptions) -> Result<Vec<u8>, SsimExportError> {
     let mut legs = legs.to_vec();
     legs.sort_by_key(|it| it.designator.flight);
     let mut out = Vec::new();
-    let mut writer = SsimWriter::new(UtcTime(845_000_000_000_000));
+    let mut writer = SsimWriter::new(UtcTime(845_000_000_000_000)).with_options(options);
     for leg in &legs {
         writer.leg(leg, &mut out)?;
     }
@@ -30,9 +34,20 @@ fn by_id(legs: &[Leg]) -> BTreeMap<LegId, Leg> {
     legs.iter().map(|it| (it.id, *it)).collect()
 }
 
-/// Asserts that imported legs survive an export and import, including their ids.
+/// Returns the legs without their itinerary variations and ids, sorted.
+fn unnumbered(legs: &[Leg]) -> Vec<Leg> {
+    let mut legs: Vec<Leg> = legs.iter().map(|it| planned(*it, it.leg_sequence, 1)).collect();
+    legs.sort_by_key(|it| (it.id, it.block.departure()));
+    legs
+}
+
+/// Asserts that imported legs survive an export and import, and with their variations also their ids.
 pub(crate) fn assert_round_trip(legs: &[Leg]) {
-    let again = read(&write(legs).unwrap());
+    assert_eq!(unnumbered(&read(&write(legs).unwrap())), unnumbered(legs));
+
+    let mut options = CarrierOptions::default();
+    options.keeps_variations = true;
+    let again = read(&write_with(legs, options).unwrap());
     assert_eq!(again.len(), legs.len());
     assert_eq!(by_id(&again), by_id(legs));
 }
@@ -86,13 +101,13 @@ fn planned(mut it: Leg, sequence: i32, variation: i32) -> Leg {
 }
 
 #[test]
-fn equal_legs_on_irregular_days_need_further_blocks() {
+fn equal_legs_on_irregular_days_share_one_carrier_record() {
     let legs: Vec<Leg> = [0, 1, 2, 3, 5, 9, 30, 44, 58]
         .map(|day| leg(400, DAY + day, 480, 60, ("FRA", "MUC")))
         .to_vec();
     assert_round_trip(&legs);
     let file = write(&legs).unwrap();
-    assert_eq!(records(&file, b'2'), records(&file, b'3'), "each record in a block of its own");
+    assert_eq!(records(&file, b'2'), 1);
 }
 
 #[test]
