@@ -46,6 +46,11 @@ pub trait Backend: Send + Sync + 'static {
     /// Returns the login attributes of the role `name`, or `None` if it does not exist.
     fn login(&self, name: &str) -> Option<Login>;
 
+    /// Returns whether an authenticated client is a read replica or a backup, which have their own connection slots.
+    fn is_replication(&self, _start: &SessionStart) -> bool {
+        false
+    }
+
     /// Opens a session for an authenticated client. An error closes the connection: 3D000 for an unknown database, or
     /// 57P03 while the database cannot accept sessions.
     fn connect(&self, start: SessionStart) -> impl Future<Output = Result<Self::Session>> + Send;
@@ -269,6 +274,20 @@ impl ResultRows {
     /// Takes the buffered batch, if there is one, without waiting.
     pub fn take_ready(&mut self) -> Option<Batch> {
         self.ready.take()
+    }
+
+    /// Returns the number of rows in the buffered batch.
+    pub(crate) fn ready_rows(&self) -> u64 {
+        self.ready.as_ref().map_or(0, |batch| u64::try_from(batch.rows).unwrap_or(0))
+    }
+
+    /// Wraps the source of the remaining rows, if there is one.
+    pub(crate) fn map_source(
+        mut self,
+        wrap: impl FnOnce(Box<dyn RowSource>) -> Box<dyn RowSource>,
+    ) -> Self {
+        self.source = self.source.take().map(|source| Mutex::new(wrap(source.into_inner())));
+        self
     }
 
     /// Puts a batch back, so that the next read returns it first.
@@ -627,7 +646,7 @@ pub trait SessionApi: Send + 'static {
         None
     }
 
-    /// Adopts server settings that have changed. Is called before each statement.
+    /// Adopts server settings that have changed. Each execution does that too.
     fn follow_server(&mut self) {}
 
     /// Returns the session's settings for statement logging.
@@ -642,6 +661,9 @@ pub trait SessionApi: Send + 'static {
 
     /// Writes a message to the server log, tagged with the client's identity.
     fn log(&self, _message: &str, _detail: Option<&str>) {}
+
+    /// Logs a statement that the caller cannot execute, as with an invalid parameter. The session logs its own errors.
+    fn log_rejected(&self, _prepared: &Prepared<Self::Statement>, _error: &SqlError) {}
 
     /// Returns the named portals. They close with their transaction, except for cursors declared WITH HOLD.
     fn portals(&mut self) -> &mut Portals<Self::Statement>;
