@@ -36,6 +36,7 @@ pub use rotabase_values::{self as types, error};
 pub mod projection {
     #[expect(deprecated, reason = "the type stays public")]
     pub use rotabase_projection::LegEdit;
+    pub use rotabase_projection::finding_scan::FindingScan;
     pub use rotabase_projection::readers::without_readers;
     pub use rotabase_projection::{
         AirplaneLegs, AirplaneMaintenance, AirplaneRow, AirplaneViolation, AirportMinimum,
@@ -49,7 +50,7 @@ pub mod projection {
         Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot, Stepped, TimeZones,
         TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
         charging_growth, check_continuity, check_ground_time, child_part, delete_projections,
-        entry_missing_from_log, key_lock_aggregate, packed, part_of, past_directory, recompute,
-        recompute_with, verify, verify_rows,
+        entry_missing_from_log, packed, part_of, past_directory, recompute, recompute_with, verify,
+        verify_rows,
     };
 }

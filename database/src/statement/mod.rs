@@ -10,6 +10,7 @@ pub(crate) mod ignored;
 mod known_airports;
 mod leg_details;
 pub(crate) mod procedures;
+mod published;
 pub(crate) mod read;
 pub(crate) mod scope;
 pub(crate) mod ssim_merge;

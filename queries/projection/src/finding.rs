@@ -176,7 +176,7 @@ impl Finding {
 
     /// Returns `other_leg_id`: the next leg, another leg with the same designator, or the first leg of the overlapping
     /// rotation. It is `None` for a rotation that is assigned to several airplanes.
-    fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
+    pub fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
         match self {
             Self::Continuity(violation) => Ok(Some(violation.next_leg)),
             Self::GroundTime(violation) => Ok(Some(violation.next_leg)),

@@ -77,6 +77,23 @@ pub struct CopyOptions {
     pub ssim: SsimLoad,
     /// The options for schedule messages, and the time mode of an SSIM export.
     pub messages: MessageCopy,
+    /// The options for publishing the schedule.
+    pub export: ScheduleExport,
+}
+
+/// The options of `COPY ssim TO`. `COPY schedule_messages TO` shares the configurations and the terminals.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ScheduleExport {
+    /// The configuration of each aircraft type, as unparsed text.
+    pub configurations: Option<String>,
+    /// The terminal of each airport, as unparsed text.
+    pub terminals: Option<String>,
+    /// Whether `STATUS` is `confirmed` rather than `planned`, if it is specified.
+    pub is_confirmed: Option<bool>,
+    /// The value of `E_TICKETING`, if it is specified.
+    pub e_ticketing: Option<bool>,
+    /// The value of `LEGACY_RECORDS`, if it is specified.
+    pub legacy_records: Option<bool>,
 }
 
 /// The options of `COPY schedule_messages`. `COPY ssim TO` shares the time mode.
@@ -143,6 +160,7 @@ impl Default for CopyOptions {
             encoding: None,
             ssim: SsimLoad::default(),
             messages: MessageCopy::default(),
+            export: ScheduleExport::default(),
             on_conflict: CopyConflict::Refuse,
         }
     }

@@ -51,14 +51,15 @@ pub use bind::{
 };
 pub use bound::*;
 pub use copy_options::{
-    CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleLoad,
-    SsimLoad,
+    CopyColumns, CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleExport,
+    ScheduleLoad, SsimLoad,
 };
 pub(crate) use named_relations::{named_relations, qualified};
 pub use parse::lex::{NAME_BYTES_MAX, STATEMENT_BYTES_MAX};
 pub use parse::limits::{
     DEPTH_MAX, JOIN_CHAIN_MAX, LIST_ITEMS_MAX, NESTING_MAX, OPERATOR_CHAIN_MAX, PARSE_BYTES_MAX,
 };
+pub use parse::scan::normal_form::without_literals;
 pub use parse::{parse, parse_retained, parse_within};
 pub use pgbench::pgbench_hint;
 pub use shape::{SHAPE_BYTES_MAX, Shape};

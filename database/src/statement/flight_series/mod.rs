@@ -17,12 +17,13 @@ use rotabase_queries::projection::{Count, Estimates, Projections, Snapshot};
 use rotabase_queries::relation::{AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables::{self, FlightCursor};
 use rotabase_queries::types::Datum;
-use rotabase_ssim::{SsimAttributes, flight_series};
-use rustc_hash::{FxHashMap, FxHashSet};
+use rotabase_ssim::{ExportDefaults, flight_series};
+use rustc_hash::FxHashSet;
 
 use super::findings::{fleet_requirements, schedule_findings};
 use super::known_airports::KnownAirportsRelation;
 use super::leg_details::LegDetailsRelation;
+use super::published::PublishedAttributes;
 
 /// The position of the index on the flight number alone.
 const BY_FLIGHT_NUMBER: usize = 1;
@@ -83,6 +84,7 @@ impl Relation for FlightSeriesRelation {
     ) -> Result<Box<dyn RowScan>> {
         let mut scan = SeriesScan {
             snapshot: exec.snapshot.clone(),
+            published: PublishedAttributes::new(&exec.snapshot, ExportDefaults::default()),
             cancel: exec.eval.cancel.clone(),
             columns: columns.to_vec(),
             flights: FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?,
@@ -140,6 +142,7 @@ fn int4_bound(bound: &Bound) -> Result<ops::Bound<i32>> {
 
 struct SeriesScan {
     snapshot: Snapshot,
+    published: PublishedAttributes,
     cancel: Cancel,
     columns: Vec<usize>,
     flights: FlightCursor,
@@ -157,7 +160,7 @@ impl RowScan for SeriesScan {
             if self.flight_number.is_some_and(|number| number != i32::from(flight.number.get())) {
                 continue;
             }
-            let mut rows = rows_of_flight(&self.snapshot, flight)?;
+            let mut rows = rows_of_flight(&self.snapshot, &mut self.published, flight)?;
             rows.retain(|row| self.series_numbers.contains(&row.number));
             if self.backward {
                 rows.reverse();
@@ -172,33 +175,26 @@ impl RowScan for SeriesScan {
 }
 
 /// Reads a flight's legs and groups them.
-fn rows_of_flight(snapshot: &Snapshot, flight: FlightId) -> Result<Vec<SeriesRow>> {
+fn rows_of_flight(
+    snapshot: &Snapshot,
+    published: &mut PublishedAttributes,
+    flight: FlightId,
+) -> Result<Vec<SeriesRow>> {
     let legs = snapshot.legs_of_flight(flight)?;
     let open = legs.iter().filter(|row| row.rotation().is_none() && needs_airplane(&row.leg));
     let open: FxHashSet<LegId> = open.map(|row| row.leg.id).collect();
-    let mut attributes = filed_attributes(snapshot, flight)?;
-    let legs = legs.iter().map(|row| (row.leg, attributes.remove(&row.leg.id))).collect();
-    let numbered = (1..).zip(flight_series(legs));
+
+    // Legs with different attributes need different records.
+    let mut exported = Vec::with_capacity(legs.len());
+    for row in &legs {
+        exported.push((row.leg, Some(published.of(&row.leg)?.attributes.clone())));
+    }
+
+    let numbered = (1..).zip(flight_series(exported));
     let rows = numbered.filter_map(|(number, series)| {
         let (first, last) = (*series.legs.first()?, *series.legs.last()?);
         let open_legs = series.legs.iter().filter(|leg| open.contains(&leg.id)).count();
         Some(SeriesRow { number, first, last, open_legs, series })
     });
     Ok(rows.collect())
-}
-
-/// Returns the attributes that the last SSIM file gave each leg of a flight. Legs with different attributes need
-/// different records.
-fn filed_attributes(
-    snapshot: &Snapshot,
-    flight: FlightId,
-) -> Result<FxHashMap<LegId, SsimAttributes>> {
-    let mut by_leg = FxHashMap::default();
-    let filing = snapshot.filing(flight)?;
-    for filed in filing.effective_legs().map_err(|error| SqlError::internal(error.to_string()))? {
-        let attributes = SsimAttributes::from_stored(&filed.attributes);
-        let attributes = attributes.map_err(|error| SqlError::internal(error.to_string()))?;
-        by_leg.extend(filed.dated().map(|leg| (leg.id, attributes.clone())));
-    }
-    Ok(by_leg)
 }

@@ -35,6 +35,11 @@ pub(crate) struct FiledRun {
 }
 
 impl FiledRun {
+    /// Returns the filed leg of the run's first day.
+    pub(crate) fn first_leg(&self) -> &Leg {
+        &self.legs.leg
+    }
+
     /// Returns the decoded attributes.
     pub(crate) fn details(&self) -> &SsimDetails {
         self.details.get_or_init(|| SsimDetails::of(&self.attributes))

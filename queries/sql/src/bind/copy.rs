@@ -21,7 +21,9 @@ use crate::bound::{
     Bound, CopyFilter, CopyFrom, CopySource, CopyTarget, CopyTo, LEG_ROTATIONS_COLUMNS,
 };
 use crate::catalog::Entry;
-use crate::copy_options::{CopyColumns, CopyConflict, CopyOptions, MessageCopy, SsimLoad};
+use crate::copy_options::{
+    CopyColumns, CopyConflict, CopyOptions, MessageCopy, ScheduleExport, SsimLoad,
+};
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node};
 
 /// A name that `COPY` accepts in place of a table, but that is not in the catalog.
@@ -48,6 +50,12 @@ impl Binder<'_> {
         if !is_schedule && options.messages != MessageCopy::default() {
             let message = "SENT_ON, ON_ERROR, SINCE, UNTIL, ASM_UNTIL and TIME_MODE can only be used with COPY schedule_messages or COPY ssim";
             return Err(SqlError::new(SqlState::SYNTAX_ERROR, message));
+        }
+        if (!is_schedule || node.from) && options.export != ScheduleExport::default() {
+            let message = "CONFIGURATIONS, TERMINALS, STATUS, E_TICKETING and LEGACY_RECORDS \
+                           can only be used to export the schedule";
+            let error = SqlError::new(SqlState::SYNTAX_ERROR, message);
+            return Err(error.with_hint("Use them with COPY ssim TO."));
         }
         match &node.subject {
             CopySubject::Table { name, columns } => {

@@ -38,7 +38,9 @@ fn check_options(
         }
         (ScheduleFormat::Ssim, false) => {
             valid.messages.utc = options.messages.utc;
-            "The only valid option is TIME_MODE."
+            valid.export.clone_from(&options.export);
+            "Valid options are TIME_MODE, CONFIGURATIONS, TERMINALS, STATUS, E_TICKETING \
+             and LEGACY_RECORDS."
         }
         (ScheduleFormat::Messages, true) => {
             valid.ssim.horizon.clone_from(&options.ssim.horizon);
@@ -49,7 +51,9 @@ fn check_options(
         (ScheduleFormat::Messages, false) => {
             valid.messages =
                 MessageCopy { sent_on: None, skips_errors: None, ..options.messages.clone() };
-            "Valid options are SINCE, UNTIL, ASM_UNTIL and TIME_MODE."
+            valid.export.configurations.clone_from(&options.export.configurations);
+            valid.export.terminals.clone_from(&options.export.terminals);
+            "Valid options are SINCE, UNTIL, ASM_UNTIL, TIME_MODE, CONFIGURATIONS and TERMINALS."
         }
     };
     (valid == *options, hint)

@@ -9,7 +9,8 @@ use super::explain::boolean;
 use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
-    CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleLoad, SsimLoad,
+    CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleExport, ScheduleLoad,
+    SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 
@@ -31,6 +32,7 @@ struct RawOptions {
     replace: Option<bool>,
     strict: Option<bool>,
     messages: MessageCopy,
+    export: ScheduleExport,
     /// Whether the subject is named `schedule`, which has more formats and options.
     is_schedule: bool,
     schedule: ScheduleLoad,
@@ -205,6 +207,14 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
         "time_mode" => {
             raw.messages.utc.replace(is_first(cursor, name, ["utc", "local"])?).is_some()
         }
+        "configurations" => raw.export.configurations.replace(text(cursor, name)?).is_some(),
+        "terminals" => raw.export.terminals.replace(text(cursor, name)?).is_some(),
+        "status" => {
+            let is_confirmed = is_first(cursor, name, ["confirmed", "planned"])?;
+            raw.export.is_confirmed.replace(is_confirmed).is_some()
+        }
+        "e_ticketing" => raw.export.e_ticketing.replace(boolean(cursor, name)?).is_some(),
+        "legacy_records" => raw.export.legacy_records.replace(boolean(cursor, name)?).is_some(),
         "overwrite" => raw.overwrite.replace(boolean(cursor, name)?).is_some(),
         "replace" => raw.replace.replace(boolean(cursor, name)?).is_some(),
         "strict" => raw.strict.replace(boolean(cursor, name)?).is_some(),
@@ -446,6 +456,7 @@ fn check(raw: RawOptions, from: bool) -> Result<(CopyOptions, [ForceColumns; 3])
             strict: raw.strict.unwrap_or_default(),
         },
         messages: raw.messages,
+        export: raw.export,
         on_conflict,
         ..CopyOptions::default()
     };

@@ -1,11 +1,16 @@
 //! SSM and ASM messages in and out, and the SSIM import and export around them.
 
+mod carrier_records;
+mod closing_notice;
+mod details;
 mod export;
 mod input;
 mod merging;
 mod partners;
 mod planner_edits;
 mod round_trip;
+mod seats;
+mod utc_dates;
 
 use rotabase_tests::server::Server;
 use rotabase_tests::tool::ProgramOutput;

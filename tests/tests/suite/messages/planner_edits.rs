@@ -42,14 +42,3 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
         assert!(printed.err.contains("WARNING:  renumbered legs"), "{}", printed.err);
     }
 }
-
-#[test]
-fn an_ssim_export_warns_about_the_seats_of_a_former_type() {
-    let server = with_flight();
-    let warnings = || server.psql("COPY ssim TO STDOUT;").err;
-    apply(&server, "SSM|CON|RB100|02NOV26 29NOV26 1234567|J 320 CY.C12Y150");
-    server.rows("UPDATE legs SET aircraft_type = '772' WHERE day_of_origin = '2026-11-04'");
-    assert!(warnings().contains("the seats of their former aircraft type"));
-    apply(&server, "ASM|EQT|RB100/04NOV26|J 772 CY.C40Y324");
-    assert_eq!(warnings(), "");
-}

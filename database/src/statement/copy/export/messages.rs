@@ -2,29 +2,35 @@
 //!
 //! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{DayOfOrigin, FlightId, Leg};
+use rotabase_engine::schedule::{AggregateId, DayOfOrigin, FlightId, Leg};
 use rotabase_queries::as_of::last_timestamp;
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::{LegRow, Snapshot};
-use rotabase_queries::sql::MessageCopy;
+use rotabase_queries::sql::CopyOptions;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::{Datum, PgType, text};
-use rotabase_ssim::{FlightVersions, MessageWriter, SsimAttributes};
+use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
+use super::message_receiver::{add_former_legs, unsent_warning};
+use super::review::Review;
 use super::ssim::{Pieces, Written, stream, warning};
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;
 use crate::state::session::cause::LastCause;
+use crate::state::session::outcome::{ChangedFlight, Listed, count};
 use crate::state::session::running;
+use crate::state::sqlstate::date;
+use crate::statement::published::{Published, PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading, snapshot_as_of, wait_until_current};
-use crate::statement::ssim_merge::{FiledAttributes, missing_zones, with_offsets};
+use crate::statement::ssim_merge::{missing_zones, with_offsets};
 use crate::transaction::StatementContext;
 
 /// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.
@@ -33,15 +39,21 @@ const UNTIL_WAIT_MAX: Duration = Duration::from_secs(2);
 /// The number of lines per output chunk.
 const LINES_TOGETHER: usize = 4096;
 
+/// The maximum number of changed flights that are described.
+const CHANGED_FLIGHTS_MAX: usize = 500;
+
 /// Starts an export of the changes to the legs that match `filter`.
 pub(super) async fn copy_messages_out(
     context: &mut StatementContext,
     filter: Option<&Expr>,
-    options: &MessageCopy,
+    options: &CopyOptions,
     statement: running::StatementGuard,
 ) -> Result<Execution> {
     use AggregateKind::{Airport, Flight, Rotation};
     context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    let defaults = parse_defaults(&options.export)?;
+    let options = &options.messages;
+
     let settings = context.settings.shared();
     let read = text::ReadContext { settings: &settings, now: context.now() };
     let parse = |ty, option: &Option<String>| {
@@ -84,6 +96,7 @@ pub(super) async fn copy_messages_out(
         since,
         asm_until,
         utc: options.utc != Some(false),
+        defaults,
         cause: context.cause.clone(),
     };
     let entry = context.database.shared().copies.begin(
@@ -129,6 +142,7 @@ struct MessageExport {
     end: Snapshot,
     asm_until: Option<DayOfOrigin>,
     utc: bool,
+    defaults: ExportDefaults,
     cause: LastCause,
 }
 
@@ -138,25 +152,32 @@ impl MessageExport {
         let flights =
             now.flights_changed_since(&self.past, self.since, &|| cancel.check().is_err())?;
         cancel.check()?;
-        let (mut filed_then, mut filed_now) =
-            (FiledAttributes::new(&self.past), FiledAttributes::new(now));
-        let written = with_offsets(&self.exec.snapshot, |offsets| {
+
+        // The receiver's legs are taken to come from an export with the same options.
+        let mut published_then = PublishedAttributes::new(&self.past, self.defaults.clone());
+        let mut published_now = PublishedAttributes::new(now, self.defaults.clone());
+        let mut review = Review::new(now, cancel)?;
+        let mut changed_flights = Listed::default();
+        let (written, unsent) = with_offsets(&self.exec.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
             for flight in flights {
                 cancel.check()?;
-                let before = self.legs(&self.past, flight, &mut filed_then)?;
-                let after = self.legs(now, flight, &mut filed_now)?;
-                let is_same = |(old, new): (&(Leg, _), &(Leg, _))| {
-                    old.0.eq_ignoring_revision(&new.0) && old.1 == new.1
-                };
-                if before.len() != after.len() || !before.iter().zip(&after).all(is_same) {
-                    let days =
-                        before.iter().chain(&after).map(|(leg, _)| leg.designator.day_of_origin);
-                    let ad_hoc_days = days.filter(|day| Some(*day) <= self.asm_until).collect();
-                    writer.flight(flight, &FlightVersions { before, after, ad_hoc_days });
+                let before = self.legs(&self.past, flight, &mut published_then)?;
+                let after = self.legs(now, flight, &mut published_now)?;
+                let Some(versions) = self.versions(&before, &after) else { continue };
+                writer.flight(flight, &versions);
+
+                let days = writer.changed_days(flight);
+                add_changed_flight(&mut changed_flights, flight, &versions, &days);
+                for (row, published) in &after {
+                    if days.contains(&row.leg.designator.day_of_origin) {
+                        review.add_leg(&row.leg, row.rotation(), published)?;
+                    }
                 }
             }
-            Ok(writer.finish())
+
+            add_former_legs(&mut writer, &self.exec, &self.past, self.asm_until)?;
+            Ok(writer.finish_with_unsent())
         })?;
         if !written.missing_zones.is_empty() {
             return Err(missing_zones(&written.missing_zones, true, &self.cause));
@@ -166,10 +187,36 @@ impl MessageExport {
             pieces.send(chunk.concat().into_bytes())?;
         }
         entry.rows(written.legs);
-        Ok((
-            written.legs,
-            warning(&written.left_out).into_iter().chain(filed_now.warning()).collect(),
-        ))
+
+        let notices = [
+            warning(&written.left_out),
+            unsent_warning(&unsent),
+            published_now.warning(),
+            review.finish()?,
+        ];
+        let notices = notices.into_iter().flatten().collect();
+        Ok(Written { legs: written.legs, notices, changed_flights })
+    }
+
+    /// Returns the two versions of a flight, unless they are equal.
+    fn versions(
+        &self,
+        before: &[(LegRow, Published)],
+        after: &[(LegRow, Published)],
+    ) -> Option<FlightVersions> {
+        let [before, after] = [before, after].map(|legs| {
+            legs.iter().map(|(row, it)| (row.leg, it.attributes.clone())).collect::<Vec<_>>()
+        });
+        let mut pairs = before.iter().zip(&after);
+        if before.len() == after.len()
+            && pairs.all(|(old, new)| old.0.eq_ignoring_revision(&new.0) && old.1 == new.1)
+        {
+            return None;
+        }
+
+        let days = before.iter().chain(&after).map(|(leg, _)| leg.designator.day_of_origin);
+        let ad_hoc_days = days.filter(|day| Some(*day) <= self.asm_until).collect();
+        Some(FlightVersions { before, after, ad_hoc_days })
     }
 
     /// Returns the legs of a flight that match the condition, with their attributes.
@@ -177,15 +224,12 @@ impl MessageExport {
         &self,
         snapshot: &Snapshot,
         flight: FlightId,
-        filed: &mut FiledAttributes,
-    ) -> Result<Vec<(Leg, SsimAttributes)>> {
+        published: &mut PublishedAttributes,
+    ) -> Result<Vec<(LegRow, Published)>> {
         let mut legs = Vec::new();
         for row in snapshot.legs_of_flight(flight)? {
             if self.is_selected(snapshot, &row)? {
-                legs.push((
-                    row.leg,
-                    filed.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank),
-                ));
+                legs.push((row, published.of(&row.leg)?.clone()));
             }
         }
         Ok(legs)
@@ -199,4 +243,34 @@ impl MessageExport {
         filter.evaluate(&values, &mut result)?;
         Ok(matches!(result.first(), Some(Datum::Bool(true))))
     }
+}
+
+/// Adds a flight to the list, if it has `days` that get a message.
+fn add_changed_flight(
+    flights: &mut Listed<ChangedFlight>,
+    flight: FlightId,
+    versions: &FlightVersions,
+    days: &BTreeSet<DayOfOrigin>,
+) {
+    let Some((first, last)) = days.first().zip(days.last()) else { return };
+    flights.count += 1;
+    if flights.items.len() == CHANGED_FLIGHTS_MAX {
+        return;
+    }
+
+    let days_of = |legs: &[(Leg, SsimAttributes)]| -> BTreeSet<DayOfOrigin> {
+        let all = legs.iter().map(|(leg, _)| leg.designator.day_of_origin);
+        all.filter(|day| days.contains(day)).collect()
+    };
+    let before = days_of(&versions.before);
+    let after = days_of(&versions.after);
+
+    flights.items.push(ChangedFlight {
+        flight: AggregateId::Flight(flight).to_string(),
+        first_day: date(first.0),
+        last_day: date(last.0),
+        added: count(after.difference(&before).count()),
+        changed: count(after.intersection(&before).count()),
+        cancelled: count(before.difference(&after).count()),
+    });
 }

@@ -1,7 +1,9 @@
 //! COPY TO: rows, SSIM files and schedule messages.
 
+mod message_receiver;
 mod messages;
+mod onward;
 pub(super) mod output;
 mod periods;
+mod review;
 mod ssim;
-mod stale_seats;

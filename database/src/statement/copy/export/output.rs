@@ -35,12 +35,11 @@ pub(crate) async fn copy_to(
     match &copy.source {
         sql::CopySource::Ssim(selection) => {
             let plan = bound.rows.as_ref().map(|rows| Arc::clone(&rows.plan));
-            let utc = copy.options.messages.utc == Some(true);
             let condition = selection.as_ref().map(|(_, condition)| condition);
-            return copy_ssim_out(context, plan, condition, utc, statement).await;
+            return copy_ssim_out(context, plan, condition, &copy.options, statement).await;
         }
         sql::CopySource::Messages(filter) => {
-            let options = &copy.options.messages;
+            let options = &copy.options;
             return Box::pin(copy_messages_out(context, filter.as_ref(), options, statement)).await;
         }
         sql::CopySource::Subscribe(subscribe) => {

@@ -1,24 +1,28 @@
 //! `COPY ssim TO STDOUT`: exports the schedule as an SSIM file. Fields without a column in `legs` come from each
-//! flight's filing.
+//! flight's filing, and from the options.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
-use rotabase_engine::schedule::{FlightId, UtcTime};
+use rotabase_engine::schedule::{AggregateId, FlightId, UtcTime};
 use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::exec::{AggregateKind, Cursor, ExecContext};
 use rotabase_queries::plan::{Expr, Plan};
 use rotabase_queries::relation::{self, Bound, Relation};
+use rotabase_queries::sql::CopyOptions;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
-use rotabase_ssim::{SsimLeftOut, SsimWriter};
+use rotabase_queries::types::wording::listed;
+use rotabase_ssim::{
+    CarrierOptions, ERRORS_MAX, ExportDefaults, SsimLeftOut, SsimOptions, SsimReader, SsimWriter,
+};
 use tokio::sync::mpsc;
 
 use super::periods::{declare_periods, incomplete_period};
-use super::stale_seats::StaleSeats;
+use super::review::Review;
 use crate::state::blocking::blocking;
 use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
@@ -26,9 +30,10 @@ use crate::state::session::api::{
     CopyOut, CopyRows, CopySource, CopyStep, Execution, Notice, Severity,
 };
 use crate::state::session::notices::MessageLevel;
+use crate::state::session::outcome::{ChangedFlight, Listed};
 use crate::state::session::running;
+use crate::statement::published::{PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading};
-use crate::statement::ssim_merge::FiledAttributes;
 use crate::transaction::StatementContext;
 
 /// The number of legs scanned at a time.
@@ -42,10 +47,17 @@ pub(crate) async fn copy_ssim_out(
     context: &mut StatementContext,
     selection: Option<Arc<Plan>>,
     condition: Option<&Expr>,
-    utc: bool,
+    options: &CopyOptions,
     statement: running::StatementGuard,
 ) -> Result<Execution> {
     context.names.check_privilege(Privilege::Select, PUBLIC, "legs")?;
+    let utc = options.messages.utc == Some(true);
+    let defaults = parse_defaults(&options.export)?;
+    let mut carrier_options = CarrierOptions::default();
+    carrier_options.is_confirmed = options.export.is_confirmed == Some(true);
+    carrier_options.e_ticketing = options.export.e_ticketing;
+    carrier_options.keeps_variations = options.export.legacy_records == Some(true);
+
     context.transaction.note_unconditional_reads(&[AggregateKind::Rotation, AggregateKind::Flight]);
     let exec = reading(context, PastReads::default(), &statement, Vec::new()).await?;
     let legs = context.database.shared().relation("legs")?;
@@ -57,24 +69,29 @@ pub(crate) async fn copy_ssim_out(
     let created = UtcTime(context.now());
     let condition = condition.cloned();
     Ok(stream(context, statement, move |pieces| {
-        let writer = SsimWriter::new(created);
+        let writer = SsimWriter::new(created).with_options(carrier_options);
         let mut writer = if utc { writer.in_utc() } else { writer };
         let exported = || exported_flights(&legs, selection.clone(), &exec);
         let restriction = condition.as_ref().zip(selection.as_deref());
         let selected = declare_periods(&exec, &*legs, restriction, &exported, utc, &mut writer)?;
-        let (count, mut notices) = write(&legs, selection, &exec, writer, pieces, &entry)?;
-        if (selected.selects_flights && count > 0)
+        let mut written = write(&legs, selection, &exec, writer, defaults, pieces, &entry)?;
+        if (selected.selects_flights && written.legs > 0)
             || selected.divides_days()
             || (utc && selected.divides_utc_dates())
         {
-            notices.push(incomplete_period());
+            written.notices.insert(0, incomplete_period());
         }
-        Ok((count, notices))
+        Ok(written)
     }))
 }
 
-/// The number of legs written, and the warnings about omitted legs and fields.
-pub(super) type Written = (u64, Vec<Notice>);
+/// The result of an export.
+pub(super) struct Written {
+    pub(super) legs: u64,
+    /// The warnings about omitted legs and fields, and last the notice of the [`Review`].
+    pub(super) notices: Vec<Notice>,
+    pub(super) changed_flights: Listed<ChangedFlight>,
+}
 
 /// The rows of one batch.
 type BatchRows<'b, 'r> = &'b mut dyn Iterator<Item = &'r [Datum]>;
@@ -139,31 +156,65 @@ fn write(
     selection: Option<Arc<Plan>>,
     exec: &ExecContext,
     mut writer: SsimWriter,
+    defaults: ExportDefaults,
     pieces: &Pieces,
     entry: &Entry,
 ) -> Result<Written> {
-    let (mut out, mut count) = (Vec::new(), 0);
-    let mut filed = FiledAttributes::new(&exec.snapshot);
-    let mut stale_seats = StaleSeats::default();
+    let mut published = PublishedAttributes::new(&exec.snapshot, defaults);
+    let mut review = Review::new(&exec.snapshot, &exec.eval.cancel)?;
+    let mut strict =
+        SsimReader::new(SsimOptions { horizon: None, legs_max: u64::MAX, strict: true });
+    let mut send = |bytes: Vec<u8>| {
+        strict.feed_records(&bytes, &mut drop);
+        pieces.send(bytes)
+    };
+
+    let mut out = Vec::new();
+    let mut count = 0;
     each_batch(legs, selection, exec, &mut |rows| {
         for row in rows {
-            let (leg, _) = legs::read_leg(row)?;
-            let run = filed.run_of(&leg)?;
-            if run.is_some_and(|run| {
-                run.aircraft_type != leg.aircraft_type && run.details().seats.is_some()
-            }) {
-                stale_seats.add(&leg);
-            }
-            writer.leg_with(&leg, run.map(|run| &run.attributes), &mut out);
+            let (leg, rotation) = legs::read_leg(row)?;
+            let published = published.of(&leg)?;
+            review.add_leg(&leg, rotation, published)?;
+            writer.leg_with(&leg, Some(&published.attributes), &mut out);
             count += 1;
         }
         entry.rows(count);
-        pieces.send(std::mem::take(&mut out))
+        send(std::mem::take(&mut out))
     })?;
-    let left_out = writer.finish_with(&mut out);
-    pieces.send(out)?;
-    let warnings = [warning(&left_out), filed.warning(), stale_seats.warning()];
-    Ok((count - left_out.count, warnings.into_iter().flatten().collect()))
+    let written = writer.finish_with_report(&mut out);
+    send(out)?;
+
+    if let Err(refused) = strict.finish_records(&mut drop) {
+        review.add_refused(&refused, &written);
+    }
+    let notices = [
+        warning(&written.left_out),
+        published.warning(),
+        repeated_warning(&written.repeated_flights),
+        review.finish()?,
+    ];
+    Ok(Written {
+        legs: count - written.left_out.count,
+        notices: notices.into_iter().flatten().collect(),
+        changed_flights: Listed::default(),
+    })
+}
+
+/// Returns a warning about the flights that appear under several carrier records of one period, if there are any.
+fn repeated_warning(flights: &BTreeSet<FlightId>) -> Option<Notice> {
+    if flights.is_empty() {
+        return None;
+    }
+
+    let flights = listed(flights.iter().map(|it| AggregateId::Flight(*it)), ERRORS_MAX);
+    let error = error!(WARNING, "flights have more series than SSIM has itinerary variations")
+        .with_detail(format!(
+            "The file repeats the carrier record for {flights}. \
+             Another system may keep only the last series of these flights."
+        ))
+        .with_hint("Export a shorter range of days of origin.");
+    Some(Notice { severity: Severity::Warning, error })
 }
 
 /// Returns a warning about the legs that could not be written as SSIM, if there are any.
@@ -202,8 +253,14 @@ pub(super) fn stream(
     let (pieces, waiting) = mpsc::channel(PIECES_WAITING_MAX);
     let writing = tokio::spawn(blocking(move || write(&Pieces(pieces))));
     let level = context.settings.message_level();
-    let source =
-        SsimExport { waiting, writing: Some(writing), notices: Vec::new(), level, statement };
+    let source = SsimExport {
+        waiting,
+        writing: Some(writing),
+        notices: Vec::new(),
+        changed_flights: Listed::default(),
+        level,
+        statement,
+    };
     Execution::CopyOut(CopyOut { binary: false, columns: 1, source: Box::new(source) })
 }
 
@@ -212,6 +269,7 @@ struct SsimExport {
     waiting: mpsc::Receiver<Vec<u8>>,
     writing: Option<tokio::task::JoinHandle<Result<Written>>>,
     notices: Vec<Notice>,
+    changed_flights: Listed<ChangedFlight>,
     level: MessageLevel,
     statement: running::StatementGuard,
 }
@@ -225,12 +283,14 @@ impl SsimExport {
         let Some(writing) = self.writing.take() else {
             return Err(SqlError::internal("the SSIM export has already finished"));
         };
-        let count = writing
+        let written = writing
             .await
             .map_err(|error| SqlError::internal(format!("COPY worker thread failed: {error}")))?;
-        let (count, notices) = count.map_err(|error| self.statement.explain(error))?;
+        let Written { legs, notices, changed_flights } =
+            written.map_err(|error| self.statement.explain(error))?;
+        self.changed_flights = changed_flights;
         self.notices.extend(notices.into_iter().filter(|it| self.level.admits(it.severity)));
-        Ok(CopyStep::Done(format!("COPY {count}")))
+        Ok(CopyStep::Done(format!("COPY {legs}")))
     }
 }
 
@@ -241,5 +301,9 @@ impl CopySource for SsimExport {
 
     fn take_notices(&mut self) -> Vec<Notice> {
         std::mem::take(&mut self.notices)
+    }
+
+    fn take_changed_flights(&mut self) -> Listed<ChangedFlight> {
+        std::mem::take(&mut self.changed_flights)
     }
 }

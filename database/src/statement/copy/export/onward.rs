@@ -1,0 +1,172 @@
+//! Compares the onward flight that an export publishes for a leg with the planned legs and rotations.
+
+use std::collections::BTreeMap;
+use std::ops::Range;
+
+use rotabase_engine::schedule::{
+    DayOfOrigin, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId, Suffix, UtcTime,
+};
+use rotabase_queries::error::Result;
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::relation::Bound;
+use rotabase_queries::tables::FlightCursor;
+use rotabase_queries::types::Datum;
+
+use crate::statement::ssim_merge::filing;
+
+const MINUTE: i64 = 60_000_000;
+const DAY: i64 = 1440 * MINUTE;
+
+/// The maximum number of cached timetables.
+const TIMETABLES_MAX: usize = 32;
+
+/// The reason why an onward flight is wrong.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum OnwardFault {
+    /// The flight does not depart within the layover.
+    Cancelled,
+    /// The airplane flies this leg next.
+    OtherLeg(Leg),
+}
+
+/// All legs of a flight.
+#[derive(Default)]
+struct Timetable {
+    stored: Vec<Leg>,
+    filed: Vec<Leg>,
+}
+
+/// A check of onward flights in one snapshot.
+pub(super) struct OnwardCheck<'s> {
+    snapshot: &'s Snapshot,
+    timetables: BTreeMap<FlightId, Timetable>,
+}
+
+impl<'s> OnwardCheck<'s> {
+    pub(super) fn new(snapshot: &'s Snapshot) -> Self {
+        Self { snapshot, timetables: BTreeMap::new() }
+    }
+
+    pub(super) fn fault(
+        &mut self,
+        leg: &Leg,
+        rotation: Option<RotationId>,
+        onward: OnwardFlight,
+    ) -> Result<Option<OnwardFault>> {
+        let earliest = leg.block.arrival().0.saturating_add(i64::from(onward.layover) * DAY);
+        let expected =
+            Expected { leg, flight: onward.flight, times: earliest..earliest.saturating_add(DAY) };
+
+        let next = match rotation {
+            Some(rotation) => self.next_leg(leg, rotation)?,
+            None => None,
+        };
+        if next.is_some_and(|it| expected.matches(&it)) {
+            return Ok(None);
+        }
+
+        if self.is_cancelled(&expected)? {
+            return Ok(Some(OnwardFault::Cancelled));
+        }
+        Ok(next.map(OnwardFault::OtherLeg))
+    }
+
+    /// Returns the leg that follows in the rotation, or else in the airplane's next rotation.
+    fn next_leg(&self, leg: &Leg, rotation: RotationId) -> Result<Option<Leg>> {
+        let id = match self.snapshot.legs_after(rotation, leg, 1)?.first() {
+            Some(next) => Some(next.id),
+            None => self.start_of_next_rotation(leg, rotation)?,
+        };
+        let Some(id) = id else { return Ok(None) };
+        Ok(self.snapshot.leg(id)?.map(|row| row.leg))
+    }
+
+    fn start_of_next_rotation(&self, last: &Leg, rotation: RotationId) -> Result<Option<LegId>> {
+        let Some(airplane) = self.snapshot.first_airplane_of(rotation)? else { return Ok(None) };
+        let times = (last.block.departure(), last.block.arrival());
+        let nearby = self.snapshot.rotations_around(airplane, times)?;
+
+        let starts = nearby.iter().filter_map(|it| Some(it.ends?.first));
+        let later = starts.filter(|it| it.departure > last.block.departure());
+        Ok(later.min_by_key(|it| it.departure).map(|it| it.id))
+    }
+
+    /// Returns whether the departure is missing, although the schedule should have it.
+    fn is_cancelled(&mut self, expected: &Expected<'_>) -> Result<bool> {
+        // These lookups usually succeed, so that an export of a few days reads no whole season.
+        for designator in expected.likely_designators() {
+            let legs = self.snapshot.legs_by_designator(&designator)?;
+            if legs.iter().any(|row| expected.matches(&row.leg)) {
+                return Ok(false);
+            }
+        }
+
+        let Timetable { stored, filed } = self.timetable(expected.flight)?;
+        if stored.iter().any(|it| expected.matches(it)) {
+            return Ok(false);
+        }
+        let is_later = |it: &Leg| it.block.departure() >= UtcTime(expected.times.end);
+        if filed.iter().any(|it| expected.matches(it)) || stored.iter().any(is_later) {
+            return Ok(true);
+        }
+
+        // The flights of another carrier, and those after the end of the season, can be unknown.
+        if expected.flight.carrier != expected.leg.carrier() {
+            return Ok(false);
+        }
+        Ok(self.timetable(expected.leg.designator.flight)?.stored.iter().any(is_later))
+    }
+
+    /// Returns the timetable of a flight. Its stored legs include those with any operational suffix.
+    fn timetable(&mut self, flight: FlightId) -> Result<&Timetable> {
+        if !self.timetables.contains_key(&flight) {
+            let mut timetable = Timetable::default();
+            let number = Datum::Int4(i32::from(flight.number.get()));
+            let prefix = [Datum::text(flight.carrier.as_str()), number];
+            let mut flights = FlightCursor::new(&prefix, &Bound::Open, &Bound::Open, false)?;
+            while let Some(suffixed) = flights.advance(self.snapshot)? {
+                let rows = self.snapshot.legs_of_flight(suffixed)?;
+                timetable.stored.extend(rows.iter().map(|row| row.leg));
+            }
+
+            let filed = filing::dated(&self.snapshot.filing(flight)?)?;
+            timetable.filed.extend(filed.iter().map(|it| it.leg));
+
+            if self.timetables.len() == TIMETABLES_MAX {
+                self.timetables.clear();
+            }
+            self.timetables.insert(flight, timetable);
+        }
+        Ok(&self.timetables[&flight])
+    }
+}
+
+/// The departure that a leg's onward flight denotes.
+struct Expected<'l> {
+    leg: &'l Leg,
+    flight: FlightId,
+    times: Range<i64>,
+}
+
+impl Expected<'_> {
+    fn matches(&self, next: &Leg) -> bool {
+        // Onward flights often omit the operational suffix.
+        let flight = next.designator.flight;
+        [flight, FlightId { suffix: Suffix::NONE, ..flight }].contains(&self.flight)
+            && next.designator.departure_airport == self.leg.arrival_airport
+            && self.times.contains(&next.block.departure().0)
+    }
+
+    /// Returns the designators of a departure on its own day of origin.
+    fn likely_designators(&self) -> [FlightDesignator; 2] {
+        let offset = i64::from(self.leg.arrival_utc_offset_minutes) * MINUTE;
+        [self.times.start, self.times.end].map(|time| {
+            let day = time.saturating_add(offset).div_euclid(DAY);
+            FlightDesignator {
+                flight: self.flight,
+                departure_airport: self.leg.arrival_airport,
+                day_of_origin: DayOfOrigin(i32::try_from(day).unwrap_or(i32::MAX)),
+            }
+        })
+    }
+}

@@ -1,0 +1,224 @@
+//! The notice that ends an export: the problems of its legs that a planner should see before publishing them.
+
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{AggregateId, AircraftType, FlightId, Leg, LegId, RotationId};
+use rotabase_queries::error::{Result, error};
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::planning::needs_airplane;
+use rotabase_queries::projection::{Count, FindingScan, Snapshot};
+use rotabase_queries::types::wording::{counted, listed};
+use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
+use rustc_hash::FxHashMap;
+
+use super::onward::{OnwardCheck, OnwardFault};
+use crate::state::session::api::{Notice, Severity};
+use crate::statement::published::Published;
+
+/// The maximum number of examples for each kind of problem.
+const EXAMPLES_MAX: usize = 3;
+
+/// The maximum number of aircraft types that the hint names.
+const TYPES_MAX: usize = 20;
+
+/// The maximum number of legs that are collected for one scan of the violations.
+const PENDING_LEGS_MAX: usize = 1 << 18;
+
+/// The number of violations read at a time.
+const SCAN_ROWS: usize = 4096;
+
+/// The service types of the flights that carry paying passengers.
+const PASSENGER_SERVICES: [&str; 9] = ["J", "S", "Q", "G", "B", "R", "C", "O", "L"];
+
+/// The occurrences of one kind of problem.
+#[derive(Default)]
+struct Problem {
+    count: u64,
+    /// The descriptions of the first occurrences, one for each flight.
+    examples: Vec<(FlightId, String)>,
+}
+
+impl Problem {
+    fn add(&mut self, flight: FlightId, describe: impl FnOnce() -> String) {
+        self.count += 1;
+        if self.wants_example(flight) {
+            self.examples.push((flight, describe()));
+        }
+    }
+
+    fn wants_example(&self, flight: FlightId) -> bool {
+        self.examples.len() < EXAMPLES_MAX && self.examples.iter().all(|it| it.0 != flight)
+    }
+
+    /// Returns the count with its `noun` and the `rest` of the heading, and then a line for each example.
+    fn paragraph(&self, noun: &str, rest: &str) -> Option<String> {
+        if self.count == 0 {
+            return None;
+        }
+
+        let count = counted(self.count, noun, &format!("{noun}s"));
+        let is_whole = usize::try_from(self.count) == Ok(self.examples.len());
+        let mut text = format!("{count} {rest}{}", if is_whole { ":" } else { ", such as:" });
+        for (_, example) in &self.examples {
+            text.extend(["\n  ", example]);
+        }
+        Some(text)
+    }
+}
+
+/// Collects the problems of the exported legs.
+pub(super) struct Review<'s> {
+    snapshot: &'s Snapshot,
+    cancel: &'s Cancel,
+    has_airplanes: bool,
+    onward: OnwardCheck<'s>,
+    /// The legs whose violations have not been looked up yet.
+    pending: FxHashMap<LegId, FlightId>,
+    /// Whether each rotation of the `pending` legs has an airplane.
+    is_assigned: FxHashMap<RotationId, bool>,
+    violations: Problem,
+    without_airplane: Problem,
+    without_seats: Problem,
+    types_without_seats: BTreeSet<AircraftType>,
+    cancelled_onward: Problem,
+    other_onward: Problem,
+    refused_records: Problem,
+}
+
+impl<'s> Review<'s> {
+    pub(super) fn new(snapshot: &'s Snapshot, cancel: &'s Cancel) -> Result<Self> {
+        Ok(Self {
+            snapshot,
+            cancel,
+            has_airplanes: snapshot.count(Count::Airplanes)? > 0,
+            onward: OnwardCheck::new(snapshot),
+            pending: FxHashMap::default(),
+            is_assigned: FxHashMap::default(),
+            violations: Problem::default(),
+            without_airplane: Problem::default(),
+            without_seats: Problem::default(),
+            types_without_seats: BTreeSet::new(),
+            cancelled_onward: Problem::default(),
+            other_onward: Problem::default(),
+            refused_records: Problem::default(),
+        })
+    }
+
+    /// Checks a leg, unless the export has to omit it.
+    pub(super) fn add_leg(
+        &mut self,
+        leg: &Leg,
+        rotation: Option<RotationId>,
+        published: &Published,
+    ) -> Result<()> {
+        if SsimExportError::reason_for(leg).is_some() {
+            return Ok(());
+        }
+        let flight = leg.designator.flight;
+        let label = || leg.label().to_string();
+
+        if self.has_airplanes && needs_airplane(leg) && !self.has_airplane(rotation)? {
+            self.without_airplane.add(flight, label);
+        }
+
+        if !published.has_seats && PASSENGER_SERVICES.contains(&leg.service_type.as_str()) {
+            self.without_seats.add(flight, label);
+            self.types_without_seats.extend(leg.aircraft_type);
+        }
+
+        if let Some(onward) = published.onward {
+            let claim = || format!("{} names {}", label(), AggregateId::Flight(onward.flight));
+            match self.onward.fault(leg, rotation, onward)? {
+                Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
+                Some(OnwardFault::OtherLeg(next)) => {
+                    let describe = || format!("{}, but {} follows", claim(), next.label());
+                    self.other_onward.add(flight, describe);
+                }
+                None => {}
+            }
+        }
+
+        self.pending.insert(leg.id, flight);
+        if self.pending.len() == PENDING_LEGS_MAX {
+            self.find_violations()?;
+        }
+        Ok(())
+    }
+
+    /// Adds the records of the `written` file that a strict reader has refused.
+    pub(super) fn add_refused(&mut self, refused: &SsimRefused, written: &SsimWritten) {
+        for error in &refused.errors {
+            if let Some(flight) = written.flight_of_record(error.record) {
+                let name = AggregateId::Flight(flight);
+                self.refused_records.add(flight, || format!("{name}, {error}"));
+            }
+        }
+        self.refused_records.count = refused.count;
+    }
+
+    /// Returns the notice, unless the legs have no problem.
+    pub(super) fn finish(mut self) -> Result<Option<Notice>> {
+        self.find_violations()?;
+
+        let paragraphs = [
+            self.violations.paragraph("leg", "with violations"),
+            self.without_airplane.paragraph("leg", "without an airplane"),
+            self.without_seats.paragraph("leg", "without seats"),
+            self.cancelled_onward.paragraph("leg", "whose onward flight is cancelled or missed"),
+            self.other_onward.paragraph("leg", "whose onward flight contradicts the rotations"),
+            self.refused_records.paragraph("record", "that STRICT would refuse"),
+        ];
+        let paragraphs: Vec<String> = paragraphs.into_iter().flatten().collect();
+        if paragraphs.is_empty() {
+            return Ok(None);
+        }
+
+        let mut error = error!(SUCCESSFUL_COMPLETION, "the exported legs need a review")
+            .with_detail(paragraphs.join("\n"));
+        if !self.types_without_seats.is_empty() {
+            let types = listed(self.types_without_seats.iter(), TYPES_MAX);
+            error = error.with_hint(format!("To add seats, specify CONFIGURATIONS for {types}."));
+        }
+        Ok(Some(Notice { severity: Severity::Notice, error }))
+    }
+
+    fn has_airplane(&mut self, rotation: Option<RotationId>) -> Result<bool> {
+        let Some(rotation) = rotation else { return Ok(false) };
+        if let Some(is_assigned) = self.is_assigned.get(&rotation) {
+            return Ok(*is_assigned);
+        }
+
+        let is_assigned = self.snapshot.first_airplane_of(rotation)?.is_some();
+        self.is_assigned.insert(rotation, is_assigned);
+        Ok(is_assigned)
+    }
+
+    /// Counts the pending legs that a violation names. Violations have no index by leg, so this scans all of them.
+    fn find_violations(&mut self) -> Result<()> {
+        let mut scan = FindingScan::all();
+        while !self.pending.is_empty() {
+            self.cancel.check()?;
+            let findings = scan.read(self.snapshot, SCAN_ROWS)?;
+            if findings.is_empty() {
+                break;
+            }
+
+            for finding in findings {
+                let mut named = None;
+                for id in finding.other_leg(self.snapshot)?.into_iter().chain([finding.leg()]) {
+                    if let Some(flight) = self.pending.remove(&id) {
+                        self.violations.count += 1;
+                        named = Some(flight);
+                    }
+                }
+                if let Some(flight) = named.filter(|it| self.violations.wants_example(*it)) {
+                    self.violations.examples.push((flight, finding.detail(self.snapshot)?));
+                }
+            }
+        }
+
+        self.pending.clear();
+        self.is_assigned.clear();
+        Ok(())
+    }
+}

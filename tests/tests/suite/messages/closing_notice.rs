@@ -1,0 +1,97 @@
+//! The notice about an export's legs.
+
+use rotabase_tests::schedule::shift;
+use rotabase_tests::server::Server;
+
+use super::carrier_records::fields;
+use super::{apply, copy_out, mark, with_airports};
+
+const FILE: &str = "COPY ssim TO STDOUT";
+
+/// Starts a server with a week of round trips, whose flights name each other as onward flights.
+fn with_shuttle() -> Server {
+    let server = with_airports();
+    apply(&server, "SSM|NEW|RB001|02NOV26 08NOV26 1234567|J 320 Y.Y180|FRA0800 MUC0900 6/RB002");
+    apply(&server, "SSM|NEW|RB002|02NOV26 08NOV26 1234567|J 320 Y.Y180|MUC1000 FRA1100 6/RB001");
+    server
+}
+
+/// Returns the headings of the closing notice, which must be the last one.
+fn problems(server: &Server, export: &str) -> Vec<String> {
+    let printed = server.psql(&format!("{export};"));
+    assert!(printed.success, "{}", printed.err);
+
+    let (_, detail) = printed.err.split_once("need a review\nDETAIL:  ").unwrap_or_default();
+    let headings = detail.lines().filter(|line| !line.starts_with(' '));
+    headings.map(|line| line.trim_end_matches(':').replace(", such as", "")).collect()
+}
+
+#[test]
+fn the_notice_covers_only_the_exported_legs() {
+    let server = with_shuttle();
+    assert_eq!(server.psql(&format!("{FILE};")).err, "");
+
+    server.rows("INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-AAAA', '320')");
+    assert_eq!(problems(&server, FILE), ["14 legs without an airplane"]);
+    server.rows("CALL chain_open_legs()");
+    assert_eq!(problems(&server, FILE), ["14 legs without an airplane"]);
+    server.rows("CALL assign_open_rotations()");
+    assert_eq!(problems(&server, FILE), [""; 0]);
+
+    server.rows("UPDATE airports SET minimum_ground_time = '45 minutes'");
+    server.rows("UPDATE legs SET aircraft_type = '321' WHERE day_of_origin = '2026-11-06'");
+    let since = mark(&server);
+    server.rows(&shift(-30, "flight_number = 2 AND day_of_origin = '2026-11-03'"));
+
+    let hint = "HINT:  To add seats, specify CONFIGURATIONS for 321.";
+    assert_eq!(problems(&server, FILE), ["2 legs with violations", "2 legs without seats", hint]);
+    let later = format!("{FILE} (CONFIGURATIONS '321=Y220') WHERE day_of_origin > '2026-11-03'");
+    assert_eq!(problems(&server, &later), [""; 0]);
+    for until in ["", ", UNTIL 'now'"] {
+        let messages = format!("COPY schedule_messages TO STDOUT (SINCE '{since}'{until})");
+        assert_eq!(problems(&server, &messages), ["1 leg with violations"]);
+    }
+}
+
+#[test]
+fn cancelled_onward_flights_are_reported_and_still_written() {
+    let server = with_shuttle();
+    apply(&server, "SSM|CNL|RB002|03NOV26 03NOV26 2");
+    server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-08'");
+    server.rows("UPDATE legs SET suffix = 'Z' WHERE day_of_origin = '2026-11-05'");
+
+    assert_eq!(problems(&server, FILE), ["2 legs whose onward flight is cancelled or missed"]);
+    assert!(!fields(&copy_out(&server, FILE), '3', 138, 146).contains(&""));
+}
+
+#[test]
+fn onward_flights_are_compared_within_and_between_rotations() {
+    let server = with_shuttle();
+    apply(&server, "SSM|NEW|RB004|02NOV26 02NOV26 1|J 320 Y.Y180|MUC1200 FRA1300");
+    server.rows(
+        "INSERT INTO airplanes (registration) VALUES ('D-AAAA');
+         INSERT INTO rotations (name) VALUES ('1'), ('4');
+         INSERT INTO airplane_rotations (registration, rotation_id) SELECT 'D-AAAA', id FROM rotations",
+    );
+
+    for name in ["flight_number::text", "'1'"] {
+        server.rows(&format!(
+            "UPDATE legs SET rotation_id = (SELECT id FROM rotations WHERE name = {name})
+             WHERE flight_number <> 2 AND day_of_origin = '2026-11-02'"
+        ));
+        let notice = server.psql(&format!("{FILE};")).err;
+        let expected = "1 leg whose onward flight contradicts the rotations:\n  \
+            RB1/02NOV26 FRA-MUC names RB2, but RB4/02NOV26 MUC-FRA follows";
+        assert!(notice.contains(expected), "{notice}");
+    }
+}
+
+#[test]
+fn records_that_strict_would_refuse_are_named() {
+    let server = with_shuttle();
+    server.rows(&shift(14 * 60, "flight_number = 2 AND day_of_origin = '2026-11-08'"));
+
+    let notice = server.psql(&format!("{FILE};")).err;
+    let expected = "1 record that STRICT would refuse:\n  RB2, record 13, byte 193: E322";
+    assert!(notice.contains(expected), "{notice}");
+}
