@@ -11,7 +11,8 @@ use crate::server::DEADLINE;
 pub struct Answer {
     /// The status code.
     pub status: u16,
-    headers: Vec<(String, String)>,
+    /// The names and values of the headers.
+    pub headers: Vec<(String, String)>,
     /// The body, as text.
     pub body: String,
     /// The body, as it was sent.

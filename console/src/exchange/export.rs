@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
+use rotabase_database::session::outcome::{ChangedFlight, Listed};
 use rotabase_database::session::{CopyStep, Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::PgType;
@@ -62,6 +63,39 @@ pub(crate) struct ExportOptions {
     pub(crate) until: String,
     /// The last day of origin that is written as an ASM.
     pub(crate) asm_until: String,
+    #[serde(flatten)]
+    pub(crate) publishing: PublishingOptions,
+}
+
+/// The values of the COPY options with the same names. An empty one is not specified.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(default)]
+pub(crate) struct PublishingOptions {
+    pub(crate) configurations: String,
+    pub(crate) terminals: String,
+    pub(crate) status: String,
+    pub(crate) e_ticketing: String,
+    pub(crate) legacy_records: String,
+}
+
+impl PublishingOptions {
+    /// Returns the name and the value of each option that applies to a format.
+    pub(crate) fn of_format(&self, format: &str) -> Vec<(&'static str, &str)> {
+        let mut options =
+            vec![("configurations", &*self.configurations), ("terminals", &*self.terminals)];
+        if format == "ssim" {
+            options.push(("status", &*self.status));
+            options.push(("e_ticketing", &*self.e_ticketing));
+            options.push(("legacy_records", &*self.legacy_records));
+        }
+        options
+    }
+}
+
+/// The content of an SSIM file or a set of messages.
+pub(crate) struct ExportSummary {
+    pub(crate) legs: u64,
+    pub(crate) changed_flights: Listed<ChangedFlight>,
 }
 
 impl ExportOptions {
@@ -88,6 +122,12 @@ impl ExportOptions {
                 date_literal("asm_until", &self.asm_until)?.map(|date| format!("ASM_UNTIL {date}")),
             );
         }
+        for (name, value) in self.publishing.of_format(&self.format) {
+            if !value.is_empty() {
+                options.push(format!("{name} {}", literal(value)));
+            }
+        }
+
         let source = if self.format == "ssm" { "schedule_messages" } else { "ssim" };
         let options = if options.is_empty() {
             String::new()
@@ -370,18 +410,20 @@ fn without_timeout(mut settings: BTreeMap<String, String>) -> BTreeMap<String, S
     settings
 }
 
-/// Runs the export of an SSIM file or of messages without keeping it. Returns its number of legs and its warnings.
+/// Runs the export of an SSIM file or of messages without keeping it. Returns its summary and its notices.
 pub(crate) async fn try_schedule(
     request: &AuthenticatedRequest,
     options: &ExportOptions,
-) -> Result<SessionResult<u64>> {
+) -> Result<SessionResult<ExportSummary>> {
     let sql = options.schedule_statement()?;
     let tried = request.work(without_timeout(settings()), move |session| {
         Box::pin(async move {
             let mut copy = session.copy_out(&sql).await?;
             loop {
                 if let CopyStep::Done(tag) = copy.source.next().await? {
-                    return Ok((affected_rows(&tag), copy.source.take_notices()));
+                    let changed_flights = copy.source.take_changed_flights();
+                    let summary = ExportSummary { legs: affected_rows(&tag), changed_flights };
+                    return Ok((summary, copy.source.take_notices()));
                 }
             }
         })

@@ -1,18 +1,22 @@
 //! The downloads of the Data page. The form's requests for SSIM files and messages are checked first, because a file
-//! cannot show the legs that it omits.
+//! cannot show its notices.
 
 use axum::extract::{Path, Query, RawQuery};
 use axum::http::{HeaderMap, header};
 use axum::response::Response;
 use maud::{Markup, html};
+use rotabase_database::session::outcome::{ChangedFlight, Listed};
 use serde::Deserialize;
 
+use super::export_cookies::{options_cookie, remembered_options};
 use super::export_form;
 use super::marks::{Mark, Marks};
 use crate::error::Result;
-use crate::exchange::export::{ExportOptions, download, try_schedule};
-use crate::format::{counted, encoded};
-use crate::pages::common::{Reader, layout};
+use crate::exchange::export::{
+    ExportOptions, ExportSummary, PublishingOptions, download, try_schedule,
+};
+use crate::format::{counted, encoded, time};
+use crate::pages::common::{Reader, layout, listing};
 use crate::sessions::AuthenticatedRequest;
 
 const TITLE: &str = "Export";
@@ -23,6 +27,8 @@ const TITLE: &str = "Export";
 pub(super) struct FormParams {
     /// Whether to show the export's warnings before the download.
     check: bool,
+    /// Whether the request has the form's publishing options, which replace the remembered ones even if they are empty.
+    remember: bool,
     /// The receiver of messages.
     partner: String,
 }
@@ -39,6 +45,10 @@ pub(super) async fn answer(
     let (name, format) = file.rsplit_once('.').unwrap_or((&file, ""));
     options.format = format.to_owned();
     options.table = (name != "schedule").then(|| name.to_owned());
+    if form.check && !form.remember && options.publishing == PublishingOptions::default() {
+        options.publishing = remembered_options(&request, &headers);
+    }
+
     let marks = Marks::read(&request, &headers);
     let response = respond(&request, options, &form, marks, &query.unwrap_or_default()).await;
     layout::or_error(&request, "/data", TITLE, response).await
@@ -77,40 +87,72 @@ async fn respond(
     if is_messages {
         complete_times(request, &mut options, &form.partner, &marks).await?;
     }
-    let mark = Mark::new(&form.partner, &options);
     if form.check && (is_messages || options.format == "ssim") {
-        // A receiver ignores SSMs for a day that has had an ASM.
-        options.asm_until = marks.asm_until(&mark).max(&options.asm_until).to_owned();
-        let tried = try_schedule(request, &options).await?;
-        if is_messages || !tried.notices.is_empty() {
-            let skipped =
-                marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
-            let warnings = html! {
-                @if let Some(time) = skipped {
-                    p.notice { "The changes between " (shown(time)) " and " (shown(&options.since)) " UTC have not been downloaded for these flights." }
-                }
-                @if is_messages { (mark_warnings(request, &marks, &mark)) }
-                @for it in &tried.notices { (layout::notice(it)) }
-            };
-            let body = confirmation(request, (&options, &mark), tried.value, &warnings, query);
-            return Ok(layout::page(request, "/data", TITLE, html! {}, body).await);
-        }
+        return check(request, options, form, &marks, query).await;
     }
+
     let mut response = download(request, &options).await?;
     if is_messages {
-        response
-            .headers_mut()
-            .extend(marks.cookie_with(request, mark).map(|it| (header::SET_COOKIE, it)));
+        let (cookie, _) = marks.cookie_with(request, Mark::new(&form.partner, &options));
+        response.headers_mut().extend(cookie.map(|it| (header::SET_COOKIE, it)));
     }
     Ok(response)
 }
 
-/// Warns of earlier downloads after which the partner can have values that these messages do not correct.
+/// Tries an export, and returns the page that precedes its download. An SSIM file without notices is returned at once.
+async fn check(
+    request: &AuthenticatedRequest,
+    mut options: ExportOptions,
+    form: &FormParams,
+    marks: &Marks,
+    query: &str,
+) -> Result<Response> {
+    let is_messages = options.format == "ssm";
+    let mut mark = Mark::new(&form.partner, &options);
+    // A receiver ignores SSMs for a day that has had an ASM.
+    options.asm_until = marks.asm_until(&mark).max(&options.asm_until).to_owned();
+    mark = Mark::new(&form.partner, &options);
+    let tried = try_schedule(request, &options).await?;
+
+    let cookie = options_cookie(request, &options.publishing);
+    let is_forgotten = form.remember && cookie.is_none();
+    let mut response = if is_messages || is_forgotten || !tried.notices.is_empty() {
+        let skipped =
+            marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
+        let warnings = html! {
+            @if let Some(time) = skipped {
+                p.notice { "The changes between " (shown(time)) " and " (shown(&options.since)) " UTC have not been downloaded for these flights." }
+            }
+            @if is_messages { (mark_warnings(request, marks, &mark)) }
+            @if is_forgotten { p.notice { "The options apply to this download, but are too long for the browser to remember." } }
+            @for it in &tried.notices { (layout::notice(it)) }
+        };
+        let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);
+        layout::page(request, "/data", TITLE, html! {}, body).await
+    } else {
+        download(request, &options).await?
+    };
+
+    if form.remember {
+        response.headers_mut().extend(cookie.map(|it| (header::SET_COOKIE, it)));
+    }
+    Ok(response)
+}
+
+/// Warns of earlier downloads after which the partner can have values that these messages do not correct, and of
+/// the marks that this download displaces.
 fn mark_warnings(request: &AuthenticatedRequest, marks: &Marks, next: &Mark) -> Markup {
     let overlapping: Vec<&Mark> = marks.overlapping(next).collect();
+    let (_, dropped) = marks.cookie_with(request, next.clone());
     html! {
         @if marks.is_from_other_database(next, &request.console.database.stamp_source()) {
             p.notice { "The database has been restored or replaced since the previous download, so the partner may have changes that it has lost. Send a full SSIM file." }
+        }
+        @if !dropped.is_empty() {
+            div.notice {
+                p { "After this download, the browser has no space to remember these ones. Note their times for \"Changes since\":" }
+                ul { @for it in &dropped { li { (export_form::title(it)) ", sent until " (it.until.replace('T', " ")) " UTC" } } }
+            }
         }
         @if !overlapping.is_empty() {
             div.notice {
@@ -126,25 +168,26 @@ fn shown(time: &str) -> String {
     time.split_once('.').map_or(time, |(seconds, _)| seconds).replace('T', " ")
 }
 
-/// Returns the address of the checked download, in which the times no longer depend on the clock or the marks.
+/// Returns the address of the checked download, which no longer depends on the clock or the cookies.
 fn checked_address(options: &ExportOptions, query: &str) -> String {
-    let times = [
-        ("since=", &options.since),
-        ("until=", &options.until),
-        ("asm_until=", &options.asm_until),
-    ];
-    let is_kept = |it: &&str| {
-        !it.starts_with("check=") && !times.iter().any(|(name, _)| it.starts_with(name))
+    let mut fixed = options.publishing.of_format(&options.format);
+    fixed.push(("since", &*options.since));
+    fixed.push(("until", &*options.until));
+    fixed.push(("asm_until", &*options.asm_until));
+
+    let is_kept = |parameter: &&str| {
+        let name = parameter.split('=').next().unwrap_or_default();
+        name != "check" && fixed.iter().all(|it| it.0 != name)
     };
     let kept = query.split('&').filter(is_kept).map(str::to_owned);
-    let parameters = kept.chain(times.map(|(name, time)| format!("{name}{}", encoded(time))));
+    let parameters = kept.chain(fixed.iter().map(|(name, it)| format!("{name}={}", encoded(it))));
     format!("?{}", parameters.collect::<Vec<_>>().join("&"))
 }
 
 fn confirmation(
     request: &AuthenticatedRequest,
     (options, mark): (&ExportOptions, &Mark),
-    legs: u64,
+    ExportSummary { legs, changed_flights }: &ExportSummary,
     warnings: &Markup,
     query: &str,
 ) -> Markup {
@@ -160,11 +203,33 @@ fn confirmation(
                         @if !options.asm_until.is_empty() { " Days up to " (options.asm_until) " are written as ASMs." }
                     }
                 } @else {
-                    p { "The file has " b { (counted(legs, "leg")) } ", and is incomplete." }
+                    p { "The file has " b { (counted(legs, "leg")) } "." }
                 }
                 (warnings)
+                @if changed_flights.count > 0 { (flight_table(changed_flights)) }
                 p.actions { a.button.main href=(checked_address(options, query)) { "Download" } " " a.button href=(request.link("/data")) { "Back" } }
             }
+        }
+    }
+}
+
+fn flight_table(flights: &Listed<ChangedFlight>) -> Markup {
+    let table = html! {
+        table.rows {
+            thead { tr {
+                th { "Flight" } th { "First day" } th { "Last day" }
+                th.number { "New days" } th.number { "Changed days" } th.number { "Cancelled days" }
+            } }
+            tbody { @for it in &flights.items { tr {
+                td { (it.flight) } td { (time::day(&it.first_day)) } td { (time::day(&it.last_day)) }
+                @for days in [it.added, it.changed, it.cancelled] { td.number { (days) } }
+            } } }
+        }
+    };
+    html! {
+        (listing::frame("Changed flights", &table))
+        @if usize::try_from(flights.count) != Ok(flights.items.len()) {
+            p.quiet { "These are the first " (flights.items.len()) " of " (counted(flights.count, "changed flight")) "." }
         }
     }
 }

@@ -2,16 +2,19 @@
 
 use std::collections::BTreeSet;
 
+use axum::http::HeaderMap;
 use maud::{Markup, html};
 
+use super::export_cookies::remembered_options;
 use super::marks::{Mark, Marks};
+use crate::exchange::export::PublishingOptions;
 use crate::exchange::tables::exported_tables;
 use crate::format::time;
 use crate::sessions::AuthenticatedRequest;
 
 const MESSAGES: &str = "/data/export/schedule.ssm";
 
-pub(super) fn render(request: &AuthenticatedRequest, marks: &Marks) -> Markup {
+pub(super) fn render(request: &AuthenticatedRequest, headers: &HeaderMap) -> Markup {
     let button = |title: &str, name: &str, (format, label): (&str, &str)| {
         html! {
             button.main[name == "schedule" && format == "xlsx"] type="submit" formaction=(request.link(&format!("/data/export/{name}.{format}")))
@@ -34,14 +37,44 @@ pub(super) fn render(request: &AuthenticatedRequest, marks: &Marks) -> Markup {
                 label { span { "Period from" } input type="date" name="from" title="First day of origin"; }
                 label { span { "Period to" } input type="date" name="to" title="Last day of origin"; }
             }
+            (publishing(&remembered_options(request, headers)))
             ul.downloads { (row("Full schedule", "schedule", ("ssim", "SSIM"))) }
-            details {
+            details #tables {
                 summary { "Timetable and single tables" }
                 ul.downloads { @for table in exported_tables() { (row(table.title, table.name, ("csv", "CSV"))) } }
             }
             h3 { "Changes as SSM and ASM messages" }
             @if request.scenario.is_some() { p.quiet { "Messages describe changes to the plan. Merge the scenario first." } }
-            @else { (messages(request, marks)) }
+            @else { (messages(request, &Marks::read(request, headers))) }
+        }
+    }
+}
+
+fn publishing(options: &PublishingOptions) -> Markup {
+    let choice = |label: &str, name: &str, current: &str, choices: &[(&str, &str)]| {
+        html! {
+            label { span { (label) } select name=(name) {
+                @for (value, text) in choices { option value=(value) selected[*value == current] { (text) } }
+            } }
+        }
+    };
+    html! {
+        details #publishing open[*options != PublishingOptions::default()] {
+            summary { "Options for SSIM and messages" }
+            input type="hidden" name="remember" value="true";
+            div.export-filters.fields {
+                label.wide {
+                    span { "Configurations, for legs without filed seats" }
+                    input name="configurations" value=(options.configurations) placeholder="e.g. 320=C12Y156, 321=Y220" autocomplete="off" spellcheck="false";
+                }
+                label.wide {
+                    span { "Terminals, for legs without filed ones" }
+                    input name="terminals" value=(options.terminals) placeholder="e.g. FRA=1, CDG=2F" autocomplete="off" spellcheck="false";
+                }
+                (choice("Status (SSIM)", "status", &options.status, &[("", "Planned"), ("confirmed", "Confirmed")]))
+                (choice("E-ticketing (SSIM)", "e_ticketing", &options.e_ticketing, &[("", "Not stated"), ("true", "Yes"), ("false", "No")]))
+                (choice("Carrier records (SSIM)", "legacy_records", &options.legacy_records, &[("", "Standard"), ("true", "For older Rotabase")]))
+            }
         }
     }
 }

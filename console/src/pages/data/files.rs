@@ -6,7 +6,6 @@ use maud::{Markup, html};
 use rotabase_sheets::tables::TABLES;
 
 use super::export_form;
-use super::marks::Marks;
 use super::rows::tabs;
 use crate::error::Result;
 use crate::pages::common::{Reader, layout};
@@ -21,11 +20,11 @@ pub(super) async fn page(Reader(request): Reader, headers: HeaderMap) -> Respons
     };
     let host = headers.get(header::HOST).and_then(|host| host.to_str().ok()).unwrap_or("localhost");
     let host = host.rsplit_once(':').map_or(host, |(name, _)| name);
-    let body = body(&request, host, &Marks::read(&request, &headers)).await;
+    let body = body(&request, host, &headers).await;
     layout::answer(&request, "/data", TITLE, more, body).await
 }
 
-async fn body(request: &AuthenticatedRequest, host: &str, marks: &Marks) -> Result<Markup> {
+async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -> Result<Markup> {
     const STATE: &str = concat!(
         "SELECT ",
         may_write!("'legs'", "INSERT"),
@@ -57,7 +56,7 @@ async fn body(request: &AuthenticatedRequest, host: &str, marks: &Marks) -> Resu
                         p.quiet { "To try a file, start a scenario in the header and import it there." }
                     }
                 } }
-                section.box { h2 { "Export" } (export_form::render(request, marks)) }
+                section.box { h2 { "Export" } (export_form::render(request, headers)) }
             }
         }
     })

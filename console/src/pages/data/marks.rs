@@ -2,20 +2,10 @@
 //! cookie, so that a download never hides changes from one with another selection.
 
 use axum::http::{HeaderMap, HeaderValue};
-use percent_encoding::{AsciiSet, CONTROLS, percent_decode_str, utf8_percent_encode};
 
+use super::export_cookies::{COOKIE_BYTES_MAX, join_fields, set_cookie, split_fields};
 use crate::exchange::export::ExportOptions;
 use crate::sessions::{AuthenticatedRequest, cookie};
-
-/// The lifetime of the cookie in seconds. Browsers allow 400 days.
-const REMEMBERED_SECONDS: u64 = 400 * 86_400;
-
-/// The maximum size of the cookie's value. The oldest marks are dropped first.
-const COOKIE_BYTES_MAX: usize = 3800;
-
-/// The separators of fields and marks, and the characters that a cookie cannot hold.
-const ESCAPED: &AsciiSet =
-    &CONTROLS.add(b'|').add(b'&').add(b'%').add(b' ').add(b'"').add(b',').add(b';').add(b'\\');
 
 /// The downloads for one partner and selection. The times are in UTC, and sort as text.
 #[derive(Clone, Debug, Default)]
@@ -44,16 +34,14 @@ impl Mark {
 
     /// Earlier releases wrote only the first two fields.
     fn parse(text: &str) -> Self {
-        let mut fields = text.split('|').map(|it| percent_decode_str(it).decode_utf8_lossy());
         let [until, asm_until, since, time_mode, partner, selection @ .., source]: [String; 10] =
-            std::array::from_fn(|_| fields.next().unwrap_or_default().into_owned());
+            split_fields(text);
         Self { partner, selection, time_mode, since, until, asm_until, source }
     }
 
     fn text(&self) -> String {
         let fields = [&self.until, &self.asm_until, &self.since, &self.time_mode, &self.partner];
-        let fields = fields.into_iter().chain(&self.selection).chain([&self.source]);
-        fields.map(|it| utf8_percent_encode(it, ESCAPED).to_string()).collect::<Vec<_>>().join("|")
+        join_fields(fields.into_iter().chain(&self.selection).chain([&self.source]))
     }
 
     fn has_partner_of(&self, other: &Self) -> bool {
@@ -106,25 +94,29 @@ impl Marks {
         own.map(|it| &*it.asm_until).max().unwrap_or_default()
     }
 
-    /// Returns the cookie that also records a download.
+    /// Returns the cookie that also records a download, and the oldest marks, for which it has no space.
     pub(super) fn cookie_with(
-        mut self,
+        &self,
         request: &AuthenticatedRequest,
         mut sent: Mark,
-    ) -> Option<HeaderValue> {
+    ) -> (Option<HeaderValue>, Vec<Mark>) {
         sent.source = request.console.database.stamp_source();
+        let mut others = self.0.clone();
         let is_own = |it: &Mark| it.has_partner_of(&sent) && it.selection == sent.selection;
-        if let Some(at) = self.0.iter().position(is_own) {
-            sent.since = sent.since.min(self.0.remove(at).since);
+        if let Some(at) = others.iter().position(is_own) {
+            sent.since = sent.since.min(others.remove(at).since);
         }
+
         let mut value = String::new();
-        for text in [&sent].into_iter().chain(&self.0).map(Mark::text) {
+        let mut dropped = Vec::new();
+        for mark in [sent].into_iter().chain(others) {
+            let text = mark.text();
             if value.len() + text.len() < COOKIE_BYTES_MAX {
                 value.extend([&text, "&"]);
+            } else {
+                dropped.push(mark);
             }
         }
-        let attributes =
-            format!("Path=/data; Max-Age={REMEMBERED_SECONDS}; HttpOnly; SameSite=Lax");
-        format!("{}={value}; {attributes}", cookie_name(request)).parse().ok()
+        (set_cookie(&cookie_name(request), &value, "/data"), dropped)
     }
 }

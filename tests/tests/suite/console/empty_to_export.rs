@@ -60,9 +60,14 @@ pub(super) fn open(browser: &Browser, path: &str) {
 /// Presses the export button for a file, and returns the downloaded content.
 pub(super) fn download(browser: &Browser, directory: &Path, name: &str) -> Vec<u8> {
     if !name.starts_with("schedule.") {
-        browser.run("document.querySelector('#export details').open = true");
+        browser.run("document.querySelector('#export #tables').open = true");
     }
     browser.click(&format!("#export [formaction$='/{name}']"));
+    if name == "schedule.ssim" {
+        // The schedules of these tests have no seats.
+        browser.wait_for_text("without seats");
+        browser.click("main a.button.main");
+    }
     // The browser gives the file its name once it is complete.
     eventually(name, || {
         std::fs::read(directory.join(name))

@@ -275,3 +275,63 @@ fn each_partner_and_selection_of_messages_has_its_own_mark() {
     client.cookie = client.cookie.replace(&source, "0123456789ab");
     assert!(export(&client, "schedule.ssm?check=true").body.contains("Send a full SSIM file"));
 }
+
+#[test]
+fn exports_remember_their_options_and_show_the_notice_and_the_changed_flights() {
+    let (server, mut client) = shuttle();
+    asked(&server, "UPDATE legs SET aircraft_type = '320'");
+    let page = export(&client, "schedule.ssim?check=true").body;
+    assert!(page.contains("28 legs without seats"), "{page}");
+
+    let form = "check=true&remember=true&configurations=320%3DY180,+321%3DY220&status=confirmed";
+    let checked = export(&client, &format!("schedule.ssim?{form}"));
+    assert!(!checked.body.contains("without seats"), "{}", checked.body);
+    let cookie = between(checked.header("set-cookie").unwrap(), "", ";");
+    client.cookie = format!("{}; {cookie}", client.cookie);
+    let page = client.get("/data").body;
+    assert!(page.contains("\"320=Y180, 321=Y220\"") && page.contains("\"confirmed\" selected"));
+
+    let since = asked(&server, "SELECT to_char(now(), 'YYYY-MM-DD\"T\"HH24:MI:SS.US')");
+    asked(&server, "UPDATE legs SET aircraft_type = '321' WHERE flight_number = 100");
+    asked(&server, "DELETE FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-02'");
+    let page = export(&client, &format!("schedule.ssm?check=true&since={since}")).body;
+    let cells = between(&page, "<tbody>", "</tbody>").split(['<', '>']).step_by(2);
+    let cells: Vec<&str> = cells.filter(|it| !it.is_empty()).collect();
+    assert_eq!(cells, ["RB100", "Mon 2 Nov 2026", "Sun 15 Nov 2026", "0", "13", "1"]);
+    let query = between(&page, "main\" href=\"?", "\"").replace("&amp;", "&");
+    assert!(export(&client, &format!("schedule.ssm?{query}")).body.contains("J 321 Y.Y220"));
+
+    let cleared = export(&client, "schedule.ssim?check=true&remember=true");
+    assert!(cleared.body.contains("without seats"), "{}", cleared.body);
+    let refused = client.get("/data/export/schedule.ssim?check=true&remember=true&terminals=FRA");
+    assert!(refused.body.contains("no equals sign") && refused.header("set-cookie").is_none());
+}
+
+#[test]
+fn marks_and_options_fit_the_default_header_buffers_of_nginx() {
+    let (_server, mut client) = shuttle();
+    let login = client.cookie.clone();
+    let cookie_of = |client: &Client, path: &str| {
+        let answer = export(client, path);
+        let lines = answer.headers.iter().map(|(name, value)| name.len() + value.len() + 4);
+        assert!(lines.sum::<usize>() < 4000, "{:?}", answer.headers);
+        between(answer.header("set-cookie").unwrap(), "", ";").to_owned()
+    };
+    let form = |types: u32| {
+        let entries: Vec<String> = (0..types).map(|it| format!("{it:03}%3DY180")).collect();
+        format!("remember=true&configurations={}", entries.join(","))
+    };
+
+    let options = cookie_of(&client, &format!("schedule.ssim?check=true&{}", form(290)));
+    let messages = format!("schedule.ssm?since=2001-01-01&carrier=XX&{}", form(290));
+    for partner in 0..45 {
+        let marks = cookie_of(&client, &format!("{messages}&partner=Handling+agent+{partner}"));
+        client.cookie = format!("{login}; {options}; {marks}");
+        assert!(client.cookie.len() < 8000);
+    }
+
+    let page = export(&client, &format!("{messages}&check=true&partner=Handling+agent+45")).body;
+    assert!(page.contains("no space to remember"), "{page}");
+    let long = export(&client, &format!("schedule.ssim?check=true&{}", form(300)));
+    assert!(long.body.contains("too long") && long.header("set-cookie").is_none());
+}
