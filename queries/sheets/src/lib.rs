@@ -74,6 +74,7 @@ pub use rows::{Rows, Value};
 use sheet::Sheet;
 use tables::Table;
 use values::dates::Calendar;
+pub use values::durations::parse_ground_time;
 pub use workbook::WORKBOOK_BYTES_MAX;
 use workbook::{Selection, Workbook, Worksheet};
 

@@ -2,6 +2,7 @@
 
 use rotabase_values::context::Settings;
 use rotabase_values::datetime::{DAY, HOUR, MINUTE, SECOND};
+use rotabase_values::error::{Result, error};
 use rotabase_values::{Datum, Interval, PgType, text};
 
 use super::dates::Calendar;
@@ -90,15 +91,42 @@ fn minutes(text: &str) -> Option<Reading<i64>> {
     likely_if(time % MINUTE == 0, time)
 }
 
-/// Parses a duration with units or colons, such as `1h30`, `90 min`, `1:30` or `PT1H30M`.
+/// Parses a single ground time, as typed into a form, and returns its microseconds. Fails if a sheet with this value
+/// would raise a question, except that a whole number always counts minutes.
+pub fn parse_ground_time(text: &str) -> Result<i64> {
+    let (text, calendar) = (text.trim(), &Calendar::default());
+    if let Some(time) = duration(text, calendar) {
+        return Ok(time);
+    }
+
+    let verdict = GROUND_TIMES.weigh(&[text], is_digits(text).then_some(Unit::Minutes), calendar);
+    let readings = verdict.candidates.iter().filter_map(|it| (it.read)(text, calendar));
+    let times: Vec<i64> = readings.map(|it| it.value).collect();
+    let error = match times[..] {
+        [time] if verdict.example.is_none() => return Ok(time),
+        [] | [_] => error!(INVALID_DATETIME_FORMAT, "invalid ground time \"{text}\""),
+        _ => {
+            let times: Vec<String> = times.into_iter().map(clock_text).collect();
+            error!(INVALID_DATETIME_FORMAT, "ground time \"{text}\" is ambiguous")
+                .with_detail(format!("It can mean {}.", times.join(" or ")))
+        }
+    };
+    Err(error.with_hint("Write hours and minutes as 1:30, or minutes as 90."))
+}
+
+/// Parses a duration with units or colons, such as `1h30`, `90 min`, `90'`, `1:30` or `PT1H30M`.
 fn duration(text: &str, _: &Calendar) -> Option<i64> {
     if let Some((hours, minutes)) = text.split_once(['h', 'H', ':'])
         && let Some((hours, minutes)) = digits(hours.trim()).zip(digits(minutes.trim()))
     {
         return (hours < 100_000 && minutes < 60).then(|| hours * HOUR + minutes * MINUTE);
     }
-    // PostgreSQL would read a bare number as seconds.
-    if !text.contains(|it: char| it == ':' || it.is_alphabetic()) {
+    if let Some(minutes) = text.strip_suffix(['\'', '’', '′']) {
+        return digits(minutes.trim())?.checked_mul(MINUTE);
+    }
+
+    // PostgreSQL would read a number without a unit as seconds, also in `1 hour 30`.
+    if !text.contains(':') && !text.trim_end_matches('.').ends_with(char::is_alphabetic) {
         return None;
     }
     match text::read(
