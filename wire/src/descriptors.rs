@@ -4,8 +4,8 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::config::Config;
-use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_UNAUTHENTICATED_MAX};
-use crate::protocol::CONNECTIONS_WITHOUT_SESSION_MAX;
+use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_CONNECTIONS_MIN};
+use crate::protocol::{CONNECTIONS_WITHOUT_SESSION_MAX, REPLICATION_SESSIONS_MAX};
 
 /// The minimum number of open files allowed to the log and to the projections, each.
 const STORAGE_FILES_MIN: u64 = 32;
@@ -51,12 +51,13 @@ impl DescriptorBudget {
     /// Returns the maximum number of HTTP connections. It is a small share, because database clients have priority.
     pub(crate) fn http_connections(self) -> usize {
         let part = usize::try_from(self.limit.unwrap_or(u64::MAX) / 16).unwrap_or(usize::MAX);
-        part.clamp(HTTP_UNAUTHENTICATED_MAX, HTTP_CONNECTIONS_MAX)
+        part.clamp(HTTP_CONNECTIONS_MIN, HTTP_CONNECTIONS_MAX)
     }
 
     /// Returns the number of sessions that the remaining descriptors allow.
     fn sessions(self) -> usize {
-        let connections = CONNECTIONS_WITHOUT_SESSION_MAX + self.http_connections();
+        let connections =
+            CONNECTIONS_WITHOUT_SESSION_MAX + REPLICATION_SESSIONS_MAX + self.http_connections();
         let taken = u64::from(self.storage_files().unsigned_abs()) * 2
             + OTHER_STORAGE_FILES
             + OTHER_FILES

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::connect_info::Connected;
 use axum::extract::{ConnectInfo, Query, Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
@@ -14,6 +15,7 @@ use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use axum::serve::IncomingStream;
+use futures::StreamExt as _;
 use rotabase_console::Peer;
 use rotabase_engine::supervision::supervised;
 use rotabase_raft::offload;
@@ -117,11 +119,25 @@ async fn attach_peer(
         stays: Arc::clone(&client.stays),
     };
     request.extensions_mut().insert(peer);
+
+    let running = client.begin_request();
     let mut response = next.run(request).await;
     if !client.stays() {
         response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
     }
-    response
+    if response.status() == StatusCode::SWITCHING_PROTOCOLS {
+        client.upgrade();
+    }
+    if response.body().size_hint().exact().is_some() {
+        return response;
+    }
+
+    // A download can pause between its chunks, so its stream keeps the connection busy.
+    response.map(|body| {
+        Body::from_stream(body.into_data_stream().inspect(move |_| {
+            let _running = &running;
+        }))
+    })
 }
 
 async fn page(State(shared): State<HttpState>) -> Response {
