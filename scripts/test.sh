@@ -36,7 +36,7 @@ install_test_packages() {
     add_postgresql_repository
     install_build_packages postgresql-15 pgbouncer iproute2 openssl python3-venv python3-sqlalchemy python3-asyncpg \
         libpostgresql-jdbc-java default-jdk-headless 'chromium|chromium-browser' 'chromium-driver|chromium-chromedriver' \
-        node-typescript fonts-liberation procps
+        node-typescript fonts-liberation procps haproxy
     if has_apt && ! is_installed python3-psycopg && update_lists && ! is_available python3-psycopg; then
         provide_psycopg
     else
@@ -66,6 +66,7 @@ test_python_package() (
 require_cargo
 step "Checking packages"
 install_test_packages
+if [ "${1:-}" = --slow ]; then install_packages nginx; fi
 provide_nextest
 report_missing
 build_server

@@ -36,7 +36,6 @@ use std::time::Duration;
 
 use axum::extract::Request;
 use axum::response::Response;
-use axum::routing::post;
 use axum::{Extension, Router, middleware};
 use parking_lot::RwLock;
 use rotabase_database::Database;
@@ -50,7 +49,7 @@ pub use sessions::{ConsoleOptions, Network, NetworkError, PasswordPolicy, Peer};
 use api::live::Live;
 use files::Files;
 use pages::Samples;
-use sessions::{ConsoleState, Logins, Steps, Throttle, scope, token};
+use sessions::{ConsoleState, Logins, Steps, Submissions, Throttle, scope, token};
 
 /// Responses smaller than this are not compressed.
 const COMPRESSED_BYTES_MIN: u16 = 1024;
@@ -86,6 +85,7 @@ impl Console {
             logins: Logins::default(),
             throttle: Throttle::default(),
             steps: Steps::default(),
+            submissions: Submissions::default(),
             files,
         });
         let supervisor = shared.database.supervisor();
@@ -116,13 +116,14 @@ impl Console {
         let predicate = SizeAbove::new(COMPRESSED_BYTES_MIN)
             .and(NotForContentType::new("application/octet-stream"));
         let routes = pages::router()
-            .merge(api::router(post(pages::log_in)))
+            .merge(api::router(pages::log_in()))
             .layer(Extension(Arc::clone(&self.live)))
             .layer(Extension(Arc::clone(&self.samples)))
             .with_state(Arc::clone(&self.shared));
         // The routes are nested, because a router's own middleware runs after routing.
         Router::new()
             .fallback_service(routes)
+            .layer(middleware::from_fn_with_state(Arc::clone(&self.shared), pages::submit_once))
             .layer(middleware::from_fn(allow_offloading))
             .layer(middleware::from_fn(changes::finish_saves))
             .layer(middleware::from_fn(scope::enter))
@@ -141,6 +142,6 @@ async fn expire_logins(shared: Weak<ConsoleState>) {
     loop {
         tokio::time::sleep(TIDY_EVERY).await;
         let Some(shared) = shared.upgrade() else { return };
-        shared.logins.expire_logins().await;
+        shared.logins.expire_logins(&shared.database).await;
     }
 }

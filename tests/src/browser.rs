@@ -183,10 +183,11 @@ impl Browser {
         log
     }
 
-    /// Waits for an element that matches a CSS selector, and clicks the first match.
+    /// Waits for an element that matches a CSS selector, and clicks the first match. Waits for a form that it submits.
     pub fn click(&self, selector: &str) {
         let element = self.element(selector);
         self.post(&format!("element/{element}/click"), &json!({}));
+        self.wait("!document.querySelector('form[aria-busy]')");
     }
 
     /// Clicks the button or link with the given label.

@@ -1,5 +1,6 @@
 // The search box, which finds flights, airports, aircraft, rotations, dates and ids.
 
+import { SCENARIO } from './early.js';
 import { addWord } from './filters.js';
 import { goToDay, localDay } from './go.js';
 import { isSurface } from './marks.js';
@@ -93,13 +94,15 @@ export function attachFind(board) {
         show();
     };
     input.addEventListener('input', () => {
+        at = 0;
         clearTimeout(timer);
         timer = setTimeout(read, RESTS_FOR);
     });
     input.addEventListener('keydown', async event => {
         if (event.key === 'Enter') {
             clearTimeout(timer);
-            if (!event.isComposing) await read();
+            // Searching again would discard the match that the arrow keys have chosen.
+            if (!event.isComposing && at === 0) await read();
             take(hits[at]);
         } else if (event.key === 'Escape') {
             input.value = '';
@@ -190,8 +193,16 @@ async function flights(board, text, signal) {
         rows = await board.remote.rows(sql, parameters, signal);
         if (day !== null) {
             /** @param {(string|null)[]} row */
-            const distance = row => Math.abs(dayOf(Number(row[2]) * 1e6) - day);
+            const distance = row => row[8] === isoDay(day) ? -1 : Math.abs(dayOf(Number(row[2]) * 1e6) - day);
             rows.sort((a, b) => distance(a) - distance(b));
+            if (!rows.some(row => distance(row) < 0)) {
+                const name = `${flight[1] ?? rows[0]?.[3] ?? ''}${flight[2]}${flight[3]}`.toUpperCase();
+                const inPlan = { sql, parameters: [flight[2], isoDay(day), isoDay(day), ...parameters.slice(3)], scenario: '' };
+                const cause = await cancellation(board, name, day, inPlan, signal);
+                const others = rows.map(row => hit(board, row));
+                if (!cause && (!rows.length || rows.some(row => distance(row) === 0))) return others;
+                return [absence(board, name, day, cause ?? { text: 'does not operate' }), ...others];
+            }
         }
         // The flight may operate outside this period, so retry without the date range.
         if (!rows.length && day === null && to) {
@@ -200,6 +211,37 @@ async function flights(board, text, signal) {
         }
     }
     return rows.map(row => hit(board, row));
+}
+
+/**
+ * Describes the cancellation of a flight's day of origin, or returns null if none is known.
+ * @param {Board} board @param {string} flight @param {number} day
+ * @param {object} inPlan the request for that day's legs in the plan
+ * @param {AbortSignal} signal
+ * @returns {Promise<{ text: string, change?: string }|null>}
+ */
+async function cancellation({ remote }, flight, day, inPlan, signal) {
+    if (remote.asOf) return null;
+    if (SCENARIO && (await remote.json('sql', inPlan, signal)).rows.length) return { text: 'cancelled in this scenario' };
+
+    // The role may be unable to read the history.
+    const found = await remote.json(`cancellation?flight=${flight}&day=${isoDay(day)}`, null, signal).catch(() => null);
+    return found && { text: `cancelled by ${found.by}`, change: found.change };
+}
+
+/**
+ * Returns the match that explains why a flight has no leg on a day. It selects no leg.
+ * @param {Board} board @param {string} name @param {number} day @param {{ text: string, change?: string }} cause
+ * @returns {Hit}
+ */
+function absence(board, name, day, { text, change }) {
+    const note = `on ${dayName(day, true)}: ${text}`;
+    const actions = change ? [{ name: 'View change', run: () => location.assign(`/changes/${change}`) }] : [];
+    const run = () => {
+        board.pick([]);
+        board.say(`${name} ${note}`, actions);
+    };
+    return { name, note, run };
 }
 
 /** @param {Board} board @param {(string|null)[]} row @returns {Hit} */

@@ -4,7 +4,7 @@ import { drawComparison } from './comparison.js';
 import { BASE, SCENARIO } from './early.js';
 import { choice, menu } from './menu.js';
 import { button, make } from './page.js';
-import { DAY, MINUTE, duration, isoTime, timestampName } from './time.js';
+import { DATE_TIME_FIELD, DAY, MINUTE, dateTimeText, duration, readDateTime, timestampName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
@@ -102,10 +102,12 @@ export class Past {
     /** Builds the toolbar's Compare menu. */
     menu() {
         return menu('Compare', 'View a past plan or compare it with the current plan', close => {
-            const input = make('input', { type: 'datetime-local', 'aria-label': 'Point in time', value: localInput(Date.now() - 864e5) });
-            const instant = () => new Date(input.value).toISOString();
+            const input = make('input', { ...DATE_TIME_FIELD, 'aria-label': 'Point in time', value: localInput(Date.now() - 864e5) });
+            const instant = () => new Date(readDateTime(input.value) ?? '').toISOString();
             /** @param {() => Promise<void>} run */
             const then = run => () => {
+                input.setCustomValidity(readDateTime(input.value) ? '' : 'Enter a date and a time, such as 2026-11-02 14:05.');
+                if (!input.reportValidity()) return;
                 close();
                 run().catch(error => this.board.fail(error));
             };
@@ -323,8 +325,8 @@ export class Past {
 }
 
 /**
- * Formats a timestamp for a `datetime-local` input, in the browser's time zone.
+ * Formats a timestamp for a field, in the browser's time zone.
  * @param {number} milliseconds
  */
 const localInput = milliseconds =>
-    isoTime((milliseconds - new Date(milliseconds).getTimezoneOffset() * 60e3) * 1000).slice(0, 16);
+    dateTimeText((milliseconds - new Date(milliseconds).getTimezoneOffset() * 60e3) * 1000);

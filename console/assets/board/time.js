@@ -234,3 +234,22 @@ export function zoneAt(airports, code) {
     if (name && !zones.has(name)) zones.set(name, new Zone(name));
     return zones.get(name ?? '') ?? null;
 }
+
+/** The attributes of a field for a date with a time. The browser's own field has a 12-hour clock in some locales. */
+export const DATE_TIME_FIELD = { type: 'text', placeholder: 'YYYY-MM-DD HH:MM', title: 'YYYY-MM-DD HH:MM', autocomplete: 'off' };
+
+/**
+ * Formats a timestamp as `2026-11-02 14:05`.
+ * @param {number} time
+ */
+export const dateTimeText = time => isoTime(time).slice(0, 16).replace('T', ' ');
+
+/**
+ * Converts a text such as `2026-11-02 14:05` to ISO 8601 without a zone. Returns null if no such time exists.
+ * @param {string} text
+ */
+export function readDateTime(text) {
+    const [, date, hours = '', minutes] = /^([1-9]\d{3}-\d\d-\d\d)[ T]+(\d\d|\d(?=:)):?(\d\d)$/.exec(text.trim()) ?? [];
+    const iso = `${date}T${hours.padStart(2, '0')}:${minutes}`;
+    return new Date(`${iso}Z`).toJSON()?.startsWith(iso) ? iso : null;
+}

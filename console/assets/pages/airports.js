@@ -1,6 +1,7 @@
 // The form that registers missing airports, and its time zone picker.
 
-import { BASE, part } from './parts.js';
+import { BASE, part, savedPart } from './parts.js';
+import { KEY_FIELD, newKey } from './resend.js';
 
 /** @type {Map<string, Intl.DateTimeFormat>} */
 const formats = new Map();
@@ -77,14 +78,19 @@ export async function register(form) {
         code: row.getAttribute('data-code') ?? '',
     }));
     // A picker can hold a city instead of the name of its time zone.
-    const entered = airports.map(({ row, code }) => [code, typed(row, '.zone')]).filter(([, text]) => text);
+    const entered = airports
+        .flatMap(({ row, code }) => [
+            [code, typed(row, '.zone')],
+            [`${code}.minimum`, typed(row, '.minutes') || typed(form, '.default-minutes')],
+        ])
+        .filter(([, text]) => text);
     const zones = await part(`${BASE}/data/airports/zones`, { method: 'POST', body: new URLSearchParams(entered) });
     if (zones.getAttribute('data-state') !== 'resolved') return zones;
     const rows = airports
-        .map(({ row, code }) => [
+        .map(({ code }) => [
             code,
             typed(zones, `[name="${CSS.escape(code)}"]`),
-            ...(updates ? [] : [typed(row, '.minutes') || typed(form, '.default-minutes') || '0']),
+            ...(updates ? [] : [typed(zones, `[name="${CSS.escape(code)}.minimum"]`) || '0']),
         ])
         .filter(([, zone]) => zone || !updates);
     const quoted = (/** @type {string} */ text) => text && `"${text.replaceAll('"', '""')}"`;
@@ -92,9 +98,7 @@ export async function register(form) {
         `code,time_zone${updates ? '' : ',minimum_ground_time'}`,
         ...rows.map(row => row.map(quoted).join(',')),
     ];
-    const result = await part(`${BASE}/data/load?format=csv&table=airports&update=${updates}`, {
-        method: 'POST',
-        body: lines.join('\n'),
-    });
+    const query = `format=csv&table=airports&update=${updates}&${KEY_FIELD}=${newKey()}`;
+    const result = await savedPart(`${BASE}/data/load?${query}`, lines.join('\n'));
     return result.getAttribute('data-state') === 'loaded' ? rows.length : result;
 }

@@ -1,5 +1,6 @@
 // Behaviour common to all pages: local times, lazily loaded fragments, row navigation keys and the `?` shortcut.
 
+import { attachForms } from './forms.js';
 import { fill, isThere, part, tellLost } from './parts.js';
 import { tellNews } from './news.js';
 import { tellTimes } from './times.js';
@@ -7,6 +8,7 @@ import { tellTimes } from './times.js';
 tellTimes(document);
 fill(document);
 tellNews();
+attachForms();
 
 /** The interval at which the header's alarm about unreachable nodes is refreshed, in milliseconds. */
 const ALARM_INTERVAL = 5000;

@@ -3,7 +3,8 @@
 import { isEdited, listTimeZones, register } from './airports.js';
 import { Choices } from './choices.js';
 import { HEAD_BYTES, factsOf, objection } from './file-type.js';
-import { BASE, countAgain, part } from './parts.js';
+import { BASE, countAgain, part, savedPart } from './parts.js';
+import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
@@ -22,6 +23,8 @@ class ImportForm {
     running = null;
     /** The file type that the user has selected. The field also shows the detected one. */
     selectedType = 'auto';
+    /** Identifies the import of the chosen file in all attempts. */
+    key = '';
 
     options = find('#choices', HTMLFieldSetElement);
     type = find('#load [name=type]', HTMLSelectElement);
@@ -42,6 +45,7 @@ class ImportForm {
     reset() {
         this.running?.abort();
         this.running = null;
+        this.options.disabled = false;
         this.file = null;
         this.selectedType = 'auto';
         this.choices = new Choices(this.form);
@@ -61,6 +65,7 @@ class ImportForm {
             return;
         }
         this.file = file;
+        this.key = newKey();
         await this.send(true);
         const earlier = this.choices.earlierFile();
         this.remembered.querySelector('b')?.replaceChildren(earlier ?? '');
@@ -74,7 +79,7 @@ class ImportForm {
      */
     async send(isPreview, scenario = '') {
         const { file } = this;
-        if (!file) return;
+        if (!file || this.options.disabled) return;
         this.running?.abort();
         const request = new AbortController();
         this.running = request;
@@ -100,13 +105,22 @@ class ImportForm {
                 ask: 'true',
                 new_scenario: scenario,
                 file: file.name,
+                [KEY_FIELD]: isPreview ? '' : this.key,
             });
+            const [address, { signal }] = [`${this.form.action}?${query}`, request];
+            // Reading fails at once if the file has changed on disk, whereas its upload would be retried.
+            await file.slice(0, 1).arrayBuffer();
             this.show(
-                await part(`${this.form.action}?${query}`, { method: 'POST', body: file, signal: request.signal }),
+                await (isPreview
+                    ? part(address, { method: 'POST', body: file, signal })
+                    : savedPart(address, file, signal)),
             );
         } catch (error) {
-            if (this.running === request)
-                await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
+            if (this.running !== request) return;
+            if (error instanceof UnknownOutcome) {
+                this.outcome.prepend(banner('error', error.message));
+                this.decision.hidden = false;
+            } else await this.showFailure(file, isPreview, request.signal.aborted ? '' : String(error));
         } finally {
             clearInterval(clock);
             removeEventListener('beforeunload', askBeforeLeaving);

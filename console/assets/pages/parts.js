@@ -1,6 +1,7 @@
 // Lazily loaded page fragments. A link with `data-part` points to a page that contains only the fragment. The fragment
 // replaces the link when the link scrolls into view or is clicked.
 
+import { UnknownOutcome, post, resend } from './resend.js';
 import { tellTimes } from './times.js';
 
 /**
@@ -62,9 +63,24 @@ async function ask(address, options) {
  */
 export async function part(address, options) {
     const answer = await ask(address, options);
-    const page = new DOMParser().parseFromString(await answer.text(), 'text/html');
+    return partOf(new DOMParser().parseFromString(await answer.text(), 'text/html'));
+}
+
+/**
+ * Like `part`, for a file that is saved. `address` must have a key, because the request is repeated until it gets a response.
+ * @param {string} address
+ * @param {BodyInit} body
+ * @param {AbortSignal} [signal]
+ */
+export async function savedPart(address, body, signal) {
+    const { page } = await resend(() => post(address, body, signal), error => error instanceof UnknownOutcome && !signal?.aborted);
+    return partOf(page);
+}
+
+/** @param {Document} page */
+export function partOf(page) {
     const found = page.querySelector('[data-part]:not(a)') ?? page.querySelector('.error');
-    if (!found) throw new Error(`${address} returned no content`);
+    if (!found) throw new Error('The server returned no content.');
     const content = document.importNode(found, true);
     tellTimes(content);
     return content;

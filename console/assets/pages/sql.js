@@ -1,6 +1,7 @@
 // The SQL page. Runs statements without a page reload and stores saved statements in the browser.
 
-import { BASE, part } from './parts.js';
+import { BASE, partOf } from './parts.js';
+import { KEY_FIELD, UNKNOWN, UnknownOutcome, fieldsOf, newKey, post } from './resend.js';
 
 const SAVED = 'rotabase.sql.saved';
 const DRAFT = 'rotabase.sql.draft';
@@ -18,6 +19,7 @@ const run = find('#statement button.main', HTMLButtonElement);
 const cancel = find('#cancel', HTMLButtonElement);
 const save = find('#save', HTMLButtonElement);
 const state = find('#state', HTMLElement);
+const key = find(`#statement [name=${KEY_FIELD}]`, HTMLInputElement);
 
 /**
  * Truncates a text after the first `password`, as the server's log does. Browser storage outlives the login.
@@ -28,28 +30,42 @@ const withoutPassword = sql => sql.replace(/(password).*/is, '$1 ***');
 /** @type {AbortController | null} */
 let running = null;
 
+/** The text and the key of the last write, as long as its outcome is unknown. */
+let unconfirmed = { sql: '', key: '' };
+let isWriting = false;
+
 /**
  * Runs the SQL and replaces the previous result.
  * @param {HTMLElement | null} submitter
  */
 async function submit(submitter) {
+    if (running && isWriting) return;
     running?.abort();
     const mine = running = new AbortController();
-    const body = new URLSearchParams();
-    for (const [name, value] of new FormData(form)) body.append(name, String(value));
-    body.set('give', submitter instanceof HTMLButtonElement ? submitter.value : 'rows');
+
+    const body = fieldsOf(form, submitter);
+    const mayWrite = isWriting = body.has('write') && body.get('give') !== 'plan';
+    if (mayWrite && unconfirmed.sql !== text.value) unconfirmed = { sql: text.value, key: newKey() };
+    body.set(KEY_FIELD, mayWrite ? unconfirmed.key : '');
+
     localStorage.setItem(DRAFT, withoutPassword(text.value));
     const begun = performance.now();
     const clock = setInterval(() => { state.textContent = `${((performance.now() - begun) / 1000).toFixed(1)} s`; }, 100);
     cancel.hidden = false;
     try {
-        const answer = await part(form.action, { method: 'POST', body, signal: mine.signal });
+        const answer = partOf((await post(form.action, body, mine.signal)).page);
+        if (mayWrite) unconfirmed = { sql: '', key: '' };
+        answer.id = 'answer';
         find('#answer', HTMLElement).replaceWith(answer);
         state.textContent = '';
         const place = answer instanceof HTMLElement ? answer.dataset['place'] : undefined;
         if (place !== undefined) mark(Number(place));
     } catch (error) {
-        state.textContent = mine.signal.aborted ? 'Stopped' : `The server is not responding: ${error}`;
+        const cause = mine.signal.aborted ? 'Stopped' : 'The server is not responding';
+        if (error instanceof UnknownOutcome) state.textContent = mayWrite ? `${cause}. ${UNKNOWN}` : cause;
+        else state.textContent = error instanceof Error ? error.message : String(error);
+        // The previous result would read as the outcome of this write.
+        if (mayWrite) find('#answer', HTMLElement).replaceChildren();
     } finally {
         clearInterval(clock);
         if (running === mine) {
@@ -115,6 +131,7 @@ function keep(name, sql) {
 }
 
 form.addEventListener('submit', event => {
+    key.value = newKey();
     // Let the browser handle the CSV download.
     if (event.submitter instanceof HTMLButtonElement && event.submitter.value === 'csv') return;
     event.preventDefault();
@@ -123,7 +140,7 @@ form.addEventListener('submit', event => {
 text.addEventListener('keydown', event => {
     if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) {
         event.preventDefault();
-        form.requestSubmit(run);
+        if (!event.repeat) form.requestSubmit(run);
     }
 });
 cancel.addEventListener('click', () => running?.abort());

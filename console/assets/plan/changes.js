@@ -4,6 +4,7 @@
 import { SCENARIO } from '../board/early.js';
 import { ApiError, OVERLAP } from '../board/fetch.js';
 import { MINUTE, isoTime } from '../board/time.js';
+import { resend } from '../pages/resend.js';
 import { hasWarnings, outcomeOf } from './effects.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
@@ -27,10 +28,6 @@ import { counted, now, violationText } from './words.js';
  * @typedef {{ rotation: string|null, departure: number, arrival: number }|undefined} State
  */
 
-/** The total time and the interval for retrying an unanswered change, in milliseconds. */
-const SENT_FOR = 30_000;
-const SENT_EVERY = 700;
-
 /** The time after which the user is notified that a response is overdue, in milliseconds. */
 const ANSWERED_WITHIN = 1500;
 
@@ -42,11 +39,9 @@ const SQLSTATE = { conflict: '40001', unavailable: '57P03', unknown: '08007' };
  */
 const isRefusal = error => error instanceof ApiError;
 
-/** @param {ApiError} error lost if the server was unreachable or unavailable */
-const isLost = error => error.status === 0 || error.status === 502 || error.sqlstate === SQLSTATE.unavailable;
-
-/** @param {ApiError} error of a save */
-export const mayBeSaved = error => isLost(error) || error.sqlstate === SQLSTATE.unknown;
+/** @param {ApiError} error of a save. A server error without a SQLSTATE comes from a proxy. */
+export const mayBeSaved = ({ status, sqlstate }) =>
+    status === 0 || (status >= 500 && !sqlstate) || sqlstate === SQLSTATE.unavailable || sqlstate === SQLSTATE.unknown;
 
 export class Changes {
     /** The note to save with the next change. */
@@ -127,7 +122,7 @@ export class Changes {
             : isOpen ? [{ name: 'Retry', run: () => void this.make(change, key) }] : [];
         const said = [error.message, error.detail, isOverlap && actions.length ? null : error.hint];
         const why = said.filter(Boolean).join(' · ');
-        report(this.board, 'error', `${change.title} · ${isOpen ? 'possibly ' : ''}not saved: ${why}`, actions, error);
+        report(this.board, 'error', `${change.title} · ${isOpen ? 'outcome unknown' : 'not saved'}: ${why}`, actions, error);
     }
 
     /**
@@ -152,52 +147,51 @@ export class Changes {
         const { title, statements, previewed } = change;
         const body = { key, title, statements, previewed, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}),
             ...(SCENARIO && change.reverts ? { reverts: change.reverts.id } : {}) };
-        const until = Date.now() + SENT_FOR;
-        let [isLostOnce, hasConflict, isDifferent] = [false, false, false];
-        for (;;) {
-            const waiting = setTimeout(() => report(this.board, 'warning', `${change.title} · not saved yet: waiting for the server…`), ANSWERED_WITHIN);
-            try {
-                const said = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
-                /** @type {Answer} */
-                const answer = await said.json().catch(() => Promise.reject(new ApiError(0, {})));
-                if (answer.outdated === null) return { ...answer, position: said.headers.get('Rotabase-Position') };
-                isDifferent = answer.outdated === statements.length;
-            } catch (error) {
-                if (!isRefusal(error)) throw error;
-                if (isLost(error) && Date.now() < until) {
-                    isLostOnce = true;
-                    report(this.board, 'warning', `${change.title} · not saved yet: ${error.message}`);
-                    await new Promise(done => setTimeout(done, SENT_EVERY));
-                    continue;
-                }
-                if (error.sqlstate !== SQLSTATE.unknown && error.sqlstate !== SQLSTATE.conflict) throw error;
-                // An unknown outcome can be resolved only if the change lists the legs that it moves.
-                if (error.sqlstate === SQLSTATE.unknown && !change.moves.length) throw error;
-                isLostOnce ||= error.sqlstate === SQLSTATE.unknown;
-            }
+        for (let hasConflict = false; ; hasConflict = true) {
+            const answer = await this.#post(title, body).catch(error => error.sqlstate === SQLSTATE.conflict ? null : Promise.reject(error));
+            if (answer?.outdated === null) return answer;
+
+            const isDifferent = answer?.outdated === statements.length;
             const states = await this.#states(change.moves);
-            // If the lost attempt committed, the retry finds the legs already moved.
-            if (isLostOnce && isAsWanted(change.moves, states)) return this.#found(change);
-            if (!hasConflict && !isDifferent && isAsSeen(change.moves, states)) {
-                hasConflict = true;
-                continue;
-            }
+            const isUnmoved = isAsSeen(change.moves, states);
+            if (!hasConflict && !isDifferent && isUnmoved) continue;
+
             await this.board.refresh();
             this.draft.drop(change.moves);
-            this.#conflict(change, states);
+            report(this.board, 'error', `${title} · not saved: another change has affected these legs.`);
+            if (change.onOutdated || !change.moves.length || isUnmoved) change.onOutdated?.();
+            else withDialogs(this.board, dialogs => dialogs.showConflict(this.board, this, change, states));
             return null;
         }
     }
 
     /**
-     * Reports that a concurrent change prevented saving, and lets the user review it.
-     * @param {Change} change
-     * @param {State[]} states
+     * Sends a request until the server reports its outcome.
+     * @param {string} title
+     * @param {object} body
+     * @returns {Promise<Answer>}
      */
-    #conflict(change, states) {
-        report(this.board, 'error', `${change.title} · not saved: another change has affected these legs.`);
-        if (change.scope || !change.moves.length || isAsSeen(change.moves, states)) change.onOutdated?.();
-        else withDialogs(this.board, dialogs => dialogs.showConflict(this.board, this, change, states));
+    #post(title, body) {
+        const warn = (/** @type {string} */ cause) => report(this.board, 'warning', `${title} · not confirmed yet: ${cause}`);
+        const attempt = async () => {
+            const waiting = setTimeout(() => warn('waiting for the server…'), ANSWERED_WITHIN);
+            const response = await this.board.remote.ask('change', body).finally(() => clearTimeout(waiting));
+            const answer = await response.json().catch(() => Promise.reject(new ApiError(0, {})));
+            return { ...answer, position: response.headers.get('Rotabase-Position') };
+        };
+
+        let wasUnknown = false;
+        return resend(attempt, error => {
+            if (!isRefusal(error)) return false;
+            if (mayBeSaved(error)) {
+                wasUnknown = true;
+                warn(error.message);
+                return true;
+            }
+            // Without a login or a session, as after a restart, the server cannot look up the earlier attempt.
+            if (wasUnknown && [401, 503].includes(error.status)) error.sqlstate = SQLSTATE.unknown;
+            return false;
+        });
     }
 
     /**
@@ -213,17 +207,6 @@ export class Changes {
             rotation: rotation ?? null, departure: Math.round(Number(departure) * 1e6), arrival: Math.round(Number(arrival) * 1e6),
         }]));
         return moves.map(it => states.get(it.leg.id));
-    }
-
-    /**
-     * Reconstructs the response to a change that committed but whose response was lost.
-     * @param {Change} change
-     * @returns {Promise<Answer>}
-     */
-    async #found(change) {
-        const sql = 'SELECT transaction_id FROM leg_history WHERE leg_id = $1 ORDER BY changed_at DESC LIMIT 1';
-        const [row] = SCENARIO ? [] : await this.board.remote.rows(sql, [change.moves[0]?.leg.id]);
-        return { results: [], effects: null, change: row?.[0] ?? null, outdated: null, notices: [] };
     }
 
     /**
@@ -285,15 +268,6 @@ export class Changes {
         return this.make({ title, prelude, actions, moves, statements: [...prelude, ...place(moves)] });
     }
 }
-
-/**
- * @param {readonly Placed[]} moves
- * @param {readonly State[]} states
- */
-const isAsWanted = (moves, states) => moves.length > 0 && moves.every(({ rotation, departure, arrival }, at) => {
-    const is = states[at];
-    return is?.rotation === rotation && is.departure === departure && is.arrival === arrival;
-});
 
 /**
  * @param {readonly Placed[]} moves

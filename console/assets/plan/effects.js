@@ -3,11 +3,11 @@
 import { counted } from './words.js';
 
 /**
- * The exact numbers of changed objects. Violations are counted by kind.
+ * The exact numbers of changed objects. Violations are counted by kind. `digest` covers the values of the changed rows.
  * @typedef {{ legs: Record<'total'|'added'|'cancelled'|'retimed'|'reassigned'|'moved'|'edited'|'mismatched', number>,
  *    rotations: Record<'added'|'deleted'|'renamed'|'assigned'|'unassigned', number>,
  *    violations: { new: Record<string, number>, resolved: Record<string, number> },
- *    airplanes: number, airports: number, periods: number }} Counts
+ *    airplanes: number, airports: number, periods: number, digest: string }} Counts
  */
 /** @typedef {{ registration: string, aircraft_type: string }} Aircraft */
 /**

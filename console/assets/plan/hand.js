@@ -17,8 +17,7 @@ import { newId, newRotation, place } from './statements.js';
 /**
  * A change to submit. `moves` are drawn as pending until it is saved, and `prelude` holds the first statements, which
  * create the rotations that the moves need. `expected` holds the violations shown while dragging, and `previewed` the
- * counts shown in a dialog. `onOutdated` runs if the change is not saved because it no longer matches its preview.
- * `scope` is a SQL condition for the legs that a dialog must save exactly as previewed.
+ * counts and the digest of a preview. `onOutdated` runs if the change is not saved because it no longer matches its preview.
  * `onCommitted` runs once the server has saved the change, and `onSaved` once the board shows it.
  * `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
@@ -26,7 +25,7 @@ import { newId, newRotation, place } from './statements.js';
  * `warning` must be visible before a dialog saves the change. `period` is a maintenance period for its preview to draw.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onCommitted?: (answer: Answer) => void, onSaved?: (answer: Answer) => void,
- *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, scope?: string, warning?: string,
+ *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, warning?: string,
  *    subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**

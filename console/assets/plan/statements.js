@@ -200,25 +200,6 @@ function handOver(from, registration) {
  */
 export const hold = leg => ({ sql: `SELECT id FROM legs WHERE ${asSeen(leg)}${SCENARIO ? '' : ' FOR UPDATE'}`, rows: 1 });
 
-const CHECKSUM = `md5(coalesce(string_agg(concat_ws(' ', id, revision, departure_time, arrival_time), ',' ORDER BY id), ''))`;
-
-/**
- * Returns the query for a checksum of the legs that match a condition.
- * @param {string} condition
- * @returns {Statement}
- */
-export const readChecksum = condition => ({ sql: `SELECT ${CHECKSUM} FROM legs\n  WHERE ${condition}` });
-
-/**
- * Returns a statement that checks that the legs that match a condition have a checksum from `readChecksum`.
- * @param {string} condition
- * @param {string} checksum
- * @returns {Statement}
- */
-export const requireChecksum = (condition, checksum) => ({
-    sql: `SELECT count(*) FROM legs\n  WHERE ${condition}\n  HAVING ${CHECKSUM} = ${quoted(checksum)}`, rows: 1,
-});
-
 /**
  * Returns the statements that move a leg and all following legs to another rotation, and the later rotations to its
  * aircraft.

@@ -14,12 +14,14 @@ use serde_json::Value;
 use super::parameter::Parameter;
 use super::sql::{notice, result};
 use crate::changes::{
-    Applied, CORRELATION, Counts, Detail, Effects, Ending, Transaction, describe_save,
-    preview_or_save, record_failure,
+    Applied, Counts, Detail, Effects, Ending, Transaction, describe_save, preview_or_save,
+    record_failure,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
-use crate::sessions::{AuthenticatedRequest, SessionResult, array, inspected, settings, texts};
+use crate::sessions::{
+    AuthenticatedRequest, SessionResult, SubmissionState, array, inspected, is_used_key, settings,
+};
 
 /// The maximum number of attempts at a change that fails with serialization failures.
 const ATTEMPTS_MAX: usize = 3;
@@ -41,7 +43,7 @@ pub(crate) struct ChangeRequest {
     effects: bool,
     /// A UTC timestamp. The effects include the changed legs nearest to it, for the board to draw.
     drawn_around: Option<String>,
-    /// The counts of the preview. If the statements now have other counts, the transaction is rolled back.
+    /// The counts and the digest of the preview. If the statements now have others, the transaction is rolled back.
     previewed: Option<Counts>,
     /// The rotations whose violations are reported before and after the change.
     #[serde(default)]
@@ -74,6 +76,8 @@ pub(crate) struct ChangeResult {
     after: Vec<Value>,
     /// The id of the committed change, for `undo`.
     change: Option<String>,
+    /// Whether an earlier request has saved the change, so that this one stored nothing.
+    repeated: bool,
     /// The index of the first statement that affected an unexpected number of rows. If set, the transaction was rolled
     /// back. It equals the number of statements if the effects differ from the preview.
     outdated: Option<usize>,
@@ -83,10 +87,15 @@ pub(crate) struct ChangeResult {
 
 /// Previews or commits a change. It retries after a conflict, and recognises a change that the browser has resent.
 pub(crate) async fn answer(
-    request: AuthenticatedRequest,
+    mut request: AuthenticatedRequest,
     Json(change): Json<ChangeRequest>,
 ) -> Result<SessionResult<ChangeResult>> {
-    describe_save(change.title.as_deref().unwrap_or("Your change"), change.key.as_deref());
+    describe_save(change.title.as_deref().unwrap_or("Your change"));
+    if let Some(key) = change.key.as_deref().filter(|key| !key.is_empty() && !change.preview) {
+        request.submission =
+            Some(request.console.submissions.find_or_add(&request.login.role, key)?);
+    }
+
     let result = attempt_with_retries(&request, change).await;
     if !result.as_ref().is_ok_and(|it| it.value.outdated.is_some()) {
         record_failure(&request, result.as_ref().err());
@@ -111,16 +120,23 @@ pub(crate) async fn cancel(
 
 async fn attempt_with_retries(
     request: &AuthenticatedRequest,
-    mut change: ChangeRequest,
+    change: ChangeRequest,
 ) -> Result<SessionResult<ChangeResult>> {
-    let (mut attempts, cancel_key) = (1, change.key.clone());
+    // A repeat would otherwise compute the change again, and could fail while the first request succeeds.
+    let _turn = match &request.submission {
+        Some(submission) => Some(submission.destination.lock().await),
+        None => None,
+    };
+    if request.submission.as_ref().is_some_and(|it| it.state() >= SubmissionState::Saved) {
+        return repeated(request).await;
+    }
+
+    let mut attempts = 1;
     loop {
-        let refusal = match attempt(request, change.clone(), cancel_key.clone()).await {
+        let refusal = match attempt(request, change.clone()).await {
             // If an earlier request committed this change, the rows differ from those that the client expects.
-            Ok(made)
-                if made.value.outdated.is_some() && change.key.is_some() && !change.preview =>
-            {
-                let committed = find_committed(request, change.key).await?;
+            Ok(made) if made.value.outdated.is_some() && request.key().is_some() => {
+                let committed = repeated(request).await?;
                 return Ok(if committed.value.change.is_some() { committed } else { made });
             }
             Ok(made) => return Ok(made),
@@ -132,58 +148,30 @@ async fn attempt_with_retries(
                 let error = SqlError::new(state, "another session has locked these rows");
                 return Err(error.with_hint("Try again once its transaction has ended.").into());
             }
-            _ if refusal.error.constraint.as_deref() == Some("changes_idempotency_key") => {
-                return find_committed(request, change.key).await;
-            }
+            _ if is_used_key(&refusal.error) => return repeated(request).await,
             // The cancelled request may have resent a change that an earlier one has committed.
-            SqlState::QUERY_CANCELED if change.key.is_some() && !change.preview => {
-                let committed = find_committed(request, change.key).await?;
+            SqlState::QUERY_CANCELED if request.key().is_some() => {
+                let committed = repeated(request).await?;
                 return if committed.value.change.is_some() { Ok(committed) } else { Err(refusal) };
             }
-            // A cluster rejects keys during a rolling upgrade, and planners must be able to work meanwhile.
-            SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE if change.key.is_some() => change.key = None,
             _ => return Err(refusal),
         }
     }
 }
 
 /// Returns the result for a resent change, whose key an earlier request has committed.
-async fn find_committed(
-    request: &AuthenticatedRequest,
-    key: Option<String>,
-) -> Result<SessionResult<ChangeResult>> {
-    const SQL: &str =
-        "SELECT id FROM changes WHERE idempotency_key = $1 AND changed_by = current_user
-        ORDER BY changed_at DESC LIMIT 1";
-    let settings = [("rotabase.consistency".to_owned(), "strong".to_owned())].into();
-    let own = request.clone();
-    let result = request.work(settings, move |session| {
-        Box::pin(async move {
-            let change = match own.scenario {
-                Some(_) => key.filter(|key| own.step(key).is_some()),
-                None => texts(session, SQL, &[key]).await?.into_iter().flatten().flatten().next(),
-            };
-            Ok(ChangeResult { change, ..ChangeResult::default() })
-        })
-    });
-    result.await
+async fn repeated(request: &AuthenticatedRequest) -> Result<SessionResult<ChangeResult>> {
+    let found = request.find_committed().await?;
+    Ok(found.map(|change| ChangeResult { change, repeated: true, ..ChangeResult::default() }))
 }
 
 async fn attempt(
     request: &AuthenticatedRequest,
     change: ChangeRequest,
-    cancel_key: Option<String>,
 ) -> Result<SessionResult<ChangeResult>> {
     let mut settings = settings();
-    for (name, value) in [
-        ("lock_timeout", Some(LOCK_TIMEOUT.to_owned())),
-        ("rotabase.note", change.note.clone()),
-        ("rotabase.idempotency_key", change.key.clone().filter(|_| !change.preview)),
-        // A resent change finds its step under the key.
-        (CORRELATION, change.key.clone().filter(|_| request.scenario.is_some())),
-    ] {
-        settings.extend(value.map(|value| (name.to_owned(), value)));
-    }
+    settings.insert("lock_timeout".to_owned(), LOCK_TIMEOUT.to_owned());
+    settings.extend(change.note.clone().map(|note| ("rotabase.note".to_owned(), note)));
     let (seen, statements) = (change.previewed.as_ref().map(checksum), change.statements.len());
     let transaction =
         Transaction { begin: Some("BEGIN"), settings, is_preview: change.preview, seen };
@@ -195,7 +183,7 @@ async fn attempt(
             let handle = session.cancel_handle();
             login
                 .cancellable
-                .run(cancel_key, handle, Box::pin(apply(session, revert, change)))
+                .run(change.key.clone(), handle, Box::pin(apply(session, revert, change)))
                 .await
         })
     });

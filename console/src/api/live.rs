@@ -197,27 +197,54 @@ pub(crate) struct LiveParams {
     after: Option<String>,
 }
 
-/// Upgrades to a WebSocket and sends notifications until the board disconnects or its login ends.
+/// Upgrades to a WebSocket and sends notifications until the board disconnects or its access ends.
 pub(crate) async fn answer(
     request: AuthenticatedRequest,
     Extension(live): Extension<Arc<Live>>,
     Query(known): Query<LiveParams>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response> {
-    const SQL: &str = "SELECT has_table_privilege('legs', 'SELECT')
-        AND (current_setting('rotabase.scenario') = '' OR has_table_privilege('scenarios', 'SELECT'))";
-    if request.row(SQL, &[]).await? != ["t"] {
+    let catalog = live.database.catalog_generation();
+    if !may_read(&request).await? {
         return Err(HttpError::forbidden("permission denied for table legs"));
     }
     let after = known.after.map(|text| text.parse::<Positions>()).transpose();
     let after = after.map_err(|error| HttpError::malformed(error.to_string()))?;
-    Ok(upgrade.on_upgrade(move |socket| send_notifications(request, live, after, socket)))
+    Ok(upgrade.on_upgrade(move |socket| send_notifications(request, live, after, catalog, socket)))
+}
+
+/// Returns whether the role may read the board of the request's schedule.
+async fn may_read(request: &AuthenticatedRequest) -> Result<bool> {
+    const SQL: &str = "SELECT has_schema_privilege('public', 'USAGE') AND has_table_privilege('legs', 'SELECT')
+        AND (current_setting('rotabase.scenario') = '' OR has_table_privilege('scenarios', 'SELECT'))";
+    Ok(request.row(SQL, &[]).await? == ["t"])
+}
+
+/// Returns the code that closes the WebSocket if its access has ended. `checked` is the catalog generation for which
+/// the privileges are known. The board of a removed user closes. After an expired login, it keeps its unsaved input.
+async fn closing_code(request: &AuthenticatedRequest, checked: &mut u64) -> Option<u16> {
+    let database = &request.console.database;
+    if !request.console.logins.has(&request.token, database) {
+        let is_removed = database.login(&request.login.role).is_none_or(|it| !it.can_login);
+        return Some(if is_removed { close_code::POLICY } else { close_code::NORMAL });
+    }
+
+    let generation = database.catalog_generation();
+    if std::mem::replace(checked, generation) == generation {
+        return None;
+    }
+    match may_read(request).await {
+        Ok(true) => None,
+        Ok(false) => Some(close_code::POLICY),
+        Err(_) => Some(close_code::AGAIN),
+    }
 }
 
 async fn send_notifications(
     request: AuthenticatedRequest,
     live: Arc<Live>,
     after: Option<Positions>,
+    mut catalog: u64,
     mut socket: WebSocket,
 ) {
     let (mut notes, sent) = live.listen();
@@ -229,7 +256,7 @@ async fn send_notifications(
     let mut scenario = request.scenario.as_deref().map(shown);
     let mut checks = tokio::time::interval(LOGIN_CHECKED_EVERY);
     let mut pings = tokio::time::interval(PING_INTERVAL);
-    let mut catalog = live.database.catalog_generation();
+    let mut checked = catalog;
     loop {
         let message = tokio::select! {
             note = notes.recv() => match note {
@@ -248,12 +275,8 @@ async fn send_notifications(
                 (before != catalog).then(|| Message::text(reload(&live.positions())))
             }
         };
-        let database = &request.console.database;
-        if !request.console.logins.has(&request.token, database) {
-            // The board of a removed user closes. After an expired login, it keeps its unsaved input.
-            let is_removed = database.login(&request.login.role).is_none_or(|it| !it.can_login);
-            let code = if is_removed { close_code::POLICY } else { close_code::NORMAL };
-            let frame = CloseFrame { code, reason: "the login has ended".into() };
+        if let Some(code) = closing_code(&request, &mut checked).await {
+            let frame = CloseFrame { code, reason: "the access has ended".into() };
             let _ = socket.send(Message::Close(Some(frame))).await;
             return;
         }

@@ -37,10 +37,12 @@ pub(crate) async fn answer(
     settings.extend(wanted.into_iter().map(|(name, value)| (name.to_lowercase(), value)));
     let parameters: Vec<Option<String>> = parameters.into_iter().map(|it| it.0).collect();
     let outcome = request
-        .work(settings, move |session| {
+        .work(request.keyed(settings), move |session| {
             Box::pin(async move { run(session, &sql, &parameters).await })
         })
         .await?;
+    request.mark_saved();
+
     let notices: Vec<Value> = outcome.notices.iter().map(notice).collect();
     Ok(outcome.map(|mut results| {
         let mut last =

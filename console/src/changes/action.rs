@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::effects::series::ViolationSeries;
 use super::effects::summary::{Departed, Fact};
 use super::effects::{Detail, Effects};
-use super::save::{Applied, Ending, Transaction, preview_or_save};
+use super::save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::sessions::{
@@ -18,13 +18,24 @@ use crate::sessions::{
 /// The statements of a change.
 #[derive(Clone, Default)]
 pub(crate) struct Action {
+    pub(crate) precondition: Option<Precondition>,
     pub(crate) statements: Vec<Sql>,
+    /// Whether the last statement selects a row by the revision that the user saw, and so must affect a row.
+    pub(crate) needs_row: bool,
     /// An edit of the scenario that follows the statements.
     pub(crate) replay: Option<Replay>,
     /// Queries that run before and after the statements. Their rows must not contain generated ids.
     pub(crate) probes: Vec<Sql>,
     /// Whether the preview has a summary.
     pub(crate) is_summarised: bool,
+}
+
+/// A query that returns a row as long as an object has the version that the user saw.
+#[derive(Clone)]
+pub(crate) struct Precondition {
+    pub(crate) query: Sql,
+    /// The name of the object in the error.
+    pub(crate) subject: &'static str,
 }
 
 /// The form fields that confirm a preview.
@@ -80,31 +91,41 @@ impl Action {
         })
     }
 
-    /// Saves the action without a preview. Returns the number of rows that its last statement affected, and the id as
-    /// [`Outcome::Saved`] holds it.
-    pub(crate) async fn save(
-        self,
-        request: &AuthenticatedRequest,
-        note: &str,
-    ) -> Result<(u64, String)> {
-        // The step of a scenario is read from the open transaction.
-        let begin = (request.scenario.is_some() || self.statements.len() > 1).then_some("BEGIN");
+    /// Saves the action without a preview. Returns the id as [`Outcome::Saved`] holds it.
+    pub(crate) async fn save(self, request: &AuthenticatedRequest, note: &str) -> Result<String> {
+        // The step of a scenario is read from the open transaction, and a stale form must not use up its key.
+        let needs_transaction =
+            request.scenario.is_some() || self.statements.len() > 1 || self.needs_row;
+        let begin = match self.precondition {
+            Some(_) => Some(BEGIN_SNAPSHOT),
+            None => needs_transaction.then_some("BEGIN"),
+        };
         let transaction =
             Transaction { begin, settings: with_note(note), is_preview: false, seen: None };
         let result = preview_or_save(request, transaction, |session| {
             Box::pin(async move { Ok(Applied::new(self.apply(session).await?, None)) })
         });
         Ok(match result.await?.value {
-            (rows, Ending::Saved(Some(change))) => (rows, change),
-            (rows, _) => (rows, String::new()),
+            (_, Ending::Saved(Some(change))) => change,
+            _ => String::new(),
         })
     }
 
     async fn apply(&self, session: &mut Session) -> SqlResult<u64> {
+        if let Some(Precondition { query: (sql, parameters), subject }) = &self.precondition
+            && texts(session, sql, parameters).await?.is_empty()
+        {
+            return Err(stale(subject));
+        }
+
         let mut rows = 0;
         for (sql, parameters) in &self.statements {
             rows = affected_rows(&ask(session, sql, parameters).await?.tag);
         }
+        if self.needs_row && rows == 0 {
+            return Err(stale_row());
+        }
+
         if let Some(replay) = &self.replay {
             session.replay(replay.clone()).await?;
         }
@@ -124,7 +145,7 @@ impl Action {
         let detail = if self.is_summarised { Detail::Summary } else { Detail::Violations };
         let effects = Effects::read(session, detail).await?;
         let violations = effects.violation_series(session).await?;
-        let checksum = checksum(&(&self.statements, rows, &probes, &violations));
+        let checksum = checksum(&(&self.statements, rows, &probes, &violations, &effects.counts));
         let Effects { facts, departed, .. } = effects;
         let seen = Some(checksum.clone());
         Ok(Applied::new(
@@ -167,4 +188,10 @@ impl Preview {
 pub(crate) fn stale_row() -> SqlError {
     error!(SERIALIZATION_FAILURE, "another user has changed or deleted this row")
         .with_hint("Check the current values and try again.")
+}
+
+/// Returns the error for an object that no longer has the version that the page showed.
+pub(crate) fn stale(subject: &str) -> SqlError {
+    error!(SERIALIZATION_FAILURE, "{subject} has changed since this page was shown")
+        .with_hint("Nothing was saved. Check the current state and try again.")
 }

@@ -40,7 +40,6 @@ tokio::task_local! {
 #[derive(Default)]
 struct SaveState {
     title: Option<String>,
-    key: Option<String>,
     /// Whether the request has committed or only previews, so that a later error loses no work.
     is_settled: bool,
     failure: Option<(AuthenticatedRequest, HttpError)>,
@@ -56,16 +55,15 @@ impl SaveState {
         if saves.len() >= FAILED_SAVES_MAX {
             saves.remove(0);
         }
-        saves.push(FailedSave { id, key: self.key, title, error });
+        saves.push(FailedSave { id, key: request.key().map(str::to_owned), title, error });
     }
 }
 
-/// Sets the title and the idempotency key of the current request's save.
-pub(crate) fn describe_save(title: &str, key: Option<&str>) {
+/// Sets the title of the current request's save.
+pub(crate) fn describe_save(title: &str) {
     let _ = SAVE.try_with(|save| {
         let mut save = save.lock();
         save.title = Some(title.chars().take(TITLE_MAX).collect());
-        save.key = key.map(str::to_owned);
     });
 }
 
@@ -75,8 +73,8 @@ pub(crate) fn record_failure(request: &AuthenticatedRequest, error: Option<&Http
         let mut save = save.lock();
         save.is_settled |= error.is_none();
         save.failure = error.map(|it| (request.clone(), it.clone()));
-        if save.is_settled && save.key.is_some() {
-            request.login.failed_saves.lock().retain(|it| it.key != save.key);
+        if save.is_settled && request.key().is_some() {
+            request.login.failed_saves.lock().retain(|it| it.key.as_deref() != request.key());
         }
     });
 }

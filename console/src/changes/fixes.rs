@@ -6,7 +6,6 @@ use rotabase_queries::error::SqlState;
 use super::action::{Action, Confirmation, Outcome, Preview, transaction};
 use super::save::{Applied, Ending, preview_or_save};
 use crate::error::{Result, SqlResult};
-use crate::format::checksum;
 use crate::sessions::{AuthenticatedRequest, ask, bound, texts, values};
 
 /// Selects the fixes for the violation of kind `$1` and leg `$2`. Those of a future leg leave departed legs alone.
@@ -60,8 +59,8 @@ impl SeriesFix {
         }
         let summarised = Action { is_summarised: true, ..Action::default() };
         let preview = summarised.observe(session).await?.outcome;
-        let checksum = checksum(&(&preview.checksum, &preview.facts, &days));
-        Ok(Applied::new((Preview { checksum: checksum.clone(), ..preview }, days), Some(checksum)))
+        let checksum = preview.checksum.clone();
+        Ok(Applied::new((preview, days), Some(checksum)))
     }
 
     async fn fix(&self, session: &mut Session, leg: &str) -> SqlResult<DayFix> {

@@ -151,7 +151,7 @@ pub(crate) async fn describe(
     for ChangeRow { extent, at, note, .. } in changes {
         let (phrases, assignments) = digests.next().unwrap_or_default();
         let aircraft = assignments.reassignments(request, at).await.unwrap_or_default();
-        let phrases: Vec<String> = aircraft.phrase().into_iter().chain(phrases).collect();
+        let phrases: Vec<String> = aircraft.phrases().chain(phrases).collect();
         let text = match (phrases.is_empty(), is_small(*extent)) {
             (true, _) => extent.to_string(),
             (false, true) => phrases.join("; "),
@@ -160,7 +160,7 @@ pub(crate) async fn describe(
         let import = note.split(": ").next().filter(|it| it.starts_with(IMPORT_NOTE));
         described.push((
             import.map(|it| format!("{it}: {text}")).unwrap_or(text),
-            extent.legs.max(aircraft.legs),
+            extent.legs.max(aircraft.legs()),
         ));
     }
     described

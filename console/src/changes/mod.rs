@@ -10,8 +10,9 @@ pub(crate) mod history;
 pub(crate) mod overruled;
 mod save;
 pub(crate) mod scenarios;
+pub(crate) mod search;
 
-pub(crate) use action::{Action, Confirmation, Outcome, Preview, stale_row};
+pub(crate) use action::{Action, Confirmation, Outcome, Precondition, Preview, stale, stale_row};
 pub(crate) use difference::{
     Difference, assigned_rotations, flight, given_name, leg_verbs, other_name, other_verbs,
     phrases, text,
@@ -24,4 +25,4 @@ pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
 pub(crate) use overruled::{Authors, Overruled, overruled_by_transaction};
-pub(crate) use save::{Applied, CORRELATION, Ending, Transaction, preview_or_save};
+pub(crate) use save::{Applied, Ending, Transaction, preview_or_save};

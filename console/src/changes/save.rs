@@ -12,20 +12,21 @@ use rotabase_queries::planning::scenario::replay::Replay;
 
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
-use crate::sessions::{AuthenticatedRequest, SessionResult, Settings, Step, steps, texts, token};
+use crate::sessions::{
+    AuthenticatedRequest, SessionResult, Settings, Step, bound, steps, texts, token,
+};
 
 /// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
-pub(crate) const CORRELATION: &str = "rotabase.correlation_id";
+const CORRELATION: &str = "rotabase.correlation_id";
 
 /// Begins a transaction whose snapshot keeps other users' changes out of its measurements.
-const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
+pub(super) const BEGIN_SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ";
 
 /// The transaction of a change.
 pub(crate) struct Transaction {
     /// The statement that begins it. `None` selects [`BEGIN_SNAPSHOT`] if the change may be rolled back. Otherwise it
     /// lets a single statement commit by itself, so that the server retries it.
     pub(crate) begin: Option<&'static str>,
-    /// The session settings. [`CORRELATION`] defaults to a random token.
     pub(crate) settings: Settings,
     pub(crate) is_preview: bool,
     /// The checksum of the outcome that the user has seen. Without one, any outcome is saved.
@@ -64,8 +65,11 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
     apply: impl for<'s> FnOnce(&'s mut Session) -> BoxFuture<'s, SqlResult<Applied<T>>> + Send + 'static,
 ) -> Result<SessionResult<(T, Ending)>> {
     let begin = begin.or((is_preview || seen.is_some()).then_some(BEGIN_SNAPSHOT));
-    let correlation = settings.entry(CORRELATION.to_owned());
-    let correlation = correlation.or_insert_with(|| token(request.console.random.as_ref())).clone();
+    // A resent change finds its step under the key.
+    let key = request.key().filter(|_| request.scenario.is_some());
+    let correlation = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
+    settings.insert(CORRELATION.to_owned(), correlation.clone());
+    let settings = if is_preview { settings } else { request.keyed(settings) };
     let own = request.clone();
     let result = request.work(settings, move |session| {
         Box::pin(async move {
@@ -115,12 +119,17 @@ async fn commit(
     };
     let mut replaced = session.replaced_entries();
     replaced.extend(session.replaced_deletions(rows.as_deref().unwrap_or_default())?);
+
+    let mut has_events = false;
     if session.transaction_status() != b'I' {
+        has_events = session.changed_rows(0).await?.is_none();
         session.run_text("COMMIT", &[], 0).await?;
     }
+    request.mark_saved();
+
     let Some(scenario) = request.scenario.clone() else {
         // An error would suggest that the change was not saved.
-        return Ok(change_of(session, &id).await.unwrap_or(Some(String::new())));
+        return Ok(change_of(session, &id, has_events).await.unwrap_or(Some(String::new())));
     };
     let Some(rows) = rows else { return Ok(Some(String::new())) };
     if rows.is_empty() {
@@ -133,15 +142,41 @@ async fn commit(
 
 /// Returns the id of the latest change with this correlation id. A change that only records its idempotency key does
 /// not count.
-async fn change_of(session: &mut Session, correlation: &str) -> SqlResult<Option<String>> {
+async fn change_of(
+    session: &mut Session,
+    correlation: &str,
+    has_events: bool,
+) -> SqlResult<Option<String>> {
     const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1
-        AND (idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
+        AND ($2::bool OR idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
         ORDER BY changed_at DESC LIMIT 1";
-    let rows = texts(session, SQL, &[Some(correlation.to_owned())]).await?;
+    let rows =
+        texts(session, SQL, &[Some(correlation.to_owned()), Some(has_events.to_string())]).await?;
     Ok(rows.into_iter().flatten().flatten().next())
 }
 
 impl AuthenticatedRequest {
+    /// Returns the id of the change or step that has committed the request's key within the last day.
+    pub(crate) async fn find_committed(&self) -> Result<SessionResult<Option<String>>> {
+        const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 day'
+            AND idempotency_key = $1 AND changed_by = current_user ORDER BY changed_at DESC LIMIT 1";
+        let key = self.key().unwrap_or_default().to_owned();
+        let is_step = self.step(&key).is_some();
+
+        let plan = self.within(None);
+        let settings = [("rotabase.consistency".to_owned(), "strong".to_owned())].into();
+        let result = plan.work(settings, move |session| {
+            Box::pin(async move {
+                if is_step {
+                    return Ok(Some(key));
+                }
+                let rows = texts(session, SQL, &bound(&[&key])).await?;
+                Ok(rows.into_iter().flatten().flatten().next())
+            })
+        });
+        result.await
+    }
+
     /// Returns the role's step `id` in the request's scenario.
     pub(crate) fn step(&self, id: &str) -> Option<Arc<Step>> {
         self.console.steps.find(&self.login.role, self.scenario.as_deref()?, id)

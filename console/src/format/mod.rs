@@ -6,6 +6,6 @@ mod tables;
 pub(crate) mod time;
 
 pub(crate) use address::{Address, SCENARIO_PREFIX, encoded};
-pub(crate) use numbers::{checksum, counted, grouped};
+pub(crate) use numbers::{Digest, checksum, counted, grouped};
 pub(crate) use tables::{description, plan_tables};
 pub(crate) use time::{minutes, shift};

@@ -1,5 +1,7 @@
 //! Formats counts, and condenses an outcome into a checksum.
 
+use std::hash::{DefaultHasher, Hasher as _};
+
 use rotabase_queries::types::wording;
 pub(crate) use rotabase_queries::types::wording::grouped;
 
@@ -11,7 +13,23 @@ pub(crate) fn counted(number: impl std::fmt::Display, one: &str) -> String {
 
 /// Returns a checksum of the value's debug text.
 pub(crate) fn checksum(value: &impl std::fmt::Debug) -> String {
-    format!("{:08x}", crc32c::crc32c(format!("{value:?}").as_bytes()))
+    format!("{:016x}", hash(value))
+}
+
+fn hash(value: &impl std::fmt::Debug) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(format!("{value:?}").as_bytes());
+    hasher.finish()
+}
+
+/// A checksum of several values that does not depend on their order.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Digest(u64);
+
+impl Digest {
+    pub(crate) fn add(&mut self, value: &impl std::fmt::Debug) {
+        self.0 = self.0.wrapping_add(hash(value));
+    }
 }
 
 #[cfg(test)]

@@ -75,7 +75,9 @@ fn check(options: &ConsoleOptions, request: &Request) -> Result<()> {
         return Err(HttpError::forbidden(message).with_hint(hint));
     }
     let only_reads = matches!(*request.method(), Method::GET | Method::HEAD);
-    let is_own = if headers.contains_key(header::UPGRADE) {
+    // The server ignores offers of other protocols, such as `h2c`.
+    let protocols = text(headers, &header::UPGRADE).unwrap_or_default();
+    let is_own = if protocols.to_ascii_lowercase().contains("websocket") {
         is_origin(headers, host)
     } else {
         match text_of(headers, "sec-fetch-site") {

@@ -11,11 +11,12 @@ use rotabase_database::session::Backend as _;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::common::{Reader, accepts_html, layout};
+use super::common::{accepts_html, layout};
 use crate::error::HttpError;
 use crate::format::Address;
 use crate::sessions::{
-    ConsoleState, LoginForm, PasswordPolicy, Peer, authentication, local_redirect,
+    AuthenticatedRequest, ConsoleState, LoginForm, PasswordPolicy, Peer, authentication,
+    local_redirect,
 };
 
 /// The built-in role that every database has.
@@ -120,7 +121,11 @@ fn login_again(refusal: &HttpError, LoginForm { user, key, next, .. }: &LoginFor
     (refusal.status, layout::bare(TITLE, body)).into_response()
 }
 
-/// Ends the login and redirects to the login page.
-pub(super) async fn leave(Reader(request): Reader) -> Response {
-    authentication::end(&request, Address::in_plan("/login").redirect())
+/// Ends the login, unless it has expired, and redirects to the login page.
+pub(super) async fn leave(request: Result<AuthenticatedRequest, HttpError>) -> Response {
+    let response = Address::in_plan("/login").redirect();
+    match request {
+        Ok(request) => authentication::end(&request, response),
+        Err(_) => response,
+    }
 }

@@ -9,12 +9,13 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::{Reply, Session, SessionApi as _, TypedNotice};
+use rotabase_database::unstable::pin_read_only;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use serde::Deserialize;
 
-use super::common::{Reader, is_unassigned, layout};
+use super::common::{Reader, is_unassigned, key_field, layout};
 use crate::error::{HttpError, Result};
 use crate::exchange::export;
 use crate::format::grouped;
@@ -104,8 +105,12 @@ pub(super) async fn run(Reader(request): Reader, Form(asked): Form<PageParams>) 
     let (given, prefix) = if asked.give == "plan" {
         (plan(&request, asked.sql.clone()).await, EXPLAIN_QUERY.len())
     } else {
-        (run_text(&request, asked.sql.clone(), settings(&asked)).await, 0)
+        (run_text(&request, &asked).await, 0)
     };
+    if asked.write.is_some() && asked.give != "plan" && given.as_ref().is_ok_and(|it| !it.is_open) {
+        request.mark_saved();
+    }
+
     let answer = match given {
         Ok(given) => self::given(&request, &given),
         Err(refusal) => failed(&asked.sql, &refusal.error, prefix),
@@ -113,21 +118,22 @@ pub(super) async fn run(Reader(request): Reader, Form(asked): Form<PageParams>) 
     show(&request, &asked, answer).await
 }
 
-fn settings(asked: &PageParams) -> Settings {
+fn settings(request: &AuthenticatedRequest, asked: &PageParams) -> Settings {
     let read_only = if asked.write.is_some() { "off" } else { "on" };
-    [("default_transaction_read_only".to_owned(), read_only.to_owned())].into()
+    let settings = [("default_transaction_read_only".to_owned(), read_only.to_owned())].into();
+    if asked.write.is_some() { request.keyed(settings) } else { settings }
 }
 
-async fn run_text(
-    request: &AuthenticatedRequest,
-    sql: String,
-    settings: Settings,
-) -> Result<Given> {
+async fn run_text(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Given> {
+    let sql = asked.sql.clone();
+    let is_read_only = asked.write.is_none();
     let outcome = request
-        .work(settings, move |session| {
+        .work(settings(request, asked), move |session| {
             Box::pin(async move {
-                // The banner states where the statements write.
+                // The banner states where the statements write, and the switch whether they may.
                 session.pin_scenario(true);
+                pin_read_only(session, is_read_only);
+
                 let begun = Instant::now();
                 let replies = session.run_text(&sql, &[], ROWS_MAX).await?;
                 let took = begun.elapsed();
@@ -137,7 +143,11 @@ async fn run_text(
         })
         .await?;
     let (results, took, is_open) = outcome.value;
-    Ok(Given { results, notices: outcome.notices, took, is_open, is_estimate: false })
+
+    // The page has set the key, so a warning that it has no effect would only confuse.
+    let mut notices = outcome.notices;
+    notices.retain(|it| it.notice.error.column.as_deref() != Some("idempotency_key"));
+    Ok(Given { results, notices, took, is_open, is_estimate: false })
 }
 
 fn with_rows(replies: Vec<Reply>, session: &Session) -> Vec<(Vec<TextRow>, Reply)> {
@@ -177,7 +187,9 @@ async fn plan(request: &AuthenticatedRequest, sql: String) -> Result<Given> {
 /// Returns the rows of a query as a CSV download.
 async fn csv(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Response> {
     let query = asked.sql.trim().trim_end_matches(';');
-    let rows = export::csv(request, settings(asked), query);
+    let mut settings = settings(request, asked);
+    settings.insert("statement_timeout".to_owned(), "0".to_owned());
+    let rows = export::csv(request, settings, query);
     let rows = rows.await.map_err(|mut refusal: HttpError| {
         // The position refers to the COPY statement, not to the user's text.
         refusal.error.position = None;
@@ -212,6 +224,7 @@ fn form(request: &AuthenticatedRequest, asked: &PageParams) -> Markup {
         form #statement method="post" action=(request.link("/sql")) {
             textarea name="sql" rows="7" spellcheck="false" autocapitalize="none" autofocus aria-label="Statement"
                 placeholder="SELECT … FROM legs" { (asked.sql) }
+            (key_field(request))
             div.bar {
                 button.main type="submit" name="give" value="rows" title="Ctrl+Enter" { "Run" }
                 button type="submit" name="give" value="plan" title="Show the plan. A query is run and timed; a write is not executed." { "Plan" }

@@ -7,6 +7,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use rotabase_database::scram::ScramVerifier;
 use rotabase_database::session::Backend as _;
+use rotabase_database::unstable::log_refused_login;
 use rotabase_queries::error::{SqlError, SqlState};
 use serde::Deserialize;
 
@@ -37,7 +38,11 @@ pub(crate) async fn begin(
     claim: &LoginForm,
     answer: Response,
 ) -> Result<Response> {
-    let proved = check(console, peer, claim).await?;
+    let proved = check(console, peer, claim).await.inspect_err(|refusal| {
+        log_refused_login(&claim.user, Some(peer.address), Some("console"), &refusal.error);
+    })?;
+    tracing::info!(user = claim.user, client = %peer.address, "console login");
+
     Ok(register(
         console,
         peer,
@@ -46,14 +51,14 @@ pub(crate) async fn begin(
     ))
 }
 
-/// Replaces all logins of the request's role with one for its new password. Adds that login's cookie to `answer`.
+/// Replaces the request's login with one for its role's new password. Adds that login's cookie to `answer`.
 pub(crate) fn renew(
     request: &AuthenticatedRequest,
     verifier: ScramVerifier,
     answer: Response,
 ) -> Response {
     let AuthenticatedRequest { console, peer, login, .. } = request;
-    console.logins.remove_role(&login.role);
+    console.logins.remove(&request.token);
     register(
         console,
         peer,
@@ -76,7 +81,10 @@ pub(crate) async fn confirm(request: &AuthenticatedRequest, password: &str) -> R
     {
         return Ok(());
     }
-    Err(SqlError::new(SqlState::INVALID_PASSWORD, "The current password is wrong.").into())
+
+    let error = SqlError::new(SqlState::INVALID_PASSWORD, "The current password is wrong.");
+    log_refused_login(&login.role, Some(peer.address), Some("console"), &error);
+    Err(error.into())
 }
 
 /// Ends the login and its sessions, and clears the cookie in `answer`.

@@ -1,6 +1,7 @@
 //! The registry of logged-in browsers. A random cookie identifies each login, which has a small pool of sessions of its
 //! role.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -10,14 +11,14 @@ use parking_lot::Mutex;
 use rotabase_database::Database;
 use rotabase_database::scram::ScramVerifier;
 use rotabase_database::session::{Backend as _, ClientInfo, Session};
-use rotabase_database::unstable::role_identity;
+use rotabase_database::unstable::login_revision;
 use tokio::sync::Semaphore;
 
 use super::cancellation::CancellableChanges;
 use super::network::Peer;
 use crate::error::HttpError;
 
-/// The maximum number of logins. A new login beyond it evicts the least recently used one.
+/// The maximum number of logins.
 const LOGINS_MAX: usize = 64;
 
 /// The maximum number of concurrent requests per login, each with its own session.
@@ -52,8 +53,8 @@ pub(crate) struct FailedSave {
 /// A browser that is logged in.
 pub(crate) struct Login {
     pub(crate) role: String,
-    /// Distinguishes the role from a later one of the same name.
-    identity: Option<u64>,
+    /// The revision of the role's credentials. Any change ends the login, even if it is reverted.
+    revision: u64,
     /// The verifier of the password used to log in, if one was required.
     proved: Option<ScramVerifier>,
     client: ClientInfo,
@@ -85,7 +86,7 @@ impl Login {
         };
         let now = Instant::now();
         Self {
-            identity: role_identity(database, &role),
+            revision: login_revision(database, &role),
             role,
             proved,
             client,
@@ -108,7 +109,7 @@ impl Login {
     fn is_admitted(&self, database: &Database) -> bool {
         database.login(&self.role).is_some_and(|role| {
             role.can_login
-                && self.identity == role_identity(database, &self.role)
+                && self.revision == login_revision(database, &self.role)
                 && (self.proved.is_none() || self.proved == role.verifier && !role.is_expired)
         })
     }
@@ -141,11 +142,16 @@ impl Login {
 }
 
 impl Logins {
-    /// Registers a login, evicting the least recently used one if the registry is full.
+    /// Registers a login. If the registry is full, the role with the most logins loses its least recently used one.
     pub(crate) fn add(&self, token: String, login: Login) {
         let mut by_token = self.by_token.lock();
         if by_token.len() >= LOGINS_MAX {
-            let oldest = by_token.iter().min_by_key(|(_, login)| *login.used.lock());
+            let count = |role: &str| {
+                by_token.values().filter(|it| it.role == role).count()
+                    + usize::from(login.role == role)
+            };
+            let oldest =
+                by_token.iter().min_by_key(|(_, it)| (Reverse(count(&it.role)), *it.used.lock()));
             if let Some(oldest) = oldest.map(|(token, _)| token.clone()) {
                 by_token.remove(&oldest);
             }
@@ -185,17 +191,12 @@ impl Logins {
         self.by_token.lock().remove(token);
     }
 
-    /// Ends all logins of a role, including those that needed no password.
-    pub(crate) fn remove_role(&self, role: &str) {
-        self.by_token.lock().retain(|_, login| login.role != role);
-    }
-
     /// Ends expired logins and closes sessions that have been idle for too long.
-    pub(crate) async fn expire_logins(&self) {
+    pub(crate) async fn expire_logins(&self, database: &Database) {
         let now = Instant::now();
         let logins: Vec<Arc<Login>> = {
             let mut by_token = self.by_token.lock();
-            by_token.retain(|_, login| !login.has_ended(now));
+            by_token.retain(|_, login| !login.has_ended(now) && login.is_admitted(database));
             by_token.values().cloned().collect()
         };
         for session in logins.iter().flat_map(|login| login.take_expired_sessions(now)) {

@@ -9,6 +9,7 @@ pub(crate) mod scope;
 mod state;
 mod statements;
 pub(crate) mod steps;
+mod submissions;
 mod throttle;
 mod work;
 
@@ -24,5 +25,6 @@ pub(crate) use statements::{
     inspected, may_write, settings, texts, values,
 };
 pub(crate) use steps::{Step, Steps};
+pub(crate) use submissions::{SubmissionState, Submissions, is_used_key};
 pub(crate) use throttle::Throttle;
 pub(crate) use work::{Rights, SessionResult};

@@ -11,6 +11,8 @@ use super::logins::Login;
 use super::network::Peer;
 use super::scope::Scenario;
 use super::state::ConsoleState;
+use super::statements::Settings;
+use super::submissions::{Submission, SubmissionState};
 use crate::error::{HttpError, Result};
 use crate::format::Address;
 
@@ -29,12 +31,33 @@ pub(crate) struct AuthenticatedRequest {
     pub(crate) position: Option<String>,
     /// The scenario in which the request's statements run, or `None` for the plan.
     pub(crate) scenario: Option<String>,
+    /// The confirmation that the request carries, if it has a key.
+    pub(crate) submission: Option<Arc<Submission>>,
 }
 
 impl AuthenticatedRequest {
     /// Returns the same request for a scenario, or for the plan.
     pub(crate) fn within(&self, scenario: Option<&str>) -> Self {
         Self { scenario: scenario.map(str::to_owned), ..self.clone() }
+    }
+
+    /// Returns the key of the request's submission.
+    pub(crate) fn key(&self) -> Option<&str> {
+        self.submission.as_ref().map(|it| it.key.as_str())
+    }
+
+    /// Adds the request's key to the settings of a write. Omits it while an old node of the cluster rejects keys.
+    pub(crate) fn keyed(&self, mut settings: Settings) -> Settings {
+        let key = self.key().filter(|_| self.console.database.node().supports_idempotency_keys());
+        settings.extend(key.map(|key| ("rotabase.idempotency_key".to_owned(), key.to_owned())));
+        settings
+    }
+
+    /// Records that the request's submission has taken effect, so that a repeat does not run.
+    pub(crate) fn mark_saved(&self) {
+        if let Some(submission) = &self.submission {
+            submission.advance(SubmissionState::Saved);
+        }
     }
 
     /// Returns whether the role is a superuser. The setting `is_superuser` of a pooled session can be out of date.
@@ -79,6 +102,7 @@ impl FromRequestParts<Arc<ConsoleState>> for AuthenticatedRequest {
             peer,
             position,
             scenario,
+            submission: parts.extensions.get().cloned(),
         })
     }
 }

@@ -10,6 +10,7 @@ use rotabase_engine::env::Random;
 use super::logins::Logins;
 use super::network::Network;
 use super::steps::Steps;
+use super::submissions::Submissions;
 use super::throttle::Throttle;
 use crate::files::Files;
 
@@ -60,6 +61,7 @@ pub(crate) struct ConsoleState {
     pub(crate) logins: Logins,
     pub(crate) throttle: Throttle,
     pub(crate) steps: Steps,
+    pub(crate) submissions: Submissions,
     pub(crate) files: Files,
 }
 

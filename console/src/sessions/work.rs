@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use rotabase_database::session::{
     CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice, offload,
 };
+use rotabase_database::unstable::pin_read_only;
 use rotabase_queries::error::SqlState;
 use serde::Serialize;
 use tokio::sync::mpsc;
@@ -103,7 +104,7 @@ impl AuthenticatedRequest {
         settings.extend(self.position.clone().map(|at| ("rotabase.read_after".to_owned(), at)));
         let handle = Arc::new(Mutex::new(Some(session.cancel_handle())));
         let _cancel = CancelOnDrop(Arc::clone(&handle));
-        let login = Arc::clone(&self.login);
+        let (login, submission) = (Arc::clone(&self.login), self.submission.clone());
         let task = tokio::spawn(async move {
             session.client_waits(true);
             session.omit_conflict_warnings();
@@ -112,6 +113,9 @@ impl AuthenticatedRequest {
                 Err(error) => Err(error),
             };
             *handle.lock() = None;
+            if let (Some(submission), Err(error)) = (submission, &result) {
+                submission.record_error(error);
+            }
             let result = result.map_err(|error| HttpError {
                 cause: session.take_cause(&error).map(Box::new),
                 ..error.into()
@@ -268,6 +272,7 @@ async fn position(session: &mut Session) -> String {
 /// Rolls back any open transaction and resets the session. Returns whether the session can be reused.
 async fn leave(session: &mut Session) -> bool {
     session.pin_scenario(false);
+    pin_read_only(session, false);
     if session.transaction_status() != b'I' && session.run_text("ROLLBACK", &[], 0).await.is_err() {
         return false;
     }

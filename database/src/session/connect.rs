@@ -13,6 +13,7 @@ use super::server_defaults::AdoptedDefaults;
 use crate::state::node::channels::SessionChannels;
 use crate::state::node::session_registry::Identity;
 use crate::state::node::{DATABASE_NAME, Database, is_database_name};
+use crate::state::replica::clients;
 use crate::state::roles::{Objects, PUBLIC_ROLE, PinnedRole, Privilege};
 use crate::state::scram::ScramVerifier;
 use crate::state::session::api::{Backend, Login, SessionStart, Severity, Statements};
@@ -59,7 +60,7 @@ impl Database {
         let user = user.to_owned();
         let database = DATABASE_NAME.to_owned();
         let start = SessionStart { user, database, settings, pid, peer, tls, may_follow };
-        Session::new(self.clone(), start)
+        Session::new(self.clone(), start).inspect(Session::log_connection)
     }
 }
 
@@ -72,9 +73,9 @@ impl Database {
     }
 }
 
-/// Returns the number that distinguishes the role `name` from others that have had its name, if it has one.
-pub fn role_identity(database: &Database, name: &str) -> Option<u64> {
-    database.shared().objects.current().roles.get(name)?.identity
+/// Returns a number that changes on this node whenever the role `name` is created, or its LOGIN or password changes.
+pub fn login_revision(database: &Database, name: &str) -> u64 {
+    database.shared().objects.login_revision(name)
 }
 
 impl Backend for Database {
@@ -99,6 +100,10 @@ impl Backend for Database {
         })
     }
 
+    fn is_replication(&self, start: &SessionStart) -> bool {
+        clients::is_replication(&self.shared().objects.current(), &start.user, &start.settings)
+    }
+
     async fn connect(&self, start: SessionStart) -> Result<Session> {
         if !is_database_name(&start.database) {
             let hint = format!("This server has one database: \"{DATABASE_NAME}\".");
@@ -106,7 +111,12 @@ impl Backend for Database {
                 error!(INVALID_CATALOG_NAME, "database \"{}\" does not exist", start.database);
             return Err(error.with_hint(hint));
         }
-        let start = SessionStart { database: DATABASE_NAME.to_owned(), ..start };
+
+        let mut start = SessionStart { database: DATABASE_NAME.to_owned(), ..start };
+        if self.is_replication(&start) {
+            clients::disable_timeouts(&mut start.settings);
+        }
+
         let mut session = Session::new(self.clone(), start)?;
         if dump::is_dumping(&session.context.settings.shared()) {
             warn_of_undumped_data(&mut session.context)?;
@@ -142,6 +152,8 @@ impl Session {
         let mut settings = with_fitting_defaults(stored, &mut notices, settings_with)?;
         if database.replica().is_some() {
             settings.add_replica_settings();
+        } else if database.is_removed() || database.check_data_directory().is_err() {
+            settings.report_read_only();
         }
         settings.add_server_settings(&shared.running.shown_settings());
 
@@ -191,6 +203,7 @@ impl Session {
             followed,
             running,
             copy: None,
+            observed_copy: None,
             wakeup,
         })
     }

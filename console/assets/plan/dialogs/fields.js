@@ -3,7 +3,7 @@
 import { setMode } from '../../board/mode.js';
 import { button, make } from '../../board/page.js';
 import { formZone, look } from '../../board/theme.js';
-import { MINUTE, isoTime } from '../../board/time.js';
+import { DATE_TIME_FIELD, MINUTE, dateTimeText, readDateTime } from '../../board/time.js';
 import { localInstant } from '../moments.js';
 
 const WEEKDAYS = ['Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat', 'Sun'];
@@ -53,12 +53,11 @@ export const readDay = value =>
  * @param {number} time
  */
 export function timeInput(name, time) {
-    return make('input', { type: 'datetime-local', name, value: timeValue(time), max: '9999-12-31T23:59' });
+    return make('input', { ...DATE_TIME_FIELD, name, value: timeValue(time) });
 }
 
 /** @param {number} time */
-export const timeValue = time =>
-    Number.isFinite(time) ? isoTime(time + formZone().offset(time) * MINUTE).slice(0, 16) : '';
+export const timeValue = time => (Number.isFinite(time) ? dateTimeText(time + formZone().offset(time) * MINUTE) : '');
 
 /** A warning with a button that enters better values into fields. */
 export class Suggestion {
@@ -94,8 +93,9 @@ export class Suggestion {
  */
 export function readTime({ value, defaultValue }, initial) {
     if (value === defaultValue) return initial;
-    const day = readDay(value.slice(0, 10));
-    return day === null ? null : localInstant(day, Date.parse(`1970-01-01${value.slice(10)}Z`) / 60e3, formZone());
+    const iso = readDateTime(value) ?? '';
+    const day = readDay(iso.slice(0, 10));
+    return day === null ? null : localInstant(day, Date.parse(`1970-01-01${iso.slice(10)}Z`) / 60e3, formZone());
 }
 
 /**

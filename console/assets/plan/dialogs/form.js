@@ -6,7 +6,7 @@ import { ApiError, CANCELLED } from '../../board/fetch.js';
 import { button, make } from '../../board/page.js';
 import { mayBeSaved } from '../changes.js';
 import { isChange } from '../effects.js';
-import { asText, newId, readChecksum, requireChecksum } from '../statements.js';
+import { asText, newId } from '../statements.js';
 import { worded } from '../words.js';
 import { showBeside } from './dialog.js';
 import { changesOf, factsOf, warningsOf } from './preview.js';
@@ -192,20 +192,12 @@ export class Form {
             this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
             if (typeof change === 'string') return this.#show('prompt', change);
             subject = change.subject ?? subject;
-            const { scope, statements } = change;
-            const answer = await this.changes.preview(
-                { ...change, statements: scope ? [...statements, readChecksum(scope)] : statements },
-                signal,
-                true,
-            );
+            const answer = await this.changes.preview(change, signal, true);
             if (signal.aborted) return;
             const { effects } = answer;
             if (!effects)
                 return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
-            // Equal counts do not imply equal times, because a shift also applies to a leg that another user has moved.
-            const checks = scope ? [requireChecksum(scope, answer.results.at(-1)?.rows?.[0]?.[0] ?? '')] : [];
-            if (isChange(effects.counts))
-                this.#previewed = { ...change, statements: [...statements, ...checks], previewed: effects.counts };
+            if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
             this.#key = newId();
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
             const warnings = answer.notices
@@ -292,7 +284,6 @@ export class Form {
             .make({ ...change, onOutdated, onRefused, onCommitted }, this.#key)
             .finally(() => this.#setSaving(false));
         if (!this.#dialog) return this.changes.layer.hide(this);
-        // The dialog for a conflict has taken over.
         if (!notice) return this.close();
         this.#warn(notice);
         if (!isRetried) this.changed();

@@ -144,10 +144,14 @@ export function openMove(board, changes, legs) {
                 : 'Choose an aircraft.';
         const shown = board.lines.find(it => it.id === line.id) ?? line;
         if (scope.isSeries) return seriesOn(scope, overlaps, shown);
-        if (behind.input.checked && first.rotation !== null) return fromHere(board, first, shown);
-        hand.aim(0, shown);
-        if (!hand.isMoved) return 'The legs are already assigned there.';
-        return hand.change;
+
+        // Another user may have changed the legs since the form opened.
+        const current = whole.map(leg => board.leg(leg.id) ?? leg);
+        const [leading = first] = current;
+        if (behind.input.checked && leading.rotation !== null) return fromHere(board, leading, shown);
+        const moved = new Hand(board, current, leading);
+        moved.aim(0, shown);
+        return moved.isMoved ? moved.change : 'The legs are already assigned there.';
     });
     return form.open();
 }

@@ -2,6 +2,7 @@
 
 import { BASE } from '../../board/early.js';
 import { button } from '../../board/page.js';
+import { periodTimes, periodTitle } from '../../board/periods.js';
 import { formZone } from '../../board/theme.js';
 import { HOUR } from '../../board/time.js';
 import { report } from '../messages.js';
@@ -76,6 +77,23 @@ export function periodFields(board, period) {
 }
 
 /**
+ * Returns the change of a period. If another user has changed it since the form opened, only the edited fields apply.
+ * @param {Board} board @param {Period|null} before @param {Period} after
+ */
+function rebased(board, before, after) {
+    const current = [...board.schedule.periods.values()].flat().find(it => it.id === before?.id);
+    if (!before || !current || JSON.stringify(current) === JSON.stringify(before)) return periodChange(before, after);
+
+    const initial = new Map(Object.entries(before));
+    const edited = Object.entries(after).filter(([name, value]) => initial.get(name) !== value);
+    const state = [current.registration, periodTitle(current), periodTimes(current)].join(', ');
+    return {
+        ...periodChange(current, { ...current, ...Object.fromEntries(edited) }),
+        warning: `Another user has changed this period to: ${state}. Only the fields that you have edited are saved.`,
+    };
+}
+
+/**
  * Opens the form for `context.maintenance`, or for a new period.
  * @param {Board} board
  * @param {Changes} changes
@@ -97,7 +115,7 @@ export function openPeriod(board, changes, leg, context) {
         if (typeof after === 'string') return after;
         return before && JSON.stringify(after) === JSON.stringify(before)
             ? 'Change a field, or delete the period.'
-            : periodChange(before, after);
+            : rebased(board, before, after);
     });
     if (before) form.save.parentElement?.prepend(remove);
     form.open();

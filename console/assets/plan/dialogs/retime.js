@@ -6,13 +6,12 @@ import { MINUTE, clock, dayName } from '../../board/time.js';
 import { dateActions } from '../dates.js';
 import { laterRotations } from '../hand.js';
 import { movedDeparture, readMoment, shiftName } from '../moments.js';
-import { instant, place, push, quoted, retimeFrom } from '../statements.js';
+import { place, push, retimeFrom } from '../statements.js';
 import { field, textInput, tick } from './fields.js';
 import { Form } from './form.js';
 import { selectionName } from './leg.js';
 import { Overlaps } from './overlaps.js';
 import { NO_LEGS, Scope } from './series.js';
-import { withIds } from './stored.js';
 import { Stations, shifted, shownDay, shownOffset } from './timing.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -93,7 +92,6 @@ export function openRetime(board, changes, legs, preset = null) {
             title,
             statements,
             moves: placed.moves,
-            scope: withIds(legs.map(it => it.id)),
             actions: dateActions(board, changes, placed.moves),
         };
     }).open();
@@ -133,17 +131,6 @@ const minutesTo = (board, leg, moment) =>
     Math.round((movedDeparture(leg, moment, departureZone(board, leg)) - leg.departure) / MINUTE);
 
 /**
- * Returns a condition that matches a leg and the following legs of its aircraft after a shift.
- * @param {Board} board
- * @param {Leg} leg
- * @param {number} minutes
- */
-function following(board, leg, minutes) {
-    const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)].map(quoted);
-    return `rotation_id IN (${rotations.join(', ')}) AND departure_time >= ${instant(leg.departure + Math.min(0, minutes) * MINUTE)}`;
-}
-
-/**
  * @param {Board} board
  * @param {Leg} leg
  * @param {Moment} moment
@@ -152,7 +139,7 @@ function following(board, leg, minutes) {
 function pushed(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
     const title = `${flightOf(leg)} retimed ${shiftName(minutes)}, delay propagated`;
-    return { title, statements: push(leg, minutes), moves: [], scope: following(board, leg, minutes) };
+    return { title, statements: push(leg, minutes), moves: [] };
 }
 
 /**
@@ -165,5 +152,5 @@ function fromHere(board, leg, moment) {
     const minutes = minutesTo(board, leg, moment);
     const rotations = [leg.rotation ?? '', ...laterRotations(board, leg)];
     const title = `${flightOf(leg)} on ${dayName(shownDay(leg))} and following legs retimed ${shiftName(minutes)}`;
-    return { title, statements: retimeFrom(leg, rotations, minutes), moves: [], scope: following(board, leg, minutes) };
+    return { title, statements: retimeFrom(leg, rotations, minutes), moves: [] };
 }

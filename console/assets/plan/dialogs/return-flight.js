@@ -45,8 +45,9 @@ export class ReturnFlight {
             if (!this.#edited.has(input)) input.value = defaults[at] ?? '';
         const flight = readFlight(this.flight);
         const [turn, block] = [this.turn, this.block].map(({ value }) => {
-            const [, hours, minutes] = /^(?:(\d{1,2}):)?(\d{1,4})$/.exec(value.trim()) ?? [];
-            return (Number(hours ?? 0) * 60 + Number(minutes)) * MINUTE;
+            const [, hours, minutes, total] =
+                /^(?:(\d{1,2})[:h]([0-5]\d)|(0|[1-9]\d{0,3})'?)$/.exec(value.trim()) ?? [];
+            return (total ? Number(total) : Number(hours) * 60 + Number(minutes)) * MINUTE;
         });
         if (!flight) return 'Enter the number of the return flight, such as RB155.';
         if (turn === undefined || Number.isNaN(turn) || !block)

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// The exact numbers of changed objects. A change is saved only if they equal those of its preview.
+/// The exact numbers of changed objects, and their digest. A change is saved only if both equal those of its preview.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Counts {
+    /// Covers the values of the changed rows, and the aircraft that fly them.
+    #[serde(default)]
+    pub(super) digest: String,
     pub(super) legs: LegCounts,
     pub(super) rotations: RotationCounts,
     pub(super) violations: ViolationCounts,

@@ -11,7 +11,7 @@ use super::counts::LegCounts;
 use super::rotations::{Aircraft, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::{Departed, Placements};
-use crate::format::minutes;
+use crate::format::{Digest, minutes};
 use crate::sessions::{TextRow, inspected, values};
 
 /// The maximum number of legs in each list of changed legs, and of listed groups of type mismatches.
@@ -152,6 +152,8 @@ pub(super) struct TypeMismatch {
 #[derive(Default)]
 pub(super) struct LegChanges {
     pub(super) counts: LegCounts,
+    /// Covers the changed legs before the change, including those that only follow their rotation.
+    pub(super) digest: Digest,
     /// The first changed legs by departure. There is one list for each loss and for whether the leg has departed, so
     /// that other changes cannot displace them.
     listed: BTreeMap<(Option<Loss>, bool), Ranking>,
@@ -257,6 +259,9 @@ impl LegChanges {
             }
         };
         self.counts.total += 1;
+        if let Some(before) = &leg.before {
+            self.digest.add(&(before.designator(), &before.to, &before.departure, &before.arrival));
+        }
         self.placements.unassigned += usize::from(leg.loss == Some(Loss::Unassigned));
         let has_departed = leg.before.as_ref().is_some_and(|it| it.has_departed);
         if has_departed {
@@ -281,10 +286,11 @@ impl LegChanges {
         let is_edited = before.attributes() != after.attributes()
             || (!is_retimed && before.offsets != after.offsets);
         if is_reassigned && !after.aircraft.is_empty() {
-            let [from, to] =
-                [before, after].map(|leg| leg.aircraft.first().map(|it| it.registration.as_str()));
-            self.placements.reassigned += 1;
-            self.placements.aircraft.add(from, to, 1);
+            let [from, to] = [before, after].map(|leg| {
+                let names = leg.aircraft.iter().map(|it| it.registration.clone());
+                names.reduce(|all, name| format!("{all} and {name}"))
+            });
+            self.placements.aircraft.add(from.as_deref(), to.as_deref(), 1);
         }
         self.placements.moved += usize::from(is_moved && !after.rotation.is_empty());
         for (shift, is_arrival) in [

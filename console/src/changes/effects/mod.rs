@@ -4,6 +4,7 @@
 //! effects, such as the legs that change aircraft with their rotation, and its cost follows the size of the change.
 
 pub(crate) mod counts;
+mod digest;
 mod legs;
 mod rotations;
 mod select;
@@ -22,6 +23,7 @@ use self::series::{Occurrence, ViolationSeries};
 use self::summary::{Additions, Departed, Fact};
 use self::violations::ViolationChanges;
 use crate::error::SqlResult;
+use crate::format::checksum;
 use crate::sessions::inspected;
 
 /// The maximum number of new violations that are listed.
@@ -107,7 +109,9 @@ impl Effects {
             && written.periods.is_empty()
             && rotation_counts == RotationCounts::default()
             && rotations.ids.len() <= RELOADED_ROTATIONS_MAX;
+        let rows = digest::read(session).await?;
         let counts = Counts {
+            digest: checksum(&(rows, legs.digest, rotations.digest())),
             legs: legs.counts.clone(),
             rotations: rotation_counts,
             violations: violations.counts(),

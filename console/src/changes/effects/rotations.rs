@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
+use crate::format::Digest;
 use crate::sessions::values;
 
 /// Selects the rotations of the airplanes in `$1`.
@@ -84,6 +85,15 @@ impl Rotations {
     pub(super) fn registrations(&self) -> Vec<String> {
         let aircraft = self.states.iter().flat_map(BTreeMap::values).flat_map(|it| &it.aircraft);
         distinct(aircraft.map(|it| it.registration.clone()).collect())
+    }
+
+    /// Returns a digest of the aircraft that fly the rotations before the change.
+    pub(super) fn digest(&self) -> Digest {
+        let mut digest = Digest::default();
+        for (id, rotation) in &self.states[0] {
+            digest.add(&(id, &rotation.aircraft));
+        }
+        digest
     }
 
     /// Counts the added rotations that have legs but no aircraft.

@@ -35,7 +35,6 @@ pub(crate) struct Fact {
 pub(super) struct Placements {
     pub(super) added_unassigned: usize,
     pub(super) unassigned: usize,
-    pub(super) reassigned: usize,
     pub(super) moved: usize,
     pub(super) aircraft: Reassignments,
 }
@@ -63,22 +62,43 @@ pub(super) struct Additions {
     pub(super) periods: [usize; 2],
 }
 
-/// The legs that change their aircraft.
+/// The legs that get, lose or change their aircraft.
 #[derive(Debug, Default)]
 pub(crate) struct Reassignments {
-    pub(crate) legs: u64,
-    /// The registrations before and after. `None` stands for no aircraft.
-    moves: BTreeSet<[Option<String>; 2]>,
+    /// The legs that had no aircraft.
+    assigned: Moves,
+    others: Moves,
 }
 
 impl Reassignments {
     pub(crate) fn add(&mut self, from: Option<&str>, to: Option<&str>, legs: u64) {
         if from != to && legs > 0 {
-            self.legs += legs;
-            self.moves.insert([from, to].map(|it| it.map(str::to_owned)));
+            let group = if from.is_none() { &mut self.assigned } else { &mut self.others };
+            group.legs += legs;
+            group.moves.insert([from, to].map(|it| it.map(str::to_owned)));
         }
     }
 
+    pub(crate) fn legs(&self) -> u64 {
+        self.assigned.legs + self.others.legs
+    }
+
+    /// Returns phrases such as `4 legs assigned to D-AAAA` and `56 legs change aircraft (D-AAAA ↔ D-BBBB)`.
+    pub(crate) fn phrases(&self) -> impl Iterator<Item = String> {
+        let groups = [&self.assigned, &self.others].into_iter().filter(|it| it.legs > 0);
+        groups.map(|it| format!("{} {}", counted(it.legs, "leg"), it.verb()))
+    }
+}
+
+/// The legs that one phrase describes.
+#[derive(Debug, Default)]
+struct Moves {
+    legs: u64,
+    /// The registrations before and after. `None` stands for no aircraft.
+    moves: BTreeSet<[Option<String>; 2]>,
+}
+
+impl Moves {
     /// Names the aircraft, as in `D-AAAA → D-BBBB`.
     fn names(&self) -> String {
         let name = |it: &Option<String>| it.clone().unwrap_or_else(|| "none".to_owned());
@@ -93,19 +113,15 @@ impl Reassignments {
         }
     }
 
-    /// Returns a phrase such as `56 legs change aircraft (D-AAAA ↔ D-BBBB)`, unless there are no legs.
-    pub(crate) fn phrase(&self) -> Option<String> {
-        (self.legs > 0)
-            .then(|| format!("{} {}", counted(self.legs, "leg"), self.verb(self.legs == 1)))
-    }
-
-    fn verb(&self, is_one: bool) -> String {
-        if self.moves.iter().all(|[_, to]| to.is_none()) {
-            let from: Vec<&str> =
-                self.moves.iter().flatten().flatten().map(String::as_str).collect();
-            return format!("unassigned from {}", listed(from.iter(), NAMED_MAX));
+    fn verb(&self) -> String {
+        for (side, verb) in ["assigned to", "unassigned from"].into_iter().enumerate() {
+            if self.moves.iter().all(|it| it[side].is_none()) {
+                let names: Vec<&str> =
+                    self.moves.iter().flatten().flatten().map(String::as_str).collect();
+                return format!("{verb} {}", listed(names.iter(), NAMED_MAX));
+            }
         }
-        format!("change{} aircraft ({})", if is_one { "s" } else { "" }, self.names())
+        format!("change{} aircraft ({})", if self.legs == 1 { "s" } else { "" }, self.names())
     }
 }
 
@@ -123,7 +139,9 @@ fn retimed(legs: &LegCounts) -> String {
 
 /// Returns the phrases for the cancelled or unassigned legs, and for the other changed legs.
 fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
-    let Placements { added_unassigned, unassigned, reassigned, moved, ref aircraft } = *placements;
+    let Placements { added_unassigned, unassigned, moved, ref aircraft } = *placements;
+    let reassigned =
+        usize::try_from(aircraft.assigned.legs.max(aircraft.others.legs)).unwrap_or(usize::MAX);
     // Only a leg that exists in both states can count in several kinds.
     let updated = legs.total - legs.added - legs.cancelled;
     let is_total_evident =
@@ -144,9 +162,9 @@ fn of_legs(legs: &LegCounts, placements: &Placements) -> [Vec<String>; 2] {
     if added_unassigned > 0 {
         lost.append(&mut kept);
     }
+    kept.extend(phrases(&[(legs.retimed, "leg", retimed.as_str())]));
+    kept.extend(aircraft.phrases());
     kept.extend(phrases(&[
-        (legs.retimed, "leg", retimed.as_str()),
-        (reassigned, "leg", aircraft.verb(reassigned == 1).as_str()),
         (moved, "leg", if moved == 1 { "changes rotation" } else { "change rotation" }),
         (edited, "leg", "edited"),
         (if is_total_evident { 0 } else { legs.total }, "leg", "in total"),

@@ -6,12 +6,12 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::change::{undo_links, violations_link};
-use crate::changes::{CHANGES, ChangeRow, history};
+use crate::changes::{CHANGES, ChangeRow, history, search};
 use crate::error::Result;
 use crate::format::{Address, grouped, time};
 use crate::pages::common::{Reader, Times, layout, listing};
 use crate::pages::scenarios::review;
-use crate::sessions::AuthenticatedRequest;
+use crate::sessions::{AuthenticatedRequest, array};
 
 /// The number of rows per page.
 const ROWS: usize = 50;
@@ -22,8 +22,11 @@ const NEWS_MAX: usize = 999;
 /// The changes in which a note is searched. The newest ones fill a page for a common text. For a rare one, the index of
 /// notes skips the changes without a note.
 const NOTE_SOURCES: [&str; 2] = [
-    "WITH changes AS (SELECT * FROM changes WHERE changed_at < $1 ORDER BY changed_at DESC LIMIT 1000)",
-    "WITH changes AS MATERIALIZED (SELECT * FROM changes WHERE note > '' AND strpos(lower(note), lower($5)) > 0)",
+    "WITH changes AS (SELECT * FROM changes WHERE changed_at < $1
+        ORDER BY changed_at DESC LIMIT 1000)",
+    "WITH changes AS MATERIALIZED (SELECT * FROM changes
+        WHERE note > '' AND strpos(lower(note), lower($5)) > 0
+        UNION SELECT * FROM changes WHERE id = ANY ($7::uuid[]))",
 ];
 
 /// The query parameters that filter the list.
@@ -34,7 +37,7 @@ pub(super) struct Filter {
     who: String,
     /// The role that made the change.
     by: String,
-    /// A substring of the change's note.
+    /// A flight, a registration, or a substring of the change's note.
     find: String,
     /// `since` and `before` are exclusive bounds on the change's timestamp.
     since: String,
@@ -77,8 +80,11 @@ pub(super) async fn page(
 async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup> {
     const WANTED: &str = "WHERE changed_at < $1 AND changed_at > $2 AND ($3 = '' OR changed_by = $3)
             AND CASE $4 WHEN 'others' THEN changed_by <> current_user WHEN 'me' THEN changed_by = current_user ELSE true END
-            AND ($5 = '' OR strpos(lower(note), lower($5)) > 0)
+            AND ($5 = '' OR strpos(lower(note), lower($5)) > 0 OR id = ANY ($7::uuid[]))
         ORDER BY changed_at DESC LIMIT $6";
+    let is_search = !filter.find.is_empty();
+    let named = if is_search { search::changes_of(request, &filter.find).await? } else { None };
+
     let or = |text: &str, other: &str| Some(if text.is_empty() { other } else { text }.to_owned());
     let parameters = vec![
         or(&filter.before, "infinity"),
@@ -87,9 +93,10 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup>
         Some(filter.who.clone()),
         Some(filter.find.clone()),
         Some((ROWS + 1).to_string()),
+        array(named.iter().flatten().map(String::as_str)),
     ];
 
-    let searches_all_notes = !filter.find.is_empty() && filter.since.is_empty();
+    let searches_all_notes = is_search && filter.since.is_empty();
     let sources: &[&str] = if searches_all_notes { &NOTE_SOURCES } else { &[""] };
     let mut rows = Vec::new();
     for source in sources {
@@ -114,6 +121,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup>
         main.page {
             (layout::title("Changes", "Every saved change, newest first", &html! {}))
             (bar(filter))
+            @if is_search && named.is_none() { p.note { "Only reasons were searched. Flights and aircraft need access to the fleet and the histories." } }
             p.note #news hidden { span {} " " a href=(Address::in_plan("/changes").with("who", "others")) { "Show only these" } }
             @if changes.is_empty() {
                 p.empty.box { @if filter.is_any() { "No changes yet." } @else { "No changes match the filter." } }
@@ -135,7 +143,7 @@ fn bar(filter: &Filter) -> Markup {
                     a href=(filter.address().with("who", who)) aria-current=[(filter.who == who).then_some("true")] { (name) }
                 }
             }
-            @for (name, title, value) in [("by", "User", &filter.by), ("find", "Reason", &filter.find)] {
+            @for (name, title, value) in [("by", "User", &filter.by), ("find", "Search", &filter.find)] {
                 @if !value.is_empty() { a.chip href=(filter.address().with(name, "")) { (title) " " b { (value) } " ×" } }
             }
             @if !filter.since.is_empty() {
@@ -145,7 +153,7 @@ fn bar(filter: &Filter) -> Markup {
                 @for (name, value) in [("who", &filter.who), ("by", &filter.by), ("since", &filter.since)] {
                     @if !value.is_empty() { input type="hidden" name=(name) value=(value); }
                 }
-                input type="search" name="find" value=(filter.find) placeholder="Search reasons" aria-label="Search reasons";
+                input type="search" name="find" value=(filter.find) placeholder="Flight, aircraft or reason" aria-label="Search for a flight, an aircraft or a reason";
             }
         }
     }

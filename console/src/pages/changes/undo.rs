@@ -37,7 +37,7 @@ pub(super) async fn save(
         return respond(&request, &id, Some(Confirmation { seen, note })).await;
     }
     match action(&id).save(&request, &note).await {
-        Ok((_, undo)) => undone(&id, &undo),
+        Ok(undo) => undone(&id, &undo),
         Err(refusal) => not_undone(&request, &id, &refusal).await,
     }
 }
@@ -60,17 +60,23 @@ async fn respond(
         Err(refusal) => return layout::or_error(request, "/changes", "Undo", Err(refusal)).await,
     };
     let is_confirmed = confirmation.is_some();
+    let back = Address::of_change(&change.id, "");
     let form = match action(&change.id).run(request, confirmation).await {
         Ok(Outcome::Saved(undo)) => return undone(&change.id, &undo),
-        Ok(Outcome::Previewed(preview)) => preview.form(&html! {
-            h2 { "Preview" @if preview.facts.is_empty() { ": the undo reverts " (change.extent) } }
-            p { "Later changes to other legs or fields are kept. \
-                 The undo is itself a change and can be undone." }
-            (preview.controls("Undo this change", false, "", &Address::of_change(&change.id, "")))
-        }),
+        Ok(Outcome::Previewed(preview)) => {
+            let content = html! {
+                h2 { "Preview" @if preview.facts.is_empty() {
+                    ": the undo reverts " (change.extent)
+                } }
+                p { "Later changes to other legs or fields are kept. \
+                     The undo is itself a change and can be undone." }
+                (preview.controls("Undo this change", false, "", &back))
+            };
+            preview.form(request, &content)
+        }
         Err(refusal) if is_confirmed => return not_undone(request, id, &refusal).await,
         Err(refusal) => {
-            html! { form.box.preview method="post" { h2 { "Preview" } (undo_error(refusal)) } }
+            html! { form.box.preview { h2 { "Preview" } (undo_error(refusal)) } }
         }
     };
     let body = html! { main.page { (facts(request, &change, &html! {}).await) (form) } };

@@ -14,9 +14,10 @@ use super::nodes;
 use super::nodes::{command, size};
 use super::problems::{Node, Problem, Shard, is_replica, problems};
 use super::samples::Samples;
+use crate::changes::stale;
 use crate::error::Result;
 use crate::format::{counted, grouped};
-use crate::pages::common::{Reader, layout, listing, wording};
+use crate::pages::common::{Reader, key_and_version, layout, listing, wording};
 use crate::sessions::{AuthenticatedRequest, TextRow, settings, values};
 
 const NODES: &str =
@@ -35,7 +36,7 @@ const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr)
         extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start))::int8,
         -- Pools and the console tidy up behind themselves. Nobody looks for that.
         CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END,
-        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER')
+        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER'), query_start
     -- The state is null for sessions whose activity the role must not see.
     FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
     ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
@@ -141,7 +142,7 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
 
 fn sessions(request: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
     let (idle, busy): (Vec<_>, Vec<_>) =
-        rows.into_iter().map(values).partition(|row: &[String; 8]| row[4] == "idle");
+        rows.into_iter().map(values).partition(|row: &[String; 9]| row[4] == "idle");
     html! {
         @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(request, &busy))) }
         @if !idle.is_empty() {
@@ -150,12 +151,12 @@ fn sessions(request: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
     }
 }
 
-fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup {
+fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 9]]) -> Markup {
     html! {
         table.rows.sessions {
             thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
             tbody {
-                @for [pid, user, application, client, state, seconds, query, may_cancel] in rows {
+                @for [pid, user, application, client, state, seconds, query, may_cancel, started] in rows {
                     @let is_active = state == "active";
                     tr.ended[!is_active] {
                         td { b { (user) } }
@@ -167,6 +168,7 @@ fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 8]]) -> Markup 
                             @if is_active && may_cancel == "t" {
                                 form method="post" action=(request.link("/cluster/cancel")) {
                                     input type="hidden" name="pid" value=(pid);
+                                    (key_and_version(request, started))
                                     button.danger type="submit" { "Stop" }
                                 }
                             }
@@ -255,16 +257,25 @@ fn settings_of(rows: Vec<TextRow>) -> Markup {
 #[derive(Debug, Deserialize)]
 pub(super) struct Cancel {
     pid: i32,
+    /// The start of the statement that the page showed. Without one, any statement is cancelled.
+    seen: Option<String>,
 }
 
 /// Cancels the running statement of another session.
 pub(super) async fn cancel(
     Reader(request): Reader,
-    Form(Cancel { pid }): Form<Cancel>,
+    Form(Cancel { pid, seen }): Form<Cancel>,
 ) -> Response {
-    const CANCEL: &str = "SELECT pg_cancel_backend($1)";
-    let cancelled = request.rows(CANCEL, &[&pid.to_string()]).await;
-    let response = cancelled.map(|_| request.link("/cluster").redirect());
+    const CANCEL: &str = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity
+        WHERE pid = $1 AND coalesce(query_start = $2::timestamptz, true)";
+    let cancelled = request.query(CANCEL.to_owned(), vec![Some(pid.to_string()), seen]).await;
+    let response = cancelled.and_then(|sessions| {
+        if sessions.is_empty() {
+            return Err(stale("the session's statement").into());
+        }
+        request.mark_saved();
+        Ok(request.link("/cluster").redirect())
+    });
     layout::or_error(&request, "/cluster", "Cancel", response).await
 }
 

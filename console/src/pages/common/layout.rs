@@ -91,7 +91,7 @@ pub(crate) async fn page(
     more: Markup,
     body: Markup,
 ) -> Response {
-    describe_save(&format!("Your change on the page \"{title}\""), None);
+    describe_save(&format!("Your change on the page \"{title}\""));
     let head = match head(request).await {
         Ok(head) => head,
         Err(refusal) => return failed(request, &refusal),

@@ -2,6 +2,7 @@
 
 pub(crate) mod alarm;
 pub(crate) mod fields;
+mod form;
 mod labels;
 pub(crate) mod layout;
 pub(crate) mod listing;
@@ -15,6 +16,7 @@ pub(crate) mod unsaved;
 pub(crate) mod wording;
 
 pub(crate) use alarm::{LAG_MAX, is_lagging};
+pub(crate) use form::{KEY_FIELD, key_and_version, key_field};
 pub(crate) use labels::{KINDS, sign};
 pub(crate) use layout::named;
 pub(crate) use listing::{ROWS, SortColumn};

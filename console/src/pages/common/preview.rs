@@ -6,10 +6,12 @@ use axum::extract::{FromRequest, Request};
 use axum::http::Method;
 use maud::{Markup, html};
 
+use super::form::key_field;
 use super::labels::sign;
 use super::listing;
 use crate::changes::{Confirmation, DaysBySeries, Preview, ViolationSeries};
 use crate::format::{Address, counted, grouped, time};
+use crate::sessions::AuthenticatedRequest;
 
 /// The maximum number of series shown per list. The list's heading counts all violations.
 const SERIES_MAX: usize = 50;
@@ -30,8 +32,8 @@ impl<S: Send + Sync> FromRequest<S> for Submitted {
 
 impl Preview {
     /// Renders the form of the preview around `content`.
-    pub(crate) fn form(&self, content: &Markup) -> Markup {
-        html! { form.box.preview method="post" { @if self.rejected.is_some() { (outdated()) } (content) } }
+    pub(crate) fn form(&self, request: &AuthenticatedRequest, content: &Markup) -> Markup {
+        html! { form.box.preview method="post" { @if self.rejected.is_some() { (outdated()) } (content) (key_field(request)) } }
     }
 
     /// Renders the effects, and the controls that save the change: the reason, the button and a link back. `reason`

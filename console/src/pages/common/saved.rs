@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use super::form::key_field;
 use crate::changes::{ChangeRow, Difference, phrases};
 use crate::format::Address;
 use crate::sessions::AuthenticatedRequest;
@@ -31,6 +32,7 @@ fn saved_step(request: &AuthenticatedRequest, id: &str) -> Markup {
         form.success role="status" method="post" action=(request.link("/scenario/decide")) {
             b { "Saved in the scenario: " } (phrases.as_deref().unwrap_or("the imported schedule")) ". "
             button type="submit" name="undo" value=(id) { "Undo" }
+            (key_field(request))
         }
     }
 }

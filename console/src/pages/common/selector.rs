@@ -2,6 +2,7 @@
 
 use maud::{Markup, html};
 
+use super::form::key_field;
 use crate::format::Address;
 use crate::sessions::{AuthenticatedRequest, values};
 
@@ -61,6 +62,7 @@ impl Selector {
         html! {
             @if let Some(name) = &self.proposed {
                 form method="post" action=(request.link("/scenarios")) {
+                    (key_field(request))
                     input type="hidden" name="next" value=(path);
                     input name="name" value=(name) required maxlength="63" aria-label="Name of the new scenario" autocomplete="off";
                     input name="comment" maxlength="200" placeholder="Purpose (optional)" aria-label="Purpose" autocomplete="off";

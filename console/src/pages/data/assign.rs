@@ -122,7 +122,7 @@ fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str)
     let ([_, legs], [_, mismatches]) = (preview.counts(0), preview.counts(1));
     let released = preview.probes.get(2).into_iter().flat_map(|[before, _]| before);
     let released: Vec<&str> = released.flatten().flatten().map(String::as_str).collect();
-    preview.form(&html! {
+    let content = html! {
         h2 { "Preview" }
         @if preview.rows == 0 && released.is_empty() {
             p { "The rotation is already assigned to " (registration) "." }
@@ -134,5 +134,6 @@ fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str)
             (type_mismatches(mismatches))
             (preview.controls(&format!("Assign to {registration}"), false, "", &request.link(LIST)))
         }
-    })
+    };
+    preview.form(request, &content)
 }

@@ -8,7 +8,7 @@ use serde::Deserialize;
 
 use super::rows::{find_row, no_table};
 use super::tables::Table;
-use crate::changes::{Action, Confirmation, Outcome, stale_row};
+use crate::changes::{Action, Confirmation, Outcome};
 use crate::error::Result;
 use crate::format::{counted, description};
 use crate::pages::common::{Reader, Submitted, layout, named};
@@ -115,11 +115,11 @@ async fn respond(
     let [key, revision, label] = values(find_row(request, table, key).await?);
     let consequences = readable(request, consequences, &key).await?;
     let probes = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
-    let action = Action { probes, ..Action::of(table.delete, bound(&[&key, &revision])) };
+    let action =
+        Action { probes, needs_row: true, ..Action::of(table.delete, bound(&[&key, &revision])) };
     let list = request.link(&format!("/data/{}", table.name));
     let preview = match action.run(request, confirmation).await? {
         Outcome::Saved(change) => return Ok(list.with("saved", change).redirect()),
-        Outcome::Previewed(preview) if preview.rows == 0 => return Err(stale_row().into()),
         Outcome::Previewed(preview) => preview,
     };
     let (noun, label) = match target {
@@ -130,7 +130,7 @@ async fn respond(
     let body = html! {
         main.page {
             (layout::title(&title, "Nothing has been deleted yet", &html! {}))
-            (preview.form(&html! {
+            (preview.form(request, &html! {
                 @for (probe, (_, noun, predicate)) in consequences.iter().enumerate() {
                     @let [before, after] = preview.counts(probe);
                     @if before != after { p.warned { b { (counted(before.abs_diff(after), noun)) } " " (predicate) "." } }

@@ -13,7 +13,7 @@ use super::next_step::next_step;
 use super::tables::{Column, Kind, TABLES, Table};
 use crate::error::{HttpError, Result};
 use crate::format::{Address, counted, encoded, time};
-use crate::pages::common::{ROWS, Reader, SortColumn, layout, listing, named, saved};
+use crate::pages::common::{ROWS, Reader, SortColumn, key_field, layout, listing, named, saved};
 use crate::sessions::{AuthenticatedRequest, Rights, TextRow, values};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
@@ -24,6 +24,10 @@ const SUGGESTIONS_MAX: usize = 2000;
 
 /// The page that previews a change to the tail assignment.
 const ASSIGNMENT_PREVIEW: &str = "/data/airplane_rotations/preview";
+
+/// The query for the version of the list of unregistered airports.
+pub(super) const UNREGISTERED_DIGEST: &str =
+    "SELECT md5(string_agg(code, ',' ORDER BY code)) FROM unregistered_airports";
 
 /// The submitted form fields, by name.
 pub(super) type Fields = BTreeMap<String, String>;
@@ -69,6 +73,8 @@ struct View<'v> {
     new_type: String,
     /// The fields of a rejected form, which are shown again.
     rejected: Option<&'v Fields>,
+    /// Whether another user's change has caused the rejection.
+    is_conflict: bool,
 }
 
 pub(super) async fn page(
@@ -142,6 +148,7 @@ async fn body(
         may_assign,
         new_type,
         rejected: refused.map(|(_, fields)| fields),
+        is_conflict: refused.is_some_and(|(error, _)| error.status == StatusCode::CONFLICT),
     };
     let address = asked.address(request, table);
     let content = html! {
@@ -168,7 +175,7 @@ async fn body(
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
             }
             @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(request, &asked.saved).await) }
-            @if table.name == "airports" && view.rights.insert { (unregistered(request, &address).await) }
+            @if table.name == "airports" && view.rights.insert { (unregistered(request, &address, view.entered("register", "minimum_for_all")).await) }
             @if table.name.starts_with("airplane") && view.rights.insert { (next_step(request).await) }
             (listing::frame(table.title, &content))
             @if view.rights.insert || view.rights.update { (suggestions(request, table).await) }
@@ -179,11 +186,18 @@ async fn body(
 }
 
 /// Renders the airports that legs use but that are not registered, with a form that registers all of them.
-async fn unregistered(request: &AuthenticatedRequest, address: &Address) -> Markup {
-    const CODES: &str = "SELECT code FROM unregistered_airports ORDER BY legs DESC, code";
+async fn unregistered(
+    request: &AuthenticatedRequest,
+    address: &Address,
+    minimum: Option<&str>,
+) -> Markup {
+    let sql = format!(
+        "SELECT code, ({UNREGISTERED_DIGEST}) FROM unregistered_airports ORDER BY legs DESC, code"
+    );
     // A role that cannot read legs gets no list.
-    let rows = request.rows(CODES, &[]).await.unwrap_or_default();
+    let rows = request.rows(&sql, &[]).await.unwrap_or_default();
     let count = rows.len();
+    let [_, digest] = values(rows.first().cloned().unwrap_or_default());
     html! {
         @if count > 0 {
             form.notice.unchecked method="post" {
@@ -193,8 +207,10 @@ async fn unregistered(request: &AuthenticatedRequest, address: &Address) -> Mark
                     @if count > UNREGISTERED_MAX { " …" }
                 }
                 div.fields {
-                    label { span { "Minimum ground time for all" } input name="minimum_for_all" size="6" placeholder="0:45"; }
+                    label { span { "Minimum ground time for all" } input name="minimum_for_all" value=[minimum] size="6" placeholder="0:45"; }
                     button type="submit" name="do" value="register" { "Register all" }
+                    input type="hidden" name="unregistered" value=(digest);
+                    (key_field(request))
                 }
             }
         }
@@ -246,10 +262,10 @@ async fn suggestions(request: &AuthenticatedRequest, table: &Table) -> Markup {
 }
 
 impl View<'_> {
-    /// Returns the value that the user entered for a column, if the form of `action` was rejected.
-    fn entered(&self, action: &str, column: &Column) -> Option<&str> {
+    /// Returns the submitted value of a field, if the form of `action` was rejected.
+    fn entered(&self, action: &str, name: &str) -> Option<&str> {
         let fields = self.rejected.filter(|it| it.get("do").is_some_and(|it| it == action))?;
-        fields.get(column.name).map(String::as_str)
+        fields.get(name).map(String::as_str)
     }
 
     /// Renders the form row for an insert.
@@ -259,13 +275,13 @@ impl View<'_> {
                 @for (at, column) in self.table.columns.iter().enumerate() {
                     @let initial = if at == 0 && column.kind == Kind::Key { self.asked.add.as_str() }
                         else if column.name == "aircraft_type" { self.new_type.as_str() } else { "" };
-                    td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column).unwrap_or(initial), "new")) } }
+                    td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column.name).unwrap_or(initial), "new")) } }
                 }
                 td.links {
                     @if self.table.name == "airplane_rotations" {
                         form #new action=(self.request.link(ASSIGNMENT_PREVIEW)) { button.main type="submit" name="do" value="insert" { "Add…" } }
                     } @else {
-                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } }
+                        form #new method="post" { button.main type="submit" name="do" value="insert" { "Add" } (key_field(self.request)) }
                     }
                 }
             }
@@ -282,10 +298,33 @@ impl View<'_> {
         }
     }
 
+    /// Renders the field that edits the value `stored`. A rejected form keeps its input. After a conflict, its unedited
+    /// fields follow the row, so that saving it again does not revert the other user's change.
+    fn edited_field(&self, column: &Column, stored: &str) -> Markup {
+        let initial_name = format!("initial_{}", column.name);
+        let initial = self.entered("update", &initial_name);
+        let entered = self.entered("update", column.name);
+        let (value, base) = if self.is_conflict {
+            (entered.filter(|_| entered != initial), None)
+        } else {
+            (entered, initial)
+        };
+
+        html! {
+            (self.field(column, value.unwrap_or(stored), "edit"))
+            input type="hidden" name=(initial_name) value=(base.unwrap_or(stored)) form="edit";
+            @if self.is_conflict && initial != Some(stored) {
+                div.warned { "Now saved: " b { (if stored.is_empty() { "none" } else { stored }) } }
+            }
+        }
+    }
+
     fn row(&self, row: &TextRow) -> Markup {
         let Self { request, table, asked, rights, .. } = self;
         let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
         let (key, revision) = (value(0), value(1));
+        let first_seen = self.entered("update", "revision").filter(|_| !self.is_conflict);
+        let revision = first_seen.unwrap_or(&revision);
         let is_edited = asked.edit == key && rights.update;
         let edit = asked.address(request, table).with("edit", &key);
         let hidden = html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); };
@@ -295,7 +334,7 @@ impl View<'_> {
                     @let value = shown(column, &value(at + 2));
                     td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
                         @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes) {
-                            (self.field(column, self.entered("update", column).unwrap_or(&value), "edit"))
+                            (self.edited_field(column, &value))
                         }
                         @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
                         @else if column.kind == Kind::Derived && value.is_empty() { span.badge.warned { "unassigned" } }
@@ -305,7 +344,7 @@ impl View<'_> {
                 td.links {
                     @if is_edited {
                         form #edit method="post" {
-                            (hidden)
+                            (hidden) (key_field(request))
                             button.main type="submit" name="do" value="update" { "Save" } " "
                             a.button href=(asked.address(request, table)) { "Close" }
                         }
@@ -346,9 +385,6 @@ pub(super) async fn rejected(
     fields: &Fields,
     refusal: &HttpError,
 ) -> Response {
-    // After a conflict, the form shows the other user's values instead of the rejected ones.
-    let none = Fields::new();
-    let fields = if refusal.status == StatusCode::CONFLICT { &none } else { fields };
     let body = body(request, table, asked, Some((refusal, fields))).await;
     layout::rejection(request, "/data", table.title, refusal, body).await
 }

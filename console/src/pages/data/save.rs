@@ -5,14 +5,14 @@ use axum::extract::{Path, Query};
 use axum::response::Response;
 use maud::html;
 
-use super::rows::{Fields, PageParams, no_table, rejected};
+use super::rows::{Fields, PageParams, UNREGISTERED_DIGEST, no_table, rejected};
 use super::tables::{Column, Kind, Table, given};
 use super::{missing_airports, time_zones};
-use crate::changes::{Action, Confirmation, Outcome, stale_row};
-use crate::error::{HttpError, Result};
+use crate::changes::{Action, Confirmation, Outcome, Precondition};
+use crate::error::{HttpError, Result, SqlResult};
 use crate::format::Address;
-use crate::pages::common::{Reader, layout};
-use crate::sessions::{AuthenticatedRequest, settings};
+use crate::pages::common::{KEY_FIELD, Reader, layout};
+use crate::sessions::{AuthenticatedRequest, bound, settings};
 
 const REGISTER: &str = "INSERT INTO airports (code, minimum_ground_time) SELECT code, coalesce($1::interval, '0') FROM unregistered_airports";
 const REGISTER_WITH_ZONES: &str = "INSERT INTO airports (code, minimum_ground_time, time_zone)
@@ -44,16 +44,19 @@ async fn statement(
 ) -> Result<(&'static str, Vec<Option<String>>)> {
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
     let value = |column: &Column| given(column.kind, text(column.name));
-    let seen = [Some(text("key").to_owned()), Some(text("revision").to_owned())];
+    let seen = bound(&[text("key"), text("revision")]);
     Ok(match text("do") {
-        "insert" => (table.insert, table.fields().map(value).collect()),
-        "update" => (table.update, seen.into_iter().chain(table.changing().map(value)).collect()),
-        "delete" => (table.delete, seen.into()),
+        "insert" => (table.insert, table.fields().map(value).collect::<SqlResult<_>>()?),
+        "update" => {
+            let changed = table.changing().map(value).collect::<SqlResult<Vec<_>>>()?;
+            (table.update, [seen, changed].concat())
+        }
+        "delete" => (table.delete, seen),
         "register" if table.name == "airports" => {
             let zones =
                 request.work(settings(), |it| Box::pin(missing_airports::known_zones(it, None)));
             let sql = if zones.await?.value.is_some() { REGISTER_WITH_ZONES } else { REGISTER };
-            (sql, vec![given(Kind::Minutes, text("minimum_for_all"))])
+            (sql, vec![given(Kind::Minutes, text("minimum_for_all"))?])
         }
         other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
     })
@@ -67,6 +70,7 @@ async fn save(
     list: &Address,
 ) -> Result<Response> {
     let mut fields = entered.clone();
+    fields.remove(KEY_FIELD);
     if let Some(zone) = fields.get_mut("time_zone").filter(|it| !it.trim().is_empty()) {
         let airport = entered.get("code").or_else(|| entered.get("key")).map_or("", String::as_str);
         *zone = time_zones::find(request, &airport.to_uppercase(), zone).await?;
@@ -76,25 +80,30 @@ async fn save(
     let is_added = table.name == "airplanes" && sql == table.insert;
     let kept = fields.get("aircraft_type").filter(|_| is_added).cloned().unwrap_or_default();
     let saved = |change: String| list.with("saved", change).with("aircraft_type", &kept).redirect();
-    let action = Action::of(sql, parameters);
+
+    let precondition = fields.get("unregistered").map(|digest| Precondition {
+        query: (format!("SELECT 1 WHERE ({UNREGISTERED_DIGEST}) = $1"), bound(&[digest])),
+        subject: "the list of unregistered airports",
+    });
+    let action =
+        Action { precondition, needs_row: sql != table.insert, ..Action::of(sql, parameters) };
     let sets_minimum =
         ["minimum_ground_time", "minimum_for_all"].iter().any(|it| fields.contains_key(*it));
     if !sets_minimum || request.rows(MAY_PREVIEW, &[]).await?.is_empty() {
-        let (rows, change) = action.save(request, "").await?;
-        return if rows == 0 { Err(stale_row().into()) } else { Ok(saved(change)) };
+        return action.save(request, "").await.map(saved);
     }
+
     let (seen, note) = (fields.remove("seen"), fields.remove("note").unwrap_or_default());
     let confirmed = |seen| Confirmation { seen, note: note.clone() };
     let mut outcome = action.clone().run(request, seen.map(confirmed)).await?;
     if let Outcome::Previewed(preview) = &outcome
-        && preview.rows > 0
+        && preview.rejected.is_none()
         && preview.violations.is_empty()
     {
         outcome = action.run(request, Some(confirmed(preview.checksum.clone()))).await?;
     }
     let preview = match outcome {
         Outcome::Saved(change) => return Ok(saved(change)),
-        Outcome::Previewed(preview) if preview.rows == 0 => return Err(stale_row().into()),
         Outcome::Previewed(preview) => preview,
     };
     let content = html! {
@@ -104,6 +113,6 @@ async fn save(
     };
     let title =
         layout::title("Change the minimum ground time?", "Nothing has been saved yet", &html! {});
-    let body = html! { main.page { (title) (preview.form(&content)) } };
+    let body = html! { main.page { (title) (preview.form(request, &content)) } };
     Ok(layout::page(request, "/data", table.title, html! {}, body).await)
 }

@@ -1,5 +1,9 @@
 //! Defines the tables of the Data page: their columns and the statements that read and change them.
 
+use rotabase_sheets::parse_ground_time;
+
+use crate::error::SqlResult;
+
 /// A column as the page shows and edits it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Column {
@@ -189,29 +193,18 @@ pub(super) static TABLES: [Table; 5] = [
     },
 ];
 
-/// Converts a form value to an SQL parameter. An empty value becomes NULL. A bare number in an interval column means
-/// minutes, not PostgreSQL's seconds.
-pub(super) fn given(kind: Kind, text: &str) -> Option<String> {
-    let text = text.trim();
-    let is_bare = !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    match kind {
-        _ if text.is_empty() => None,
-        Kind::Minutes if is_bare => Some(format!("{text} minutes")),
-        _ => Some(text.to_owned()),
-    }
+/// Converts a form value to an SQL parameter. An empty value becomes NULL.
+pub(super) fn given(kind: Kind, text: &str) -> SqlResult<Option<String>> {
+    Ok(match text.trim() {
+        "" => None,
+        text if kind == Kind::Minutes => Some(format!("{} microseconds", parse_ground_time(text)?)),
+        text => Some(text.to_owned()),
+    })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_bare_number_means_minutes() {
-        assert_eq!(given(Kind::Minutes, " 45 ").as_deref(), Some("45 minutes"));
-        assert_eq!(given(Kind::Minutes, "1:45").as_deref(), Some("1:45"));
-        assert_eq!(given(Kind::Minutes, " "), None);
-        assert_eq!(given(Kind::Text, "359").as_deref(), Some("359"));
-    }
 
     #[test]
     fn statements_take_the_fields_of_their_tables() {

@@ -40,7 +40,8 @@ fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
     let text = |name: &str| fields.get(name).map_or("", String::as_str);
     let (action, condition, parameters) = match text("do") {
         "insert" => {
-            let entered = ["registration", "rotation"].map(|name| given(Kind::Key, text(name)));
+            let entered =
+                [given(Kind::Key, text("registration"))?, given(Kind::Key, text("rotation"))?];
             let condition = "registration = upper($1) AND rotation_id IN (SELECT id FROM rotations WHERE name = $2)";
             (Action::of(table.insert, entered.to_vec()), condition, entered.to_vec())
         }
@@ -73,7 +74,7 @@ async fn run(
     let body = html! {
         main.page {
             (layout::title(&title, "Nothing is saved until you confirm the preview", &html! {}))
-            (preview.form(&content))
+            (preview.form(request, &content))
         }
     };
     Ok(layout::page(request, "/data", &title, html! {}, body).await)

@@ -1,4 +1,5 @@
-//! Converts the text in the time zone pickers to the names of time zones, for users who choose no suggestion.
+//! Checks the form that registers airports. Converts the text in its pickers to the names of time zones, for users who
+//! choose no suggestion.
 
 use std::collections::BTreeMap;
 
@@ -7,11 +8,16 @@ use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_queries::error::{SqlError, SqlState};
 
+use super::tables::{Kind, given};
+use crate::changes::stale;
 use crate::error::Result;
 use crate::pages::common::{Reader, layout};
-use crate::sessions::AuthenticatedRequest;
+use crate::sessions::{AuthenticatedRequest, values};
 
-/// Takes the entered text by airport code. Responds with one field per airport that holds its time zone, or with an error.
+/// Follows the airport code in the name of a field with a ground time.
+const MINIMUM_SUFFIX: &str = ".minimum";
+
+/// Takes the entered text by airport code. Responds with the same fields, ready for an import, or with an error.
 pub(super) async fn resolve(
     Reader(request): Reader,
     Form(entered): Form<BTreeMap<String, String>>,
@@ -29,10 +35,23 @@ async fn fields(
     request: &AuthenticatedRequest,
     entered: &BTreeMap<String, String>,
 ) -> Result<Markup> {
+    const STORED: &str = "SELECT code, time_zone FROM airports WHERE time_zone IS NOT NULL";
     let zones = names(request).await?;
+
+    // The form offers only airports without a zone.
+    for [airport, stored] in request.rows(STORED, &[]).await?.into_iter().map(values) {
+        if let Some(text) = entered.get(&airport)
+            && find_zone(&zones, &airport, text.trim())? != stored
+        {
+            let error = stale(&format!("airport {airport}"));
+            return Err(error.with_detail(format!("Its time zone is now {stored}.")).into());
+        }
+    }
+
     Ok(html! {
-        @for (airport, text) in entered {
-            input type="hidden" name=(airport) value=(find_zone(&zones, airport, text.trim())?);
+        @for (name, text) in entered {
+            @if name.ends_with(MINIMUM_SUFFIX) { input type="hidden" name=(name) value=[given(Kind::Minutes, text)?]; }
+            @else { input type="hidden" name=(name) value=(find_zone(&zones, name, text.trim())?); }
         }
     })
 }

@@ -11,10 +11,10 @@ use serde::Deserialize;
 use super::groups::{Group, Heading};
 use super::review::View;
 use super::{entries, groups, review};
-use crate::changes::Action;
+use crate::changes::{Action, scenarios};
 use crate::error::Result;
 use crate::format::counted;
-use crate::pages::common::{Reader, Times, layout};
+use crate::pages::common::{Reader, Times, key_field, layout};
 use crate::sessions::{AuthenticatedRequest, bound};
 
 /// The pressed button, whose value identifies a group of entries or a step.
@@ -33,7 +33,7 @@ pub(super) async fn ask(
     Query(view): Query<View>,
     Query(choice): Query<Choice>,
 ) -> Response {
-    let (heading, group) = match chosen(&request, times, &choice).await {
+    let (heading, group, _) = match chosen(&request, times, &choice).await {
         Ok(chosen) => chosen,
         Err(refusal) => return review::page(&request, times, &view, Some(&refusal)).await,
     };
@@ -45,6 +45,7 @@ pub(super) async fn ask(
             form.box method="post" {
                 p.notice { b { "This cannot be undone." } " The scenario will have the plan's values. The plan does not change." }
                 (entries::tables(&request, &[(&heading, &group)], times, false))
+                (key_field(&request))
                 div.fields {
                     button.main.danger type="submit" name="drop" value=(choice.drop) { (entries::drop_label(&heading)) }
                     a.button href=(request.link("/changes").with("page", view.page)) { "Back" }
@@ -55,15 +56,16 @@ pub(super) async fn ask(
     layout::page(&request, "/changes", &title, html! {}, body).await
 }
 
-/// Returns the chosen group. Fails if it is no longer as the page showed it.
+/// Returns the chosen group and the scenario's version. Fails if the group is no longer as the page showed it.
 async fn chosen(
     request: &AuthenticatedRequest,
     times: Times,
     choice: &Choice,
-) -> Result<(Heading, Group)> {
+) -> Result<(Heading, Group, String)> {
     let is_chosen = |id: String| id == choice.drop || id == choice.keep;
-    let mut groups = groups::read(request, times).await?.groups.into_iter();
-    groups.find(|(heading, group)| is_chosen(group.id(heading))).ok_or_else(|| {
+    let groups::Changes { version, groups } = groups::read(request, times).await?;
+    let found = groups.into_iter().find(|(heading, group)| is_chosen(group.id(heading)));
+    found.map(|(heading, group)| (heading, group, version)).ok_or_else(|| {
         error!(SERIALIZATION_FAILURE, "these rows have changed since the list was shown")
             .with_hint("Check the current list and try again.")
             .into()
@@ -89,22 +91,27 @@ pub(super) async fn decide(
 async fn store(request: &AuthenticatedRequest, times: Times, choice: Choice) -> Result<String> {
     let replaying = |edit| Action { replay: Some(edit), ..Action::default() };
     if !choice.undo.is_empty() {
-        return Ok(replaying(request.revert(&choice.undo)?).save(request, "").await?.1);
+        return replaying(request.revert(&choice.undo)?).save(request, "").await;
     }
-    let (_, group) = chosen(request, times, &choice).await?;
+
+    let (_, group, version) = chosen(request, times, &choice).await?;
+    let name = request.scenario_name()?;
+    let precondition = Some(scenarios::at_version(name, &version));
     let action = if choice.drop.is_empty() {
         replaying(Replay::Prevail(group.keys))
     } else if group.restoring.is_empty() {
         // Dropping entries is no step in the scenario.
-        let name = request.scenario_name()?;
         let drop = |(relation, key): &(String, String)| {
             ("CALL drop_scenario_change($1, $2, $3)".to_owned(), bound(&[name, relation, key]))
         };
-        let action =
-            Action { statements: group.keys.iter().map(drop).collect(), ..Action::default() };
+        let action = Action {
+            precondition,
+            statements: group.keys.iter().map(drop).collect(),
+            ..Action::default()
+        };
         return action.save(&request.within(None), "").await.map(|_| String::new());
     } else {
         Action { statements: group.restoring, ..Action::default() }
     };
-    Ok(action.save(request, "").await?.1)
+    Action { precondition, ..action }.save(request, "").await
 }

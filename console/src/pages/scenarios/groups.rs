@@ -10,7 +10,7 @@ use crate::changes::{
     Authors, Difference, flight, given_name, leg_verbs, other_name, other_verbs, overruled, text,
 };
 use crate::error::Result;
-use crate::format::checksum;
+use crate::format::{Digest, checksum};
 use crate::pages::common::Times;
 use crate::pages::common::fields::{RotationLabels, RowFormat};
 use crate::sessions::{AuthenticatedRequest, Sql, TextRow, settings, texts, values};
@@ -38,6 +38,7 @@ pub(super) struct Heading {
 pub(super) struct Group {
     /// The relations and keys.
     pub(super) keys: BTreeSet<(String, String)>,
+    digest: Digest,
     /// The dates, in the time mode of the request.
     pub(super) days: BTreeSet<String>,
     /// The reason for the first conflict.
@@ -49,9 +50,9 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Identifies exactly these entries in a form.
+    /// Identifies exactly these entries and their values in a form.
     pub(super) fn id(&self, heading: &Heading) -> String {
-        checksum(&(heading, &self.keys))
+        checksum(&(heading, self.digest))
     }
 }
 
@@ -140,6 +141,7 @@ fn grouped<'r>(
             versions: versions.unwrap_or_default(),
         };
         let group = groups.entry(heading).or_default();
+        group.digest.add(row);
         group.keys.insert((row.table.to_owned(), row.key.clone()));
         if row.table == "legs" {
             let day = format.date.to_owned();

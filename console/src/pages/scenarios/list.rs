@@ -6,9 +6,9 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use crate::changes::scenarios;
-use crate::error::Result;
+use crate::error::{HttpError, Result};
 use crate::format::{Address, counted, grouped, time};
-use crate::pages::common::{Reader, layout, listing};
+use crate::pages::common::{Reader, key_and_version, layout, listing};
 use crate::sessions::{AuthenticatedRequest, local_redirect, values};
 
 pub(super) async fn page(Reader(request): Reader) -> Response {
@@ -66,27 +66,43 @@ pub(super) async fn create(Reader(request): Reader, Form(form): Form<NewForm>) -
 }
 
 pub(super) async fn ask_delete(Reader(request): Reader) -> Response {
-    const CHANGES: &str = "SELECT changes, created_by FROM scenarios WHERE name = $1";
-    let body = async {
-        let name = request.scenario_name()?;
-        let [changes, by] = request.row(CHANGES, &[name]).await?;
-        Ok(html! {
-            main.page {
-                (layout::title(&format!("Delete scenario {name}"), "", &html! {}))
-                form.box.preview method="post" {
-                    p { (by) " started this scenario. It has " b { (counted(changes.parse().unwrap_or(0_u64), "changed row")) } ". Deleting it cannot be undone, and does not affect the plan." }
-                    div.fields { button.main.danger type="submit" { "Delete scenario" } a.button href=(request.link("/changes")) { "Back" } }
-                }
-            }
-        })
-    };
-    layout::answer(&request, "/scenarios", "Delete scenario", html! {}, body.await).await
+    let body = deletion_form(&request, html! {}).await;
+    layout::answer(&request, "/scenarios", "Delete scenario", html! {}, body).await
 }
 
-pub(super) async fn delete(Reader(request): Reader) -> Response {
+async fn deletion_form(request: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
+    const STATE: &str = "SELECT changes, created_by, version FROM scenarios WHERE name = $1";
+    let name = request.scenario_name()?;
+    let [changes, by, version] = request.within(None).row(STATE, &[name]).await?;
+    if version.is_empty() {
+        return Err(HttpError::not_found(format!("scenario \"{name}\" does not exist")));
+    }
+
+    Ok(html! {
+        main.page {
+            (layout::title(&format!("Delete scenario {name}"), "", &html! {}))
+            (message)
+            form.box.preview method="post" {
+                p { (by) " started this scenario. It has " b { (counted(changes.parse().unwrap_or(0_u64), "changed row")) } ". Deleting it cannot be undone, and does not affect the plan." }
+                (key_and_version(request, &version))
+                div.fields { button.main.danger type="submit" { "Delete scenario" } a.button href=(request.link("/changes")) { "Back" } }
+            }
+        }
+    })
+}
+
+#[derive(Debug, Deserialize)]
+pub(super) struct DeletionForm {
+    /// The version that the page showed. Without one, any version is deleted.
+    seen: Option<String>,
+}
+
+pub(super) async fn delete(Reader(request): Reader, Form(form): Form<DeletionForm>) -> Response {
     let deleted = async {
-        scenarios::discard(&request, request.scenario_name()?).await?;
-        Ok(Address::in_plan("/scenarios").redirect())
+        scenarios::discard(&request, request.scenario_name()?, form.seen.as_deref()).await
     };
-    layout::or_error(&request, "/scenarios", "Delete scenario", deleted.await).await
+    let Err(refusal) = deleted.await else { return Address::in_plan("/scenarios").redirect() };
+
+    let body = deletion_form(&request, layout::error(&refusal)).await;
+    layout::rejection(&request, "/scenarios", "Delete scenario", &refusal, body).await
 }

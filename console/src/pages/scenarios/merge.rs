@@ -77,7 +77,7 @@ async fn merge(
         main.page {
             (layout::title(TITLE, &counted(rows, "changed row"), &html! {}))
             (review::comparison(request).await?)
-            (preview.form(&html! {
+            (preview.form(request, &html! {
                 h2 { "Preview" }
                 p { "The merge is one change to the plan, which you can undo. It empties the scenario." }
                 (preview.controls("Merge", false, &format!("Scenario {name}"), &request.link("/changes")))

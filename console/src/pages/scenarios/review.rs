@@ -11,7 +11,7 @@ use super::groups::Heading;
 use super::{entries, groups};
 use crate::error::{HttpError, Result};
 use crate::format::{counted, grouped, time};
-use crate::pages::common::{COUNT_UNASSIGNED, KINDS, Times, layout, listing, saved};
+use crate::pages::common::{COUNT_UNASSIGNED, KINDS, Times, key_field, layout, listing, saved};
 use crate::sessions::{AuthenticatedRequest, array, values};
 
 /// The query parameters of the page.
@@ -81,6 +81,7 @@ async fn body(
             (comparison(request).await?)
             @if all == 0 { p.empty.box { "The scenario equals the plan." @if rights.update { " Edit it on the " a href=(request.link("/")) { "board" } " or on any other page." } } }
             form method="post" action=(request.link("/scenario/decide").with("page", view.page)) {
+                (key_field(request))
                 input type="hidden" name="page" value=(view.page);
                 (entries::tables(request, &shown[..shown.len().min(listing::ROWS)], times, rights.update))
             }

@@ -1,6 +1,6 @@
 //! Reads users from the catalog, and changes them with role statements. Each change is one transaction.
 
-use rotabase_database::roles::{BOOTSTRAP_ROLE, PUBLIC_ROLE, no_role};
+use rotabase_database::roles::{BOOTSTRAP_ROLE, no_role};
 use rotabase_database::scram::ScramVerifier;
 use rotabase_database::session::Session;
 use rotabase_queries::error::{SqlError, SqlState, error};
@@ -8,7 +8,9 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::functions::quote_ident;
 
 use super::level::{Level, OTHER_RELATIONS};
+use crate::changes::{Applied, Transaction, preview_or_save, stale};
 use crate::error::{Result, SqlResult};
+use crate::format::checksum;
 use crate::pages::common::listing;
 use crate::sessions::{AuthenticatedRequest, TextRow, ask, bound, settings, texts, values};
 
@@ -28,6 +30,8 @@ pub(super) struct User {
     pub(super) groups: Vec<String>,
     /// The views that it owns, separated by commas.
     pub(super) views: String,
+    /// A checksum of these values and of the password verifier.
+    pub(super) version: String,
 }
 
 impl User {
@@ -38,7 +42,7 @@ impl User {
             Target::ALL.map(Target::table).map(test).join(operator)
         };
         let (reads, writes_any) =
-            (on_plan("SELECT", " AND "), on_plan("INSERT, UPDATE, TRUNCATE", " OR "));
+            (on_plan("SELECT", " AND "), on_plan("INSERT, UPDATE, DELETE, TRUNCATE", " OR "));
         let writes_all =
             ["INSERT", "UPDATE", "DELETE"].map(|it| on_plan(it, " AND ")).join(" AND ");
         format!(
@@ -47,12 +51,14 @@ impl User {
                 (SELECT string_agg(relname, ', ') FROM pg_class WHERE relowner = r.oid),
                 rolvaliduntil < now(), rolsuper, rolsuper OR rolcreaterole OR rolreplication,
                 {reads}, {writes_any}, {writes_all},
-                has_table_privilege(rolname, 'scenarios', 'INSERT, UPDATE, DELETE')
+                has_table_privilege(rolname, 'scenarios', 'INSERT, UPDATE, DELETE'),
+                (SELECT passwd FROM pg_shadow WHERE usename = r.rolname)
             FROM (SELECT * FROM pg_roles WHERE rolcanlogin {clauses}) r ORDER BY lower(rolname), rolname"
         )
     }
 
     fn of(row: TextRow) -> Self {
+        let version = checksum(&row);
         let [name, groups, views, flags @ ..] = values::<10>(row);
         let [
             is_expired,
@@ -70,7 +76,7 @@ impl User {
             _ => (Level::Viewer, reads),
         };
         let groups = serde_json::from_str(&groups).unwrap_or_default();
-        Self { name, level: is_complete.then_some(level), is_expired, groups, views }
+        Self { name, level: is_complete.then_some(level), is_expired, groups, views, version }
     }
 
     /// Returns one page of the users, by name.
@@ -118,12 +124,15 @@ pub(super) async fn verifier(
     derived.await.map_err(|error| SqlError::internal(error.to_string()))
 }
 
-/// Applies a change to the user `name`. A failure changes nothing.
+/// Applies a change to the user `name`. Fails if the user no longer has the version `seen`. A failure changes nothing.
 pub(super) async fn apply(
     request: &AuthenticatedRequest,
     name: &str,
     change: Change,
+    seen: Option<String>,
 ) -> Result<()> {
+    const DISCONNECT: &str =
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = $1";
     if !matches!(change, Change::Add(..)) && is_protected(request, name) {
         return Err(error!(
             OBJECT_IN_USE,
@@ -131,21 +140,30 @@ pub(super) async fn apply(
         )
         .into());
     }
-    let ends_logins = !matches!(change, Change::Level(_));
+
+    let is_removal = matches!(change, Change::Remove);
     let (plan, user) = (request.within(None), name.to_owned());
-    plan.work(settings(), move |session| {
-        Box::pin(async move { run(session, &user, change).await })
-    })
-    .await?;
-    if ends_logins {
-        request.console.logins.remove_role(name);
+    let transaction =
+        Transaction { begin: Some("BEGIN"), settings: settings(), is_preview: false, seen: None };
+    let saved = preview_or_save(&plan, transaction, move |session| {
+        Box::pin(async move {
+            if let Some(seen) = seen
+                && User::find(session, &user).await?.version != seen
+            {
+                return Err(stale(&format!("user {user}")));
+            }
+            run(session, &user, change).await.map(|()| Applied::new((), None))
+        })
+    });
+    saved.await?;
+
+    if is_removal {
+        plan.rows(DISCONNECT, &[name]).await?;
     }
     Ok(())
 }
 
 async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()> {
-    const DISCONNECT: &str =
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = $1";
     let role = quote_ident(name);
     let sql = match &change {
         Change::Add(level, verifier) => {
@@ -157,6 +175,7 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
         }
         Change::Level(level) => {
             let groups = User::find(session, name).await?.groups;
+            revoke_delegated_grants(session, name).await?;
             let mut statements = vec![
                 format!("ALTER ROLE {role} NOSUPERUSER NOCREATEROLE NOREPLICATION INHERIT"),
                 format!("REVOKE ALL ON ALL TABLES IN SCHEMA public FROM {role} CASCADE"),
@@ -173,20 +192,81 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
         Change::Remove if User::find(session, name).await?.views.is_empty() => {
             format!("DROP ROLE {role}")
         }
-        // The views run with the privileges of their owner, which therefore must remain.
-        Change::Remove => format!("ALTER ROLE {role} NOLOGIN PASSWORD NULL"),
+        Change::Remove => replacement(session, name).await?,
     };
-    // The statements of one text run in one transaction.
     ask(session, &sql, &[]).await.map_err(|error| match error.state {
         SqlState::DUPLICATE_OBJECT => {
             error.with_hint("Choose another name. Roles that cannot log in are not listed here.")
         }
+        SqlState::DEPENDENT_OBJECTS_STILL_EXIST => error.with_hint(
+            "Change the user's access first, which revokes the user's grants to others.",
+        ),
         _ => error,
     })?;
-    if matches!(change, Change::Remove) {
-        ask(session, DISCONNECT, &bound(&[name])).await?;
+
+    match change {
+        Change::Add(level, _) | Change::Level(level) => verify(session, name, level).await,
+        Change::Password(_) | Change::Remove => Ok(()),
+    }
+}
+
+/// Revokes the privileges that other roles than the owner have granted. Only its grantor can revoke each.
+async fn revoke_delegated_grants(session: &mut Session, name: &str) -> SqlResult<()> {
+    const GRANTS: &str = "SELECT DISTINCT quote_ident(pg_get_userbyid(grantor)), c.oid::regclass::text
+        FROM pg_class c, aclexplode(relacl) WHERE pg_get_userbyid(grantee) = $1 AND grantor <> relowner";
+    let role = quote_ident(name);
+    for row in texts(session, GRANTS, &bound(&[name])).await? {
+        let [grantor, relation] = values(row);
+        let revoke = format!("REVOKE ALL ON {relation} FROM {role} CASCADE");
+        ask(session, &format!("SET LOCAL ROLE {grantor}; {revoke}; RESET ROLE"), &[]).await?;
     }
     Ok(())
+}
+
+/// Fails if the user can change a table that the level protects.
+async fn verify(session: &mut Session, name: &str, level: Level) -> SqlResult<()> {
+    const WRITABLE: &str = "SELECT relation FROM unnest(string_to_array($2, ', ')) relation
+        WHERE has_table_privilege($1::name, relation, 'INSERT, UPDATE, DELETE, TRUNCATE')";
+    let (_, protected) = level.tables();
+    let mut writable = texts(session, WRITABLE, &bound(&[name, &protected.join(", ")])).await?;
+    let Some([table]) = writable.pop().map(values) else { return Ok(()) };
+
+    let (label, group) = (level.label().0, level.group().unwrap_or_default());
+    Err(error!(INVALID_GRANT_OPERATION, "{label} access would allow changes to {table}.")
+        .with_hint(format!("Revoke that privilege from PUBLIC, {group} or the user.")))
+}
+
+/// Returns the statements that replace the owner of views with a role of the same name that cannot log in.
+///
+/// The views need their owner's privileges. NOLOGIN would leave those to the user's open sessions, whereas the sessions
+/// of a dropped role lose them on all nodes.
+async fn replacement(session: &mut Session, name: &str) -> SqlResult<String> {
+    const SUCCESSOR: &str = "rotabase_removed_user";
+    const TRANSFERS: [&str; 5] = [
+        "SELECT format('ALTER ROLE %I SUPERUSER', $2::text)
+            FROM pg_roles WHERE rolname = $1 AND rolsuper",
+        "SELECT format('GRANT %I TO %I', pg_get_userbyid(roleid), $2::text)
+            FROM pg_auth_members JOIN pg_roles r ON r.oid = member
+            WHERE rolname = $1 AND rolinherit",
+        "SELECT format('GRANT USAGE ON SCHEMA public TO %I', $2::text)
+            WHERE has_schema_privilege($1::name, 'public', 'USAGE')",
+        "SELECT format('GRANT %s ON %s TO %I', privilege_type, c.oid::regclass, $2::text)
+            FROM pg_class c, aclexplode(relacl)
+            WHERE pg_get_userbyid(grantee) = $1 AND grantee <> relowner
+                AND privilege_type IN ('SELECT', 'UPDATE')",
+        "SELECT format('ALTER VIEW %s OWNER TO %I', oid::regclass, $2::text)
+            FROM pg_class WHERE pg_get_userbyid(relowner) = $1",
+    ];
+
+    let mut statements = vec![format!("CREATE ROLE {SUCCESSOR}")];
+    for sql in TRANSFERS {
+        let rows = texts(session, sql, &bound(&[name, SUCCESSOR])).await?;
+        statements.extend(rows.into_iter().flatten().flatten());
+    }
+
+    let role = quote_ident(name);
+    statements.push(format!("DROP ROLE {role}; ALTER ROLE {SUCCESSOR} RENAME TO {role}"));
+    Ok(statements.join("; "))
 }
 
 fn check_name(name: &str) -> SqlResult<()> {
@@ -205,20 +285,9 @@ fn check_name(name: &str) -> SqlResult<()> {
 /// Returns the statements that give a level to the quoted `role`. An existing group role keeps the grants that it has.
 async fn grants(session: &mut Session, role: &str, level: Level) -> SqlResult<String> {
     const EXISTS: &str = "SELECT 1 FROM pg_roles WHERE rolname = $1";
-    const WRITABLE: &str = "SELECT relation FROM unnest(string_to_array($2, ', ')) relation
-        WHERE has_table_privilege($1::name, relation, 'INSERT, UPDATE, TRUNCATE')";
     let Some(group) = level.group() else { return Ok(format!("ALTER ROLE {role} SUPERUSER")) };
-    let (written, protected) = level.tables();
+    let (written, _) = level.tables();
     let is_new = texts(session, EXISTS, &bound(&[group])).await?.is_empty();
-    let inherited = bound(&[if is_new { PUBLIC_ROLE } else { group }, &protected.join(", ")]);
-    if let Some([table]) = texts(session, WRITABLE, &inherited).await?.pop().map(values) {
-        let error = error!(
-            INVALID_GRANT_OPERATION,
-            "{} access would allow changes to {table}.",
-            level.label().0
-        );
-        return Err(error.with_hint(format!("Revoke that privilege from PUBLIC or {group}.")));
-    }
     let mut statements = Vec::new();
     if is_new {
         statements.push(format!("CREATE ROLE {group}"));

@@ -2,7 +2,7 @@
 
 use axum::Form;
 use axum::extract::Query;
-use axum::http::{HeaderMap, header};
+use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::Response;
 use maud::{Markup, html};
 use rotabase_database::session::Backend as _;
@@ -11,7 +11,7 @@ use serde::Deserialize;
 use super::accounts::{self, Change, PASSWORD_LENGTH_MIN, User};
 use super::level::Level;
 use crate::error::{HttpError, Result};
-use crate::pages::common::{Reader, layout, listing};
+use crate::pages::common::{Reader, key_and_version, key_field, layout, listing};
 use crate::sessions::{AuthenticatedRequest, token};
 
 const PATH: &str = "/users";
@@ -39,6 +39,8 @@ pub(super) struct Fields {
     level: Option<Level>,
     password: String,
     page: usize,
+    /// The version of the user that the form first showed.
+    seen: Option<String>,
 }
 
 pub(super) async fn show(Reader(request): Reader, Query(fields): Query<Fields>) -> Response {
@@ -50,7 +52,7 @@ pub(super) async fn show(Reader(request): Reader, Query(fields): Query<Fields>) 
 pub(super) async fn submit(
     Reader(request): Reader,
     headers: HeaderMap,
-    Form(fields): Form<Fields>,
+    Form(mut fields): Form<Fields>,
 ) -> Response {
     match execute(&request, &headers, &fields).await {
         Ok(message) => {
@@ -59,6 +61,7 @@ pub(super) async fn submit(
             layout::answer(&request, PATH, TITLE, html! {}, body).await
         }
         Err(refusal) => {
+            fields.seen.take_if(|_| refusal.status == StatusCode::CONFLICT);
             let body = body(&request, &fields, layout::error(&refusal)).await;
             layout::rejection(&request, PATH, TITLE, &refusal, body).await
         }
@@ -89,7 +92,7 @@ async fn execute(
         Command::Reset => (Change::Password(verifier.await?), "Reset the password of"),
         Command::Remove => (Change::Remove, "Removed"),
     };
-    accounts::apply(request, name, change).await?;
+    accounts::apply(request, name, change, fields.seen.clone()).await?;
     let scheme = if request.peer.is_encrypted { "https" } else { "http" };
     let host = headers.get(header::HOST).and_then(|it| it.to_str().ok()).unwrap_or_default();
     let invites = matches!(fields.command, Command::Add | Command::Reset);
@@ -194,7 +197,7 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             "Remove user",
             html! {
                 p { "The user is logged out at once. Their changes and scenarios are kept." }
-                @if !user.views.is_empty() { p.notice { "The role remains without a login, because it owns these SQL views: " (user.views) } }
+                @if !user.views.is_empty() { p.notice { "A role of this name remains without a login, because it owns these SQL views: " (user.views) } }
             },
         ),
         _ => (
@@ -212,6 +215,8 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             h2 { (title) @if let Some(user) = selected { ": " (user.name) } }
             (content)
             input type="hidden" name="page" value=(fields.page);
+            @if let Some(user) = selected { (key_and_version(request, fields.seen.as_ref().unwrap_or(&user.version))) }
+            @else { (key_field(request)) }
             div.fields {
                 button.main.danger[command == "remove"] type="submit" name="command" value=(command) { (title) }
                 @if let Some(user) = selected {

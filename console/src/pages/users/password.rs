@@ -8,8 +8,9 @@ use rotabase_database::session::Backend as _;
 use serde::Deserialize;
 
 use super::accounts::{self, PASSWORD_LENGTH_MIN};
+use crate::changes::Action;
 use crate::error::{HttpError, Result};
-use crate::pages::common::{Reader, layout};
+use crate::pages::common::{Reader, key_field, layout};
 use crate::sessions::{AuthenticatedRequest, authentication};
 
 const PATH: &str = "/password";
@@ -47,10 +48,10 @@ async fn change(request: &AuthenticatedRequest, fields: &Fields) -> Result<Respo
     }
     authentication::confirm(request, &fields.current).await?;
     let verifier = accounts::verifier(request, &fields.new).await?;
-    request
-        .within(None)
-        .rows(&format!("ALTER ROLE SESSION_USER PASSWORD '{verifier}'"), &[])
-        .await?;
+    let action = Action::of(&format!("ALTER ROLE SESSION_USER PASSWORD '{verifier}'"), Vec::new());
+    action.save(&request.within(None), "").await?;
+
+    request.console.database.prepare_login().await;
     Ok(authentication::renew(request, verifier, request.link("/password?changed").redirect()))
 }
 
@@ -70,6 +71,7 @@ async fn body(request: &AuthenticatedRequest, message: Markup) -> Result<Markup>
                     @for (name, label) in [("new", "New password"), ("repeated", "Repeat the new password")] {
                         label { (label) input name=(name) type="password" required minlength=(PASSWORD_LENGTH_MIN) autocomplete="new-password"; }
                     }
+                    (key_field(request))
                     div.fields { button.main type="submit" { (TITLE) } }
                 }
             }

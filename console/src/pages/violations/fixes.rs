@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use crate::changes::{Action, FIXES};
 use crate::error::Result;
-use crate::pages::common::{Reader, layout};
+use crate::pages::common::{Reader, key_field, layout};
 use crate::sessions::{AuthenticatedRequest, values};
 
 /// The kinds of violations that have fixes.
@@ -47,20 +47,30 @@ async fn list(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Mark
             @if rows.is_empty() { p.quiet { "No single swap, delay or unassignment ends this violation." } }
             @else { a href=(request.link_to_leg(&asked.leg)) { "Compare on the board" } }
             @for [description, fix] in rows.into_iter().map(values) {
-                form method="post" action=(request.link("/violations/fixes")) {
+                form method="post" action=(request.link("/violations/fixes").with("kind", &asked.kind).with("leg", &asked.leg)) {
                     @if may_apply { button type="submit" name="fix" value=(fix) { "Apply" } " " }
                     (description)
+                    (key_field(request))
                 }
             }
         }
     })
 }
 
-/// Applies a fix and returns to the Violations page.
-pub(super) async fn apply(Reader(request): Reader, Form(chosen): Form<Chosen>) -> Response {
-    let applied =
-        Action::of("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]).save(&request, "").await;
-    let response =
-        applied.map(|(_, change)| request.link("/violations").with("saved", change).redirect());
-    layout::or_error(&request, "/violations", "Apply fix", response).await
+/// Applies a fix and returns to the Violations page. If the fix is outdated, shows the current ones.
+pub(super) async fn apply(
+    Reader(request): Reader,
+    Query(asked): Query<PageParams>,
+    Form(chosen): Form<Chosen>,
+) -> Response {
+    let action = Action::of("CALL apply_fix($1::jsonb)", vec![Some(chosen.fix)]);
+    let refusal = match action.save(&request, "").await {
+        Ok(change) => return request.link("/violations").with("saved", change).redirect(),
+        Err(refusal) => refusal,
+    };
+
+    // The violation may have been resolved, and then has no fixes.
+    let current = list(&request, &asked).await.unwrap_or_default();
+    let body = html! { main.page { (layout::error(&refusal)) (current) } };
+    layout::rejection(&request, "/violations", "Apply fix", &refusal, Ok(body)).await
 }

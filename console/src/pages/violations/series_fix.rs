@@ -89,7 +89,7 @@ async fn respond(
                     a href=(filter.on(request.link(PATH)).with("by", name)) aria-current=[(name == by).then_some("true")] { (title) }
                 }
             } }
-            (preview.form(&html! {
+            (preview.form(request, &html! {
                 @if left > 0 {
                     p.notice {
                         b { (grouped(left)) " of " (counted(days.len(), "violation")) " cannot be fixed in this way." }

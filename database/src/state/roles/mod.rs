@@ -51,6 +51,9 @@ pub const OBJECTS_MAX: usize = 10_000;
 /// The name of the catalog file in the data directory.
 pub(crate) const CATALOG_FILE: &str = "catalog.json";
 
+/// The version of the catalog's format that this release writes, and the newest that it reads.
+const FORMAT_VERSION: u32 = 1;
+
 /// The name of the log's metadata record with the revision of the last catalog file.
 const SAVED_REVISION: &str = "catalog";
 
@@ -157,7 +160,7 @@ impl Default for Objects {
     fn default() -> Self {
         let role = Role { login: true, superuser: true, ..Role::default() };
         Self {
-            version: 1,
+            version: FORMAT_VERSION,
             revision: 1,
             roles: BTreeMap::from([(BOOTSTRAP_ROLE.to_owned(), role)]),
             views: BTreeMap::new(),
@@ -246,6 +249,8 @@ pub struct ObjectStore {
     current: RwLock<Arc<Objects>>,
     /// Incremented whenever `current` is replaced.
     revision: AtomicU64,
+    /// The value of `revision` after the last change of each existing role's credentials, if there was one.
+    login_revisions: Mutex<BTreeMap<String, u64>>,
     /// The value of `revision` that the file has. Only [`Self::with_file`] locks it.
     saved: Mutex<u64>,
 }
@@ -266,6 +271,7 @@ impl ObjectStore {
                     Some(false) => return Err(corrupt("checksum mismatch".to_owned())),
                     None => FileState::WithoutChecksum,
                 };
+                check_version(&bytes, &format!("file \"{}\"", path.display()))?;
                 (serde_json::from_slice(&bytes).map_err(|error| corrupt(error.to_string()))?, found)
             }
             Err(error) if error.kind() == std::io::ErrorKind::NotFound => {
@@ -281,6 +287,7 @@ impl ObjectStore {
             log: AssertUnwindSafe(Weak::new()),
             current: RwLock::new(Arc::new(objects)),
             revision: AtomicU64::new(0),
+            login_revisions: Mutex::default(),
             saved: Mutex::new(0),
         })
     }
@@ -360,6 +367,27 @@ impl ObjectStore {
         self.revision.load(Ordering::Acquire)
     }
 
+    /// Returns a counter that changes with the identity, the LOGIN attribute or the password of a role.
+    pub(crate) fn login_revision(&self, name: &str) -> u64 {
+        self.login_revisions.lock().get(name).copied().unwrap_or(0)
+    }
+
+    /// Advances the login revision of each role whose credentials differ in the `next` catalog.
+    fn advance_login_revisions(&self, next: &Objects) {
+        let current = self.current();
+        let mut revisions = self.login_revisions.lock();
+        revisions.retain(|name, _| next.roles.contains_key(name));
+
+        for (name, role) in &next.roles {
+            let is_unchanged = current.roles.get(name).is_some_and(|it| {
+                (it.identity, it.login, &it.verifier) == (role.identity, role.login, &role.verifier)
+            });
+            if !is_unchanged {
+                revisions.insert(name.clone(), self.revision() + 1);
+            }
+        }
+    }
+
     /// Runs `work` with exclusive access to the file. No runtime worker waits for the lock or for the disk.
     fn with_file<T>(&self, work: impl FnOnce(&mut u64) -> T) -> T {
         offload::run(|| work(&mut self.saved.lock()))
@@ -385,6 +413,7 @@ impl ObjectStore {
         if Arc::ptr_eq(&objects, &self.current()) {
             return false;
         }
+        offload::run_if_large(objects.roles.len(), || self.advance_login_revisions(&objects));
         let replaced = std::mem::replace(&mut *self.current.write(), objects);
         self.revision.fetch_add(1, Ordering::Release);
         offload::run_if_large(replaced.roles.len() + replaced.views.len(), || drop(replaced));
@@ -436,8 +465,29 @@ fn saved_revision(log: &LogStore) -> Result<Option<u64>> {
     Ok(record.and_then(|it| it.first_chunk().copied()).map(u64::from_be_bytes))
 }
 
+/// Rejects a serialized catalog of a later format. This release would ignore its unknown members, which may restrict
+/// access, and erase them with the next change.
+pub(crate) fn check_version(catalog: &[u8], origin: &str) -> Result<()> {
+    #[derive(Deserialize)]
+    struct Header {
+        version: u32,
+    }
+
+    match serde_json::from_slice(catalog) {
+        Ok(Header { version }) if version > FORMAT_VERSION => Err(error!(
+            FEATURE_NOT_SUPPORTED,
+            "{origin} has roles and views of format {version}, which requires a later version of \
+             Rotabase"
+        )
+        .with_detail(format!("This release reads format {FORMAT_VERSION}."))
+        .with_hint("Use the release that wrote them, or a later one.")),
+        _ => Ok(()),
+    }
+}
+
 /// Parses a serialized catalog or amendment.
 pub(crate) fn parse<T: serde::de::DeserializeOwned>(catalog: &[u8]) -> Result<T> {
+    check_version(catalog, "the source")?;
     serde_json::from_slice(catalog)
         .map_err(|error| error!(DATA_CORRUPTED, "could not read roles and views: {error}"))
 }

@@ -83,7 +83,7 @@ fn a_change_waits_for_a_server_that_does_not_answer() {
     let before = bar(&browser, &leg);
     lift(&browser, before, 30.0);
     browser.drop();
-    said(&browser, "not saved yet");
+    said(&browser, "not confirmed yet");
 }
 
 #[test]

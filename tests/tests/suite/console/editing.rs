@@ -213,9 +213,7 @@ fn rotation_is_assigned_by_dragging_and_from_a_list() {
     let y = line(&browser, "D-C");
     let event = json!({ "type": "mouseMoved", "x": 300, "y": y, "button": "left", "buttons": 1 });
     browser.devtools("Input.dispatchMouseEvent", &event);
-    browser.wait_for_text(
-        "2 legs change aircraft (none → D-C)\n1 rotation assigned\nno new violation",
-    );
+    browser.wait_for_text("2 legs assigned to D-C\n1 rotation assigned\nno new violation");
     await_saving(&browser, || Browser::drop(&browser));
     assert_eq!(asked(&server, aircraft), "D-C");
 

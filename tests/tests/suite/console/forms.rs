@@ -1,5 +1,7 @@
 //! A client that reads the console's pages and submits their forms over plain HTTP, and the schedule that its tests use.
 
+use std::collections::BTreeMap;
+
 use rotabase_tests::http::Answer;
 use rotabase_tests::server::Server;
 
@@ -68,6 +70,37 @@ impl Page {
             .replace("&amp;", "&")
     }
 
+    /// Returns the address and the fields that a browser submits for the button `label`, after the user has `typed`
+    /// encoded fields. The address is `None` if the form posts to its own page.
+    #[track_caller]
+    pub(super) fn submission(&self, label: &str, typed: &str) -> (Option<String>, String) {
+        let (html, label) = (&self.0.body, format!(">{label}</button>"));
+        let mut forms = html.split("<form").filter_map(|it| Some(it.split_once("</form>")?.0));
+        let form = forms.find(|it| it.contains(&label));
+        let form = form.unwrap_or_else(|| panic!("no form has {label}: {}", self.text()));
+
+        let id = attribute(form, "id");
+        let linked = html.split("<input").filter(|it| id.is_some() && attribute(it, "form") == id);
+        let button = form.split("<button").find(|it| it.contains(&label));
+        let mut fields = BTreeMap::new();
+        for tag in button.into_iter().chain(form.split("<input").skip(1)).chain(linked) {
+            let is_choice = matches!(attribute(tag, "type").as_deref(), Some("radio" | "checkbox"));
+            if let Some(name) = attribute(tag, "name").filter(|_| !is_choice) {
+                let value = attribute(tag, "value").unwrap_or_default();
+                fields.insert(
+                    name,
+                    value.replace('%', "%25").replace('+', "%2B").replace('&', "%26"),
+                );
+            }
+        }
+
+        for (name, value) in typed.split('&').filter_map(|it| it.split_once('=')) {
+            fields.insert(name.to_owned(), value.to_owned());
+        }
+        let fields: Vec<_> = fields.iter().map(|(name, value)| format!("{name}={value}")).collect();
+        (attribute(form, "action"), fields.join("&"))
+    }
+
     /// Returns the form fields that confirm the page's preview.
     #[track_caller]
     pub(super) fn confirmation(&self) -> String {
@@ -75,6 +108,12 @@ impl Page {
         let (_, rest) = rest.unwrap_or_else(|| panic!("the page has no preview: {}", self.text()));
         format!("do=save&seen={}", rest.split('"').next().unwrap_or_default())
     }
+}
+
+/// Returns an attribute of the tag with which `html` begins.
+fn attribute(html: &str, name: &str) -> Option<String> {
+    let (_, rest) = html.split('>').next()?.split_once(&format!(" {name}=\""))?;
+    Some(rest.split('"').next()?.replace("&quot;", "\"").replace("&amp;", "&"))
 }
 
 impl Client {

@@ -218,12 +218,12 @@ fn planning_a_season_previews_and_explains_its_result() {
     server.psql(unassign).expect_success();
     look(&server, &browser, VIEW);
     open_with(&browser, "b");
-    let summary = preview(&browser, "4 legs change");
+    let summary = preview(&browser, "4 legs assigned");
     let tables =
         "[...document.querySelectorAll('dialog[open] table')].map(it => it.innerText).join('\\n')";
     let previewed = browser.wait(tables);
     assert!(previewed.as_str().unwrap().contains("No aircraft of this type\t28"), "{previewed}");
-    assert_eq!(save_as_previewed(&server, &browser, "4 legs change"), [4, 0, 0]);
+    assert_eq!(save_as_previewed(&server, &browser, "4 legs assigned"), [4, 0, 0]);
     let added = asked(&server, "SELECT count(*) FROM rotations");
     let assigned = asked(&server, "SELECT count(*) FROM airplane_rotations");
     let wanted = format!("{added} rotations added · {assigned} rotations assigned");

@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::TcpStream;
 
-use rotabase_tests::http::Answer;
+use rotabase_tests::http::{self, Answer};
 use rotabase_tests::server::{DEADLINE, Server};
 
 use super::{Client, FORM, key, post};
@@ -91,4 +91,33 @@ fn an_idle_websocket_receives_repeated_pings() {
         socket.read_exact(&mut frame).expect("a ping");
         assert_eq!(frame, EMPTY_PING_FRAME);
     }
+}
+
+#[test]
+fn a_burst_of_connections_is_served_completely() {
+    let server = Server::start();
+    let sockets = [(); 100].map(|()| TcpStream::connect(("127.0.0.1", server.http)).unwrap());
+    assert!(server.http("/healthz").0.contains("200"));
+
+    for mut socket in sockets {
+        write!(socket, "GET /assets/any/style.css HTTP/1.1\r\nHost: localhost\r\n\r\n").unwrap();
+        let mut response = String::new();
+        socket.read_to_string(&mut response).unwrap();
+        assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    }
+}
+
+#[test]
+fn an_offer_of_http_2_is_ignored() {
+    let server = Server::start();
+    let headers = [("Connection", "Upgrade"), ("Upgrade", "h2c")];
+    assert_eq!(http::ask(server.http, "GET", "/login", &headers, b"").status, 200);
+}
+
+#[test]
+fn a_download_from_the_sql_page_has_no_timeout() {
+    let (_server, client) = super::empty();
+    let file =
+        client.submit_form("/sql", "give=csv&sql=SELECT current_setting('statement_timeout')");
+    assert_eq!(file.0.body.lines().last(), Some("0"));
 }

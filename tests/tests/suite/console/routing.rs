@@ -196,7 +196,7 @@ fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
     browser.wait("document.querySelector('dialog[open]')");
     browser.wait_for_text("594 unassigned legs are outside this period.");
     browser.press("Include all");
-    preview(&browser, "600 legs change aircraft");
+    preview(&browser, "600 legs assigned to");
     save(&browser);
     assert_eq!(
         asked(
@@ -218,7 +218,7 @@ fn legs_are_fitted_on_local_days() {
     browser.press("Local time");
     browser.press("Fit unassigned legs");
     let start = browser.wait("document.querySelector('dialog[open] [name=start]')?.value");
-    assert_eq!(start, "2026-11-02T00:00");
+    assert_eq!(start, "2026-11-02 00:00");
 }
 
 #[test]

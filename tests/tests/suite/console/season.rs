@@ -57,7 +57,7 @@ fn three_files_become_a_planned_season_in_five_steps() {
     assert_eq!(table(&browser, "Unassigned legs", 2), "All aircraft busy|2");
     let hours = table(&browser, "Block hours", 4);
     keep_picture(&browser, "season");
-    save_as_previewed(&server, &browser, "510 legs change aircraft");
+    save_as_previewed(&server, &browser, "510 legs assigned to");
 
     let stored = "SELECT registration, 'DH4', sum(legs), to_char(sum(block_time), 'FMHH24:MI')
         FROM block_hours GROUP BY 1 ORDER BY 1";
@@ -72,7 +72,7 @@ fn a_schedule_without_a_fleet_is_planned_on_placeholders() {
         "UPDATE legs SET rotation_id = NULL; DELETE FROM airplanes; DELETE FROM rotations",
     );
     browser.press("Plan with placeholder aircraft");
-    save_as_previewed(&server, &browser, "28 legs change aircraft");
+    save_as_previewed(&server, &browser, "28 legs assigned to");
 
     let fleet = "SELECT registration, aircraft_type FROM airplanes";
     assert_eq!(asked(&server, fleet), "TBD-1|320");
@@ -89,7 +89,7 @@ fn rotations_can_be_assigned_whole_instead_of_dissolved() {
     browser.wait(&format!("{BOARD}.layout.titles.pool === '0 unassigned'"));
 
     browser.press("Assign them whole first");
-    save_as_previewed(&server, &browser, "28 legs change aircraft");
+    save_as_previewed(&server, &browser, "28 legs assigned to");
     assert_eq!(asked(&server, "SELECT legs FROM rotations WHERE name = 'Shuttle'"), "26");
 }
 
@@ -101,8 +101,8 @@ fn types_and_days_restrict_the_planned_legs() {
     for (field, prompt) in [
         (("types", "3'20"), "Enter aircraft types"),
         (("types", "359"), "No leg of these types"),
-        (("types", "359, 320"), "28 legs change aircraft"),
-        (("period_from", "2026-11-04"), "24 legs change aircraft"),
+        (("types", "359, 320"), "28 legs assigned to"),
+        (("period_from", "2026-11-04"), "24 legs assigned to"),
         (("period_to", "2026-11-03"), "ends before it starts"),
     ] {
         enter_values(&browser, &[field]);
@@ -110,7 +110,7 @@ fn types_and_days_restrict_the_planned_legs() {
     }
 
     enter_values(&browser, &[("period_to", "2026-11-05")]);
-    save_as_previewed(&server, &browser, "4 legs change aircraft");
+    save_as_previewed(&server, &browser, "4 legs assigned to");
 }
 
 #[test]
@@ -143,10 +143,10 @@ fn cancel_stops_the_preview_and_the_save_on_the_server() {
 
     start_and_cancel("Plan season", "Computing the plan for 28 legs: ");
     browser.press("Plan season");
-    preview(&browser, "28 legs change aircraft");
+    preview(&browser, "28 legs assigned to");
     start_and_cancel("Save", "Saving the plan for 28 legs: ");
     browser.wait_for_text("Cancelled. Nothing was saved.");
 
     assert_eq!(asked(&server, "SELECT count(*) FROM airplane_legs"), "0");
-    save_as_previewed(&server, &browser, "28 legs change aircraft");
+    save_as_previewed(&server, &browser, "28 legs assigned to");
 }

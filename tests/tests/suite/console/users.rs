@@ -4,6 +4,7 @@ use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::time::Duration;
 
+use rotabase_tests::cluster::Cluster;
 use rotabase_tests::server::Server;
 use serde_json::json;
 
@@ -215,7 +216,12 @@ fn header_counts_the_unassigned_legs_that_need_an_aircraft() {
 }
 
 #[test]
-fn websocket_of_a_dropped_role_receives_no_later_change() {
+fn websocket_receives_no_change_after_its_access_has_ended() {
+    assert_closes_websocket("DROP ROLE kim");
+    assert_closes_websocket("REVOKE rotabase_viewers FROM kim");
+}
+
+fn assert_closes_websocket(sql: &str) {
     let (server, admin) = shuttle();
     let user = add(&server, &admin, "kim", "Viewer");
     let mut socket = TcpStream::connect(("127.0.0.1", server.http)).unwrap();
@@ -230,7 +236,7 @@ fn websocket_of_a_dropped_role_receives_no_later_change() {
     let mut received = vec![0; 12];
     socket.read_exact(&mut received).unwrap();
     assert_eq!(received, b"HTTP/1.1 101");
-    asked(&server, &format!("DROP ROLE kim; {RETIME}"));
+    asked(&server, &format!("{sql}; {RETIME}"));
     socket.read_to_end(&mut received).unwrap();
     assert!(!String::from_utf8_lossy(&received).contains("rotations"));
 }
@@ -253,4 +259,67 @@ fn board_needs_only_select_on_legs_and_closes_when_its_user_is_removed() {
     browser.wait("document.querySelector('.edit-tools').hidden");
     admin.submit_form("/users", "command=remove&name=dashboard").shows(&["Removed"]);
     browser.wait_for_text("Your login has ended");
+}
+
+#[tokio::test]
+async fn a_removed_owner_of_views_loses_the_sessions_on_other_nodes() {
+    let cluster = Cluster::start_with_shards(3, 1);
+    let (first, second) = (cluster.node(1), cluster.node(2));
+    first.retry(
+        "BEGIN; CREATE ROLE team; CREATE ROLE kim LOGIN IN ROLE team; GRANT ALL ON legs TO team;
+        GRANT ALL ON airports TO kim; CREATE VIEW total AS SELECT count(*) FROM legs, airports;
+        ALTER VIEW total OWNER TO kim; COMMIT",
+    );
+    second.retry("SET ROLE kim");
+    let session = second.connect().await;
+    session.batch_execute("SET SESSION AUTHORIZATION kim").await.unwrap();
+
+    let admin = Client::with_key(first, "rotabase");
+    admin.submit_form("/users", "command=remove&name=kim").shows(&["Removed"]);
+    second.wait_for_output("SELECT rolcanlogin FROM pg_roles WHERE rolname = 'kim'", "f");
+    for sql in [RETIME, "INSERT INTO airports (code) VALUES ('FRA')", "TABLE total"] {
+        let error = session.batch_execute(sql).await.unwrap_err();
+        assert_eq!(error.code().unwrap().code(), "42501", "{sql}");
+    }
+    assert_eq!(second.retry("TABLE total").trim(), "0");
+}
+
+#[test]
+fn changing_the_access_revokes_the_grants_of_other_grantors() {
+    let (server, admin) = shuttle();
+    let user = add(&server, &admin, "kim", "Planner");
+    asked(
+        &server,
+        "CREATE ROLE chief; GRANT DELETE ON legs TO chief WITH GRANT OPTION;
+        SET ROLE chief; GRANT DELETE ON legs TO kim",
+    );
+
+    admin.submit_form("/users", "command=change&name=kim&level=Viewer").shows(&["kim Viewer"]);
+    assert_eq!(user.sql("DELETE FROM legs").status, 403);
+}
+
+#[test]
+fn a_login_ends_with_any_change_of_its_credentials() {
+    let (server, admin) = empty();
+    asked(&server, "CREATE ROLE kim LOGIN");
+    for (sql, status) in [
+        ("GRANT SELECT ON legs TO kim", 200),
+        ("ALTER ROLE kim NOLOGIN; ALTER ROLE kim LOGIN", 401),
+        ("ALTER ROLE kim PASSWORD 'first'", 401),
+    ] {
+        let user = Client::with_key(&server, "kim");
+        asked(&server, sql);
+        assert_eq!([&user, &admin].map(|it| it.get("/api/me").status), [status, 200], "{sql}");
+
+        let logout = post(user.port, "/logout", &[("Cookie", &user.cookie)], "");
+        assert_eq!(logout.header("location"), Some("/login"));
+    }
+}
+
+#[test]
+fn the_logins_of_one_user_evict_only_their_own() {
+    let (server, admin) = empty();
+    asked(&server, "CREATE ROLE bot LOGIN");
+    let bots = [(); 70].map(|()| Client::with_key(&server, "bot"));
+    assert_eq!([&admin, &bots[0], &bots[69]].map(|it| it.get("/api/me").status), [200, 401, 200]);
 }

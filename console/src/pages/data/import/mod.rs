@@ -86,7 +86,7 @@ pub(super) async fn answer(
         let reason = options.note.map(|it| format!(": {it}")).unwrap_or_default();
         options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
     }
-    describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")), None);
+    describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")));
     let fail = |refusal: &HttpError, report: Option<&Report>| {
         record_failure(&request, (!options.preview).then_some(refusal));
         refused(refusal, report)
@@ -180,13 +180,16 @@ async fn load_into_new(
     upload: Upload,
     form: FormParams,
 ) -> Result<Markup> {
-    scenarios::start(request, name, options.note.as_deref().unwrap_or_default()).await?;
+    // Only the import is the request's save, and uses its key.
+    let plan = request.within(None);
+    plan.rows(scenarios::CREATE, &[name, options.note.as_deref().unwrap_or_default()]).await?;
+
     // The review of the scenario takes the place of a confirmed preview.
     let loaded =
         load(&request.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
-    if loaded.is_err() {
+    if loaded.as_ref().is_err_and(|it| it.error.state != SqlState::TRANSACTION_RESOLUTION_UNKNOWN) {
         // The error of the import matters more than that of a role which cannot drop scenarios.
-        let _ = scenarios::discard(request, name).await;
+        let _ = plan.rows(scenarios::DROP, &[name]).await;
     }
     loaded.map(|_| html! { section data-part data-state="loaded" data-board=(Address::new(Some(name), "/changes")) {} })
 }
@@ -255,10 +258,7 @@ async fn apply(
     let overruled = overruled_by_transaction(session).await?;
     upload.check_connected()?;
     let (flights, notices) = (before.zip(after), session.take_typed_notices());
-    let counts: Vec<_> = report.sheets.iter().map(|sheet| sheet.counts).collect();
-    let summary = notices.iter().find_map(|it| it.outcome.as_deref().map(Outcome::figures));
-    let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
-    let checksum = checksum(&(rows, counts, summary, series, &overruled, &unassigned, &violations));
+    let checksum = checksum(&(rows, &effects.counts, &overruled, &violations));
     let preview = Preview {
         departed: effects.departed,
         violations,

@@ -1,0 +1,103 @@
+//! Tests that a form saves the values that its user saw and meant.
+
+use serde_json::{Value, json};
+
+use super::forms::shuttle;
+use super::{Client, asked};
+
+fn preview(client: &Client, sql: &str) -> Value {
+    let request = json!({ "statements": [{ "sql": sql }], "preview": true, "effects": true });
+    let answer = client.post("/api/change", &request);
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    answer.json()["effects"].take()
+}
+
+fn is_saved(client: &Client, sql: &str, effects: &Value) -> bool {
+    let request = json!({ "statements": [{ "sql": sql }], "previewed": effects["counts"] });
+    client.post("/api/change", &request).json()["change"].is_string()
+}
+
+fn grounding(registration: &str) -> String {
+    format!(
+        "INSERT INTO maintenance_periods (registration, starts_at, ends_at)
+        VALUES ('{registration}', '2026-11-01Z', '2026-11-20Z')"
+    )
+}
+
+#[test]
+fn repairs_and_plans_are_saved_only_with_the_previewed_aircraft() {
+    let repair =
+        format!("{}; CALL repair_routing('2026-11-01Z', '2026-11-20Z')", grounding("D-AAAA"));
+    for (setup, sql, fact) in [
+        ("", repair.as_str(), "28 legs change aircraft"),
+        ("DELETE FROM rotations", "CALL plan_season()", "28 legs assigned to D-"),
+    ] {
+        let (server, client) = shuttle();
+        asked(
+            &server,
+            "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-C', '320'), ('D-D', '320')",
+        );
+        asked(&server, setup);
+        let first = preview(&client, sql);
+        let chosen = first["legs"][0]["after"]["aircraft"][0]["registration"].as_str().unwrap();
+        asked(&server, &grounding(chosen));
+        assert!(!is_saved(&client, sql, &first), "{sql}");
+
+        // Neither generated ids nor a change to other rows outdate a preview.
+        let second = preview(&client, sql);
+        assert!(second["summary"].as_str().unwrap().contains(fact), "{}", second["summary"]);
+        asked(&server, &grounding("D-BBBB"));
+        assert!(is_saved(&client, sql, &second), "{sql}");
+    }
+}
+
+#[test]
+fn a_corrected_form_keeps_its_input_and_a_colleagues_value() {
+    const PATH: &str = "/data/airports?edit=FRA";
+    const STORED: &str = "SELECT minimum_ground_time, time_zone FROM airports WHERE code = 'FRA'";
+    let (server, client) = shuttle();
+    let page = client.open(PATH);
+    asked(&server, "UPDATE airports SET minimum_ground_time = '0:55'");
+
+    let page = client.submit_form(PATH, &page.submission("Save", "time_zone=Pariss").1);
+    let page = page.shows(&["no time zone matches"]);
+    let page = client.submit_form(PATH, &page.submission("Save", "time_zone=Paris").1);
+    assert_eq!(asked(&server, STORED), "00:55:00|Europe/Berlin");
+
+    let page = page.shows(&["another user has changed", "Now saved: 0:55"]);
+    client.submit_form(PATH, &page.submission("Save", "").1).shows(&["Saved"]);
+    assert_eq!(asked(&server, STORED), "00:55:00|Europe/Paris");
+    client.submit_form("/data/airports/zones", "FRA=Rome").shows(&["is now Europe/Paris"]);
+}
+
+#[test]
+fn ground_times_are_read_as_in_sheets_or_refused() {
+    let (_server, client) = shuttle();
+    let add = |text: &str| {
+        client.submit_form(
+            "/data/airports",
+            &format!("do=insert&code=HAM&minimum_ground_time={text}"),
+        )
+    };
+    let stored =
+        || client.value("DELETE FROM airports WHERE code = 'HAM' RETURNING minimum_ground_time");
+
+    for (texts, time) in [
+        (&["45", "0:45", "0.45", "45'", "45+min"][..], "00:45:00"),
+        (&["1h30", "0130", "1.5h"], "01:30:00"),
+        (&["2"], "00:02:00"),
+        (&["0", ""], "00:00:00"),
+    ] {
+        for text in texts {
+            add(text);
+            assert_eq!(stored(), time, "{text}");
+        }
+    }
+
+    add("1.5").shows(&["is ambiguous", "01:30 or 01:50"]);
+    for text in ["1,5", "1+hour+30", "1h75", "soon"] {
+        add(text).shows(&["Write hours and minutes"]);
+    }
+    assert_eq!(stored(), "");
+    client.submit_form("/data/airports/zones", "HAM.minimum=1.5").shows(&["is ambiguous"]);
+}
