@@ -240,7 +240,7 @@ impl World {
     }
 }
 
-fn encoded(id: &AggregateId) -> Vec<u8> {
+pub(crate) fn encoded(id: &AggregateId) -> Vec<u8> {
     let mut out = Vec::new();
     Schedule::encode_id(id, &mut out);
     out
@@ -275,7 +275,7 @@ async fn in_series(process: Process, series: Vec<(Uuid, Statement)>) -> Vec<Answ
     executed.into_iter().map(answer_of).collect()
 }
 
-fn answer_of(executed: Result<Outcome, WriteError<Schedule>>) -> Answer {
+pub(crate) fn answer_of(executed: Result<Outcome, WriteError<Schedule>>) -> Answer {
     match executed {
         Ok(outcome) => Answer::Stored {
             versions: outcome.versions,

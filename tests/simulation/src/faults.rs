@@ -94,6 +94,12 @@ pub enum Fault {
     TransferAtCommit,
     /// The same between the prepares and the decision. The other sessions start only then.
     TransferBeforeDecision,
+    /// A COMMIT is stalled between its decision and its outcomes. The other sessions start only then.
+    StallAfterDecision,
+    /// A node's projections stand still until the sessions of the next round have started.
+    LaggingProjections,
+    /// A node is cut off until the sessions of the next round have started.
+    LaggingLog,
 }
 
 impl Fault {
@@ -258,10 +264,7 @@ impl FaultInjector {
                 self.heal_later().await;
             }
             Fault::Partition => {
-                for other in &self.world.hosts() {
-                    self.conditions.cut(host.id, other.id);
-                    self.conditions.cut(other.id, host.id);
-                }
+                self.conditions.isolate(host.id, &self.world);
                 self.heal_later().await;
             }
             Fault::Pause => {
@@ -290,8 +293,12 @@ impl FaultInjector {
             Fault::BitFlip => return self.flip_bit(&host),
             Fault::Flush => host.flush_often(*random.pick(&[0, 100, 500])),
             Fault::Transfer => self.transfer(&host).await,
-            // These kinds need a session that commits.
-            Fault::TransferAtCommit | Fault::TransferBeforeDecision => return false,
+            // These kinds need the rounds of the SQL mode.
+            Fault::TransferAtCommit
+            | Fault::TransferBeforeDecision
+            | Fault::StallAfterDecision
+            | Fault::LaggingProjections
+            | Fault::LaggingLog => return false,
             Fault::Join => return self.operator.begin(AdminOperation::Join),
             Fault::Drain => return self.operator.begin(AdminOperation::Drain),
             Fault::MoveShard => return self.operator.begin(AdminOperation::Move),

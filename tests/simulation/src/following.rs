@@ -1,7 +1,7 @@
 //! Simulated feed consumers: read replicas, which copy log entries, and subscribers, which receive events. Both resume
 //! from another node when their source fails.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::log::LogRow;
-use rotabase_engine::position::{Position, Positions, ShardId};
+use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use rotabase_raft::simulated::NetworkConditions as _;
 use rotabase_raft::type_config::NodeId;
 use tokio::sync::mpsc;
@@ -50,9 +50,11 @@ pub(super) fn follow(
     let (sender, arriving) = mpsc::channel(8);
     let (conditions, process, positions) =
         (Arc::clone(conditions), source.clone(), positions.clone());
+    let history = Arc::clone(&world.history);
     let task = async move {
         let mut entries = process.node.subscribe(&positions);
         let mut logs = process.node.subscribe_rows(&positions);
+        let mut started = BTreeSet::new();
         let mut last = Instant::now();
         loop {
             let message = if rows {
@@ -74,6 +76,16 @@ pub(super) fn follow(
                     Err(_) => return,
                 }
             };
+
+            // Consumers request their last entry again to compare it, so they would not notice a gap of one entry.
+            if let Message::Rows(shard, rows) = &message
+                && started.insert(*shard)
+                && rows[0].index != index_after(positions.get(*shard))
+            {
+                let first = rows[0].index;
+                history.wrong(format!("shard {shard} resumes after {positions:?} at {first:?}"));
+            }
+
             // A lost message breaks the connection.
             let fate = conditions.fate(process.life.node_id, to);
             let Some(delay) = fate.first() else { return };
@@ -85,6 +97,10 @@ pub(super) fn follow(
     };
     world.tasks.start(Some(source.life), task.boxed());
     arriving
+}
+
+fn index_after(position: Position) -> LogIndex {
+    LogIndex(if position == Position::START { 0 } else { position.index().0 + 1 })
 }
 
 pub(super) async fn next(arriving: &mut Arriving) -> Option<Message> {

@@ -134,6 +134,8 @@ struct HostState {
     sync_delay: Duration,
     /// The probability of a memtable flush after a sync, per thousand.
     flushes: u64,
+    /// Whether the projections apply no entries.
+    are_projections_stalled: bool,
     /// The member list received on admission. It is used only for the first start.
     told: Members,
     /// The peer address.
@@ -328,6 +330,11 @@ impl Host {
     /// Sets the probability of a memtable flush after a sync, per thousand.
     pub(crate) fn flush_often(&self, of_thousand: u64) {
         self.state().flushes = of_thousand;
+    }
+
+    /// Stops or resumes the projections. The log is still replicated.
+    pub(crate) fn stall_projections(&self, are_stalled: bool) {
+        self.state().are_projections_stalled = are_stalled;
     }
 
     /// Whether a crash now would hit an open prepare (with `within_transaction`) or unsynced writes (without).
@@ -660,6 +667,9 @@ async fn fold(host: Arc<Host>, life: Incarnation, node: Node<Schedule>, mut step
             return;
         }
         tokio::time::sleep(host.random.milliseconds(0, 6)).await;
+        while host.state().are_projections_stalled {
+            tokio::time::sleep(Duration::from_millis(5)).await;
+        }
     }
 }
 

@@ -41,6 +41,7 @@ mod pace;
 mod panics;
 mod planning;
 mod random;
+mod restarts;
 mod shape;
 mod sql;
 mod survivor;
@@ -94,7 +95,7 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 11] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 16] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
@@ -106,6 +107,11 @@ const SQL_BUGS: [(Bug, SqlWorkload); 11] = [
     (Bug::ExpectedLegOmitted, SqlWorkload::OneRotation),
     (Bug::ShardsAwaitedAtOnce, SqlWorkload::Updates),
     (Bug::ReadersIgnored, SqlWorkload::WriteSkew),
+    (Bug::WritesTrustLocalRows, SqlWorkload::StaleRows),
+    (Bug::InstantIgnoresPreparedParts, SqlWorkload::LargeWrites),
+    (Bug::AbsentIdsUnlocked, SqlWorkload::AbsentIds),
+    (Bug::SerializableWritersUnordered, SqlWorkload::SnapshotOrder),
+    (Bug::PipelineIgnoresIsolation, SqlWorkload::Pipelines),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.
@@ -223,8 +229,6 @@ pub struct Report {
     pub simulated: Duration,
     /// The numbers of committed, rejected and unknown statements.
     pub statements: [usize; 3],
-    /// See [`Rounds::snapshot_anomalies`].
-    pub snapshot_anomalies: usize,
     /// The numbers of held appends and of waits for a wave, on the members that run after the last fault.
     pub batched: [u64; 2],
     /// The number of writes that the reservations admitted beside an undecided one. It is also one of the violations.
@@ -255,9 +259,6 @@ impl fmt::Display for Report {
             self.simulated.as_secs_f64(),
             self.faults
         )?;
-        if self.snapshot_anomalies > 0 {
-            write!(f, ", {} snapshot anomalies", self.snapshot_anomalies)?;
-        }
         if self.deleted_replicas > 0 {
             write!(f, ", {} replicas deleted", self.deleted_replicas)?;
         }
@@ -323,7 +324,6 @@ fn run_here(options: Options) -> Report {
         steps: 0,
         simulated: Duration::ZERO,
         statements: [0; 3],
-        snapshot_anomalies: 0,
         batched: [0; 2],
         claim_conflicts: 0,
         faults: BTreeMap::new(),
@@ -437,7 +437,6 @@ impl Simulation {
             steps,
             simulated: self.tasks.elapsed(),
             statements: rounds.as_ref().map_or_else(|| history.counts(), Rounds::counts),
-            snapshot_anomalies: rounds.as_ref().map_or(0, Rounds::snapshot_anomalies),
             batched,
             claim_conflicts,
             faults,
@@ -568,6 +567,12 @@ impl Simulation {
             if !self.converge(corrupt, self.tasks.elapsed() + CONVERGENCE).await {
                 return None;
             }
+
+            Box::pin(restarts::run(self)).await;
+            let until = self.tasks.elapsed() + CONVERGENCE;
+            if self.world.history.has_wrong() || !self.converge(corrupt, until).await {
+                return None;
+            }
         }
         if let Some(corrupt) = corrupt {
             self.restart_node(corrupt).await;
@@ -593,7 +598,7 @@ impl Simulation {
     }
 
     /// Returns the reason why the nodes have not converged yet, if any.
-    fn apart(&self, corrupt: Option<NodeId>) -> Option<String> {
+    fn apart(&self, exempt: Option<NodeId>) -> Option<String> {
         restart_failed(&self.world);
         self.operator.retire_removed();
         let clients = self.world.clients.load(Ordering::Relaxed);
@@ -603,7 +608,7 @@ impl Simulation {
         if self.operator.is_busy() {
             return Some("the operator waits".to_owned());
         }
-        oracles::apart(&self.world, corrupt)
+        oracles::apart(&self.world, exempt)
     }
 
     /// Restarts a host to empty its caches, so that it must read from disk.

@@ -11,6 +11,7 @@ use rotabase_raft::type_config::{NodeId, ReplicaId};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
+use crate::clients::World;
 use crate::random::SeededRandom;
 use crate::shape::Shape;
 use crate::tasks::Tasks;
@@ -41,8 +42,17 @@ struct MessageFates {
     held: BTreeMap<(NodeId, NodeId), Instant>,
     /// The simulated time at which the last of the sent messages arrives, or breaks its connection.
     last_arrival: Duration,
-    /// The node whose next order to commit is held, the delay, and the receiver of that order's shard.
-    held_decision: Option<(NodeId, Duration, oneshot::Sender<ShardId>)>,
+    /// Whether a message was lost or a link was cut.
+    has_losses: bool,
+    /// The node whose next order to commit is held, the message, the delay, and the receiver of that order's shard.
+    held_decision: Option<(NodeId, DecisionMessage, Duration, oneshot::Sender<ShardId>)>,
+}
+
+/// A message between a coordinator and the shard that commits its write.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum DecisionMessage {
+    Order,
+    Response,
 }
 
 impl Conditions {
@@ -81,21 +91,37 @@ impl Conditions {
     }
 
     pub(crate) fn cut(&self, from: NodeId, to: NodeId) {
-        self.state().cut.insert((from, to));
+        let mut state = self.state();
+        state.cut.insert((from, to));
+        state.has_losses = true;
+    }
+
+    /// Cuts all links from and to a node.
+    pub(crate) fn isolate(&self, node_id: NodeId, world: &World) {
+        for other in &world.hosts() {
+            self.cut(node_id, other.id);
+            self.cut(other.id, node_id);
+        }
+    }
+
+    /// Whether the network may have broken a connection since the last [`Self::clear`].
+    pub(crate) fn has_losses(&self) -> bool {
+        self.state().has_losses
     }
 
     pub(crate) fn hold(&self, from: NodeId, to: NodeId, until: Instant) {
         self.state().held.insert((from, to), until);
     }
 
-    /// Holds the link that carries a node's next order to commit. Returns the shard of that order.
+    /// Holds the link that carries a node's next order to commit, or its response. Returns the shard of that order.
     pub(crate) fn hold_decision(
         &self,
         from: NodeId,
+        message: DecisionMessage,
         delay: Duration,
     ) -> oneshot::Receiver<ShardId> {
         let (sender, receiver) = oneshot::channel();
-        self.state().held_decision = Some((from, delay, sender));
+        self.state().held_decision = Some((from, message, delay, sender));
         receiver
     }
 
@@ -128,6 +154,7 @@ impl NetworkConditions for Conditions {
             return Vec::new();
         }
         if self.random.chance(state.lost) {
+            state.has_losses = true;
             state.last_arrival = state.last_arrival.max(self.tasks.elapsed() + LOSS_DETECTION);
             return Vec::new();
         }
@@ -151,10 +178,13 @@ impl NetworkConditions for Conditions {
 
     fn before_decision(&self, from: NodeId, to: NodeId, shard: ShardId) {
         let wanted = self.state().held_decision.take_if(|it| it.0 == from);
-        if let Some((_, delay, sender)) = wanted
+        if let Some((_, message, delay, sender)) = wanted
             && sender.send(shard).is_ok()
         {
-            self.hold(from, to, Instant::now() + delay);
+            match message {
+                DecisionMessage::Order => self.hold(from, to, Instant::now() + delay),
+                DecisionMessage::Response => self.hold(to, from, Instant::now() + delay),
+            }
         }
     }
 

@@ -22,11 +22,10 @@ use crate::history::{check_versions, happened};
 use crate::host::{Host, Process, Role};
 use crate::write_nodes;
 
-/// Returns the reason why the hosts have not converged, if any. The corrupt host is exempt, because it may be
-/// unable to serve.
-pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
+/// Returns the reason why the hosts have not converged, if any. The `exempt` host is corrupt or lags on purpose.
+pub(crate) fn apart(world: &World, exempt: Option<NodeId>) -> Option<String> {
     let hosts = world.hosts();
-    let sound = |host: &&Arc<Host>| corrupt != Some(host.id);
+    let sound = |host: &&Arc<Host>| exempt != Some(host.id);
     let mut newest: Option<Vec<LogIndex>> = None;
     let mut state: Option<Arc<ClusterState>> = None;
     for host in hosts.iter().filter(sound) {
@@ -54,7 +53,7 @@ pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
                     "node {id} knows another cluster: {known:?}, not {state:?}; {system:?}"
                 ));
             }
-            if corrupt.is_none() && !cluster.status().is_settled() {
+            if exempt.is_none() && !cluster.status().is_settled() {
                 return Some(format!("node {id} is not settled: {:?}", cluster.status()));
             }
         }
@@ -62,7 +61,7 @@ pub(crate) fn apart(world: &World, corrupt: Option<NodeId>) -> Option<String> {
             return Some(format!("node {id} holds {unfinished}"));
         }
         if host.role == Role::WriteNode {
-            if let Some(shard) = write_nodes::misplaced(&process).filter(|_| corrupt.is_none()) {
+            if let Some(shard) = write_nodes::misplaced(&process).filter(|_| exempt.is_none()) {
                 return Some(format!(
                     "node {id} has not followed the move of shard {shard}: {status:?}"
                 ));

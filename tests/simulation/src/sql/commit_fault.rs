@@ -1,4 +1,4 @@
-//! Faults that stall a COMMIT while a shard changes its leader.
+//! Faults that stall a COMMIT, usually while a shard changes its leader.
 //!
 //! The commit thereby loses its reservations and locks in that shard, and other transactions can overtake it.
 
@@ -9,7 +9,7 @@ use rotabase_raft::type_config::NodeId;
 use tokio::time::{Instant, timeout};
 
 use crate::clients::World;
-use crate::network_conditions::Conditions;
+use crate::network_conditions::{Conditions, DecisionMessage};
 use crate::random::SeededRandom;
 
 /// The time within which an undisturbed COMMIT reaches its last step.
@@ -34,11 +34,26 @@ pub(super) async fn transfer_before_decision(
     coordinator: NodeId,
     random: &SeededRandom,
 ) -> bool {
-    let stalled = conditions.hold_decision(coordinator, random.milliseconds(100, 300));
+    let stalled = conditions.hold_decision(
+        coordinator,
+        DecisionMessage::Order,
+        random.milliseconds(100, 300),
+    );
     let Ok(Ok(ShardId(deciding))) = timeout(COMMIT_TIME, stalled).await else { return false };
 
     let shards = usize::from(world.shape.shards);
     transfer(world, (usize::from(deciding) + 1 + random.index(shards - 1)) % shards, random).await
+}
+
+/// Stalls the response to the coordinator's order to commit. Returns false if it sends no such order.
+pub(super) async fn stall_after_decision(
+    conditions: &Conditions,
+    coordinator: NodeId,
+    random: &SeededRandom,
+) -> bool {
+    let delay = random.milliseconds(50, 150);
+    let stalled = conditions.hold_decision(coordinator, DecisionMessage::Response, delay);
+    matches!(timeout(COMMIT_TIME, stalled).await, Ok(Ok(_)))
 }
 
 /// Returns whether the shard's leader started a transfer to another voter.

@@ -1,12 +1,16 @@
 //! Runs a client's requests in a session on a simulated node.
 
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rotabase_database::Result;
-use rotabase_database::session::{ClientInfo, Session};
-use rotabase_tests::model::simulated::{Response, SessionPlan, TextRows};
-use tokio::sync::{Notify, mpsc};
+use rotabase_database::session::{ClientInfo, Execution, Session, SessionApi as _};
+use rotabase_database::{Error, Result};
+use rotabase_queries::types::Datum;
+use rotabase_tests::model::simulated::{
+    ErrorResponse, Response, SessionKind, SessionPlan, SessionResult, TextRows,
+};
+use tokio::sync::{mpsc, watch};
 use tokio::time::{sleep, timeout};
 
 use crate::clients::World;
@@ -27,21 +31,27 @@ const CRASH_POLL: Duration = Duration::from_millis(100);
 /// One client of a round.
 pub(super) struct Client {
     pub(super) process: Process,
+    /// Whether the node lacks the writes of the previous round.
+    pub(super) is_stale: bool,
     pub(super) plan: SessionPlan,
     /// The longest pause between two requests.
     pub(super) pause_milliseconds: u64,
     pub(super) random: SeededRandom,
-    /// Notified when the client sends its last request, or stops before it.
-    pub(super) committing: Arc<Notify>,
+    /// Becomes true when the client sends its last request, or stops before it.
+    pub(super) committing: watch::Sender<bool>,
 }
 
 impl Client {
     /// Returns the responses up to the first error, or up to a crash of the node.
-    pub(super) async fn run(self, world: &Arc<World>) -> Result<Vec<Response>, String> {
-        let (life, committing, tasks) =
-            (self.process.life, Arc::clone(&self.committing), &world.tasks);
+    pub(super) async fn run(self, world: &Arc<World>) -> Result<SessionResult, String> {
+        let (life, is_stale, tasks) = (self.process.life, self.is_stale, &world.tasks);
+        let committing = self.committing.clone();
         let (sender, mut receiver) = mpsc::channel(self.plan.requests.len());
-        tasks.start(Some(life), Box::pin(self.send_requests(Arc::clone(tasks), sender)));
+        if self.plan.kind == SessionKind::Pipeline {
+            tasks.start(Some(life), Box::pin(self.send_pipeline(Arc::clone(tasks), sender)));
+        } else {
+            tasks.start(Some(life), Box::pin(self.send_requests(Arc::clone(tasks), sender)));
+        }
 
         let mut responses = Vec::new();
         let receiving = async {
@@ -54,14 +64,14 @@ impl Client {
             }
         };
         let ended = timeout(SESSION_TIMEOUT, receiving).await;
-        committing.notify_one();
+        committing.send_replace(true);
         ended
             .map_err(|_| format!("a session on node {} hangs after {responses:?}", life.node_id))?;
-        Ok(responses)
+        Ok(SessionResult { responses, is_stale, has_crashed: !tasks.is_alive(life) })
     }
 
     async fn send_requests(self, tasks: Arc<Tasks>, responses: mpsc::Sender<Response>) {
-        let SessionPlan { settings, requests } = self.plan;
+        let SessionPlan { settings, requests, .. } = self.plan;
         let mut session = connect(&self.process, settings).expect("the settings are valid");
 
         for (index, (sql, parameters)) in requests.iter().enumerate() {
@@ -69,13 +79,11 @@ impl Client {
             let pauses = if requests.len() == 1 { 3 } else { 1 };
             sleep(self.random.milliseconds(0, pauses * self.pause_milliseconds)).await;
             if index + 1 == requests.len() {
-                self.committing.notify_one();
+                self.committing.send_replace(true);
             }
 
             let began = tasks.elapsed();
-            let result = execute(&mut session, sql, parameters).await.map_err(|error| {
-                (error.state.0, format!("{} ({})", error.message, error.detail.unwrap_or_default()))
-            });
+            let result = execute(&mut session, sql, parameters).await.map_err(error_response);
             tasks.note(format!("node {}: {sql}: {result:?}", self.process.life.node_id));
 
             let has_failed = result.is_err();
@@ -85,10 +93,58 @@ impl Client {
             }
         }
     }
+
+    /// Executes all requests as the protocol layer does when they arrive together, each with its own Sync.
+    async fn send_pipeline(self, tasks: Arc<Tasks>, responses: mpsc::Sender<Response>) {
+        let SessionPlan { mut settings, requests, .. } = self.plan;
+        // A session with a timeout executes one statement at a time.
+        settings.push(("statement_timeout".to_owned(), "0".to_owned()));
+        let mut session = connect(&self.process, settings).expect("the settings are valid");
+
+        let mut runs: VecDeque<Vec<Datum>> =
+            requests.iter().map(|it| it.1.iter().flatten().map(Datum::text).collect()).collect();
+        let mut began = tasks.elapsed();
+        let prepared = session.prepare(&requests[0].0, &[]).await;
+        sleep(self.random.milliseconds(0, self.pause_milliseconds)).await;
+
+        while !runs.is_empty() {
+            let results = match &prepared {
+                Ok(prepared) => session.execute_pipelined(prepared, &mut runs).await,
+                Err(error) => runs.drain(..).map(|_| Err(error.clone())).collect(),
+            };
+            let tags: Vec<_> = results.into_iter().map(|it| it.map(command_tag)).collect();
+
+            for tag in tags {
+                if tag.is_err() {
+                    session.fail();
+                }
+                let result = session.sync().await.and(tag).map(|tag| vec![(tag, Vec::new())]);
+                let result = result.map_err(error_response);
+                tasks.note(format!("node {}: pipeline: {result:?}", self.process.life.node_id));
+                if responses.try_send(Response { began, ended: tasks.elapsed(), result }).is_err() {
+                    return;
+                }
+            }
+            began = tasks.elapsed();
+        }
+    }
+}
+
+fn command_tag(execution: Execution) -> String {
+    let Execution::Done(tag) = execution else { panic!("a pipelined write returns no rows") };
+    tag
+}
+
+fn error_response(error: Error) -> ErrorResponse {
+    ErrorResponse {
+        sqlstate: error.state.0,
+        constraint: error.constraint.as_deref().map(str::to_owned),
+        message: format!("{} ({})", error.message, error.detail.unwrap_or_default()),
+    }
 }
 
 fn connect(process: &Process, mut settings: Vec<(String, String)>) -> Result<Session> {
-    settings.push(("statement_timeout".to_owned(), STATEMENT_TIMEOUT.to_owned()));
+    settings.insert(0, ("statement_timeout".to_owned(), STATEMENT_TIMEOUT.to_owned()));
     let database = process.database.as_ref().expect("each node of the SQL mode has a database");
     database.session_of("rotabase", ClientInfo { settings, ..ClientInfo::default() })
 }

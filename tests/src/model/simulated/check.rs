@@ -1,4 +1,4 @@
-//! Checks a round: the manual must permit its errors, and a serial order must explain its results and the stored rows.
+//! Searches for a serial order that explains the results of a round, its constraint errors and the stored rows.
 //!
 //! A transaction takes effect between the request and the response of its commit, even if it stores no event. Its
 //! [validated](Script::is_validated) results must hold at that point. Each other result must fit some state of the order.
@@ -6,92 +6,52 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::Response;
+use super::past::PastRead;
 use super::script::{Framing, Script, Step, has_rows};
+use super::state::{Revisions, State};
+use super::{Response, SessionResult};
 use crate::model::Failure;
 use crate::model::concurrent::serial_order::{OUTCOME_UNKNOWN, PREDICTABLE};
-use crate::model::database::Database;
 use crate::model::schedule::Schedule;
-use crate::model::schema::{Column, Table, Value};
 use crate::model::sql::Ids;
-use crate::model::statement::{Label, Prediction, Reply, Statement, Write};
-
-/// The revision of each leg, by its id.
-type Revisions = BTreeMap<Value, i64>;
-
-/// The stored rows after a round, and their revisions if the model predicts them.
-type End<'a> = (&'a Schedule, Option<&'a Revisions>);
-
-#[derive(Clone, Debug, Default)]
-pub(super) struct State {
-    pub(super) database: Database,
-    pub(super) revisions: Revisions,
-}
-
-impl State {
-    fn execute(&mut self, step: &Step, label: Label) -> Prediction {
-        match step {
-            Step::Plain(statement) if step.is_write() => self.write(statement, label),
-            Step::Plain(query) | Step::ReadBesideLock(query) => self.database.execute(query, label),
-            Step::LockWithoutColumns(key) => {
-                Ok(Reply::Count(self.database.visible().rows.contains_key(key).into()))
-            }
-            Step::BumpRevision(leg) => {
-                let revision = self.revisions.get_mut(&Value::from(*leg)).map(|revision| {
-                    *revision += 1;
-                    vec![Value::from(*revision)]
-                });
-                Ok(Reply::Rows(revision.into_iter().collect()))
-            }
-            Step::UpsertRotation(registration, rotation) => {
-                let (registration, rotation) = ((*registration).into(), (*rotation).into());
-                self.execute(&Write::SetAirplaneRotation { registration, rotation }.into(), label)
-            }
-        }
-    }
-
-    fn write(&mut self, statement: &Statement, label: Label) -> Prediction {
-        let before = self.database.visible().select(Table::Legs, &Vec::new());
-        let reply = self.database.execute(statement, label)?;
-
-        let revisions = self.database.visible().table(Table::Legs).map(|leg| {
-            let id = &leg[&Column::LegKey];
-            (id.clone(), self.revisions.get(id).unwrap_or(&0) + i64::from(!before.contains(leg)))
-        });
-        self.revisions = revisions.collect();
-        Ok(reply)
-    }
-}
+use crate::model::statement::{Prediction, Reply, Statement};
 
 /// A script and its results.
 #[derive(Debug)]
 pub(super) struct Attempt<'a> {
-    script: &'a Script,
-    responses: &'a [Response],
+    pub(super) script: &'a Script,
+    pub(super) session: &'a SessionResult,
+    /// The session's responses to this script.
+    pub(super) responses: &'a [Response],
     /// The replies to the steps, up to the first request without one.
     replies: Vec<Reply>,
-    sqlstate: Option<&'static str>,
+    /// Its error. A missing response counts as an unknown outcome.
+    pub(super) sqlstate: Option<&'static str>,
     /// The timestamp of its change, in a form that sorts by time.
     stored_at: Option<&'a String>,
 }
 
 impl<'a> Attempt<'a> {
+    /// Pairs a script with the responses of its session, from the index `first` on.
     pub(super) fn new(
         script: &'a Script,
-        responses: &'a [Response],
+        (session, first): (&'a SessionResult, usize),
         stored_at: Option<&'a String>,
         ids: &Ids,
     ) -> Self {
+        let end = session.responses.len().min(first + script.request_count());
+        let responses = session.responses.get(first..end).unwrap_or_default();
+
         let results = responses.iter().flat_map(|it| &it.result).flatten();
         let results = results.skip(usize::from(script.framing != Framing::Single));
-        let replies = script.steps.iter().zip(results).map(|it| it.0.reply(it.1, ids)).collect();
+        let replies =
+            script.steps.iter().zip(results).map(|it| script.reply(it.0, it.1, ids)).collect();
 
-        let requests = if script.framing == Framing::Explicit { script.steps.len() + 2 } else { 1 };
         let sqlstate = match responses.last().map(|it| &it.result) {
-            Some(Err((sqlstate, _))) => Some(*sqlstate),
-            _ => (responses.len() < requests).then_some(OUTCOME_UNKNOWN),
+            Some(Err(error)) => Some(error.sqlstate),
+            _ => (responses.len() < script.request_count()).then_some(OUTCOME_UNKNOWN),
         };
-        Self { script, responses, replies, sqlstate, stored_at }
+        Self { script, session, responses, replies, sqlstate, stored_at }
     }
 
     pub(super) fn is_acknowledged(&self) -> bool {
@@ -107,15 +67,18 @@ impl<'a> Attempt<'a> {
         self.sqlstate.is_none_or(|it| PREDICTABLE.contains(&it))
     }
 
-    fn is_stored(&self) -> bool {
+    pub(super) fn is_stored(&self) -> bool {
         self.stored_at.is_some()
     }
 
-    /// The SQLSTATE of a single statement that a rule of the schedule refused.
+    fn has_committed(&self) -> bool {
+        self.is_stored() || self.is_acknowledged()
+    }
+
+    /// Its SQLSTATE, if a rule of the schedule refused it.
     fn refusal(&self) -> Option<&str> {
-        let Script { framing, idempotency_key, .. } = self.script;
-        let is_predicted = *framing == Framing::Single && idempotency_key.is_none();
-        self.sqlstate.filter(|it| is_predicted && PREDICTABLE.contains(it))
+        let error = self.responses.last()?.result.as_ref().err()?;
+        (PREDICTABLE.contains(&error.sqlstate) && !error.is_used_key()).then_some(error.sqlstate)
     }
 
     fn is_validated(&self, index: usize) -> bool {
@@ -124,7 +87,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Whether its COMMIT failed for a key that it had looked up without finding it. That must be a 40001.
-    fn has_missed_key(&self) -> bool {
+    pub(super) fn has_missed_key(&self) -> bool {
         let looks_up =
             matches!(self.script.steps[0], Step::Plain(Statement::Select { lock: None, .. }));
         looks_up
@@ -135,11 +98,14 @@ impl<'a> Attempt<'a> {
             && self.script.steps[0].keys() == self.script.steps[1].keys()
     }
 
-    /// Whether it was acknowledged before `other` could take effect.
-    fn precedes(&self, other: &Self) -> bool {
+    /// Whether it got its last response before `other` could take effect.
+    pub(super) fn ends_before(&self, other: &Self) -> bool {
         // Without an event, a transaction may take effect as early as its last validated statement.
         let last = if other.is_stored() || other.script.framing != Framing::Explicit {
             other.responses.last()
+        } else if other.refusal().is_some() {
+            // The first statement may have fixed the snapshot.
+            other.responses.get(1)
         } else {
             let validated = (0..other.replies.len()).rfind(|it| other.is_validated(*it));
             other.responses.get(validated.map_or(0, |index| index + 1))
@@ -151,14 +117,14 @@ impl<'a> Attempt<'a> {
     /// Replays the chosen steps. Returns `None` if one of their results differs from the prediction.
     fn replay(&self, before: &State, is_chosen: impl Fn(usize) -> bool) -> Option<State> {
         let (mut state, Script { label, steps, isolation, .. }) = (before.clone(), self.script);
+        state.changed_at = self.stored_at.cloned();
         if let Some(sqlstate) = self.refusal() {
-            let errors = state.execute(&steps[0], *label).err()?;
-            return errors.contains(sqlstate).then_some(state);
+            return self.is_refused_in(before, sqlstate).then_some(state);
         }
 
         state.database.execute(&Statement::Begin(*isolation), *label).ok()?;
         for (index, step) in steps.iter().enumerate().filter(|it| is_chosen(it.0)) {
-            let predicted = state.execute(step, *label).ok()?;
+            let predicted = state.run(self.script, step).ok()?;
             if self.replies.get(index).is_some_and(|reply| *reply != predicted) {
                 return None;
             }
@@ -172,21 +138,34 @@ impl<'a> Attempt<'a> {
         (self.is_stored() || is_unchanged()).then_some(state)
     }
 
-    /// Whether each row of its other results fits one of `states`. Shards advance independently, so rows may differ in age.
-    fn fits(&self, states: &[State]) -> bool {
-        let Script { label, steps, .. } = self.script;
+    /// Whether its failed request breaks the rule `sqlstate` in `state`. A commit can fail for any step.
+    fn is_refused_in(&self, state: &State, sqlstate: &str) -> bool {
+        let is_commit = self.responses.len() == self.script.request_count();
+        (0..self.script.steps.len())
+            .filter(|index| is_commit || *index == self.replies.len())
+            .any(|index| self.predict(state, index).is_err_and(|it| it.contains(sqlstate)))
+    }
+
+    /// Predicts the result of one step, on `state` with the transaction's earlier writes.
+    fn predict(&self, state: &State, index: usize) -> Prediction {
+        let mut state = state.clone();
+        for (earlier, step) in self.script.steps[..index].iter().enumerate() {
+            let has_effect = !step.counts_rows() || self.replies.get(earlier).is_none_or(has_rows);
+            if step.is_write() && has_effect {
+                drop(state.run(self.script, step));
+            }
+        }
+        state.run(self.script, &self.script.steps[index])
+    }
+
+    /// Whether each row of its other results fits a state of `path`, or of `missed` if it may read stale rows. Shards
+    /// advance independently, so rows may differ in age.
+    fn fits(&self, path: &[State], missed: &[State]) -> bool {
         let mut others = self.replies.iter().enumerate().filter(|it| !self.is_validated(it.0));
         others.all(|(index, reply)| {
-            let predict = |state: &State| {
-                let mut state = state.clone();
-                for (earlier, reply) in steps[..index].iter().zip(&self.replies) {
-                    if earlier.is_write() && has_rows(reply) {
-                        drop(state.execute(earlier, *label));
-                    }
-                }
-                state.execute(&steps[index], *label).ok()
-            };
-            let predictions = || states.iter().filter_map(predict);
+            let is_stale = self.session.is_stale && self.script.reads_locally(index);
+            let states = || path.iter().chain(if is_stale { missed } else { &[] });
+            let predictions = || states().filter_map(|state| self.predict(state, index).ok());
             match reply {
                 Reply::Rows(rows) if !rows.is_empty() => rows.iter().all(|row| {
                     predictions().any(|it| matches!(it, Reply::Rows(it) if it.contains(row)))
@@ -195,63 +174,6 @@ impl<'a> Attempt<'a> {
             }
         })
     }
-}
-
-/// Checks that the manual permits each error, that no failed attempt was stored, and that no key was used twice.
-pub(super) fn check_errors(
-    attempts: &[Attempt<'_>],
-    is_disturbed: bool,
-    has_short_queues: bool,
-) -> Result<(), Failure> {
-    let mut steps = attempts.iter().flat_map(|attempt| &attempt.script.steps);
-    let has_locks = steps.any(|it| it.is_lock() || matches!(it, Step::ReadBesideLock(_)));
-    // A query string locks the rows that it writes, in the order of its statements.
-    let is_long_string = |it: &Script| it.framing == Framing::QueryString && it.steps.len() > 1;
-    let has_locks = has_locks || attempts.iter().any(|it| is_long_string(it.script));
-
-    for attempt in attempts {
-        let Script { label, idempotency_key: key, is_protected, .. } = attempt.script;
-        let uses = attempts.iter().filter(|it| it.is_stored() && it.script.idempotency_key == *key);
-        let uses = key.map(|_| uses.count());
-        if uses > Some(1) {
-            return Err(format!("the idempotency key of transaction {label} was used twice"));
-        }
-
-        let Some(sqlstate) = attempt.sqlstate else { continue };
-        let is_permitted = match sqlstate {
-            "23505" => uses != Some(0) && !attempt.has_missed_key(),
-            "40001" => is_disturbed || !is_protected,
-            "40P01" => has_locks,
-            // A shrunk table of row locks fills up like a queue.
-            "53200" | "53300" => has_short_queues,
-            "57P03" | "58030" | OUTCOME_UNKNOWN => is_disturbed,
-            other => PREDICTABLE.contains(&other),
-        };
-        if !is_permitted {
-            return Err(format!("transaction {label} must not get SQLSTATE {sqlstate}"));
-        }
-        if attempt.is_stored() && !attempt.is_unknown() {
-            return Err(format!("transaction {label} got {sqlstate}, but was stored"));
-        }
-    }
-    Ok(())
-}
-
-/// Searches for a serial order that leads from `start` to `end`, and returns the model after it.
-pub(super) fn check_order(
-    start: &State,
-    attempts: &[Attempt<'_>],
-    end: End<'_>,
-    rule: Rule,
-) -> Result<Database, Failure> {
-    let counts =
-        |it: &&Attempt<'_>| it.is_stored() || it.is_acknowledged() || it.refusal().is_some();
-    let mut attempts: Vec<_> = attempts.iter().filter(counts).collect();
-    // The order of the responses usually succeeds.
-    attempts.sort_by_key(|attempt| attempt.responses.last().map(|it| it.ended));
-
-    let search = Search { rule, attempts: &attempts, end };
-    search.extend(&mut vec![start.clone()], &attempts).ok_or_else(|| search.failure(start))
 }
 
 /// The constraint on an order.
@@ -264,54 +186,98 @@ pub(super) enum Rule {
     Snapshots,
 }
 
-struct Search<'a> {
-    rule: Rule,
-    attempts: &'a [&'a Attempt<'a>],
-    end: End<'a>,
+/// The observations that an order must explain.
+pub(super) struct Search<'a> {
+    pub(super) start: &'a State,
+    /// The states of earlier rounds that a stale node may still show.
+    pub(super) missed: &'a [State],
+    pub(super) attempts: &'a [Attempt<'a>],
+    pub(super) past_reads: &'a [PastRead],
+    /// The stored rows after the round.
+    pub(super) rows: &'a Schedule,
+    /// Their revisions, if the model predicts them.
+    pub(super) revisions: Option<&'a Revisions>,
 }
 
 impl Search<'_> {
-    /// Tries the orders of `remaining` after the states in `path`.
-    fn extend(&self, path: &mut Vec<State>, remaining: &[&Attempt<'_>]) -> Option<Database> {
+    /// Returns the states of an order that follows `rule`, from the start to the stored rows.
+    pub(super) fn find(&self, rule: Rule) -> Result<Vec<State>, Failure> {
+        let counts = |it: &&Attempt<'_>| it.has_committed() || it.refusal().is_some();
+        let mut attempts: Vec<_> = self.attempts.iter().filter(counts).collect();
+        // The order of the responses usually succeeds.
+        attempts.sort_by_key(|attempt| attempt.responses.last().map(|it| it.ended));
+
+        let mut unexplained = "the results".to_owned();
+        let path = self.extend(rule, &mut vec![self.start.clone()], &attempts, &mut unexplained);
+        path.ok_or_else(|| self.failure(rule, &unexplained))
+    }
+
+    /// Names a read that no commit validates, and that contradicts a complete order.
+    fn contradicting_read(&self, path: &[State]) -> Option<String> {
+        let mut committed = self.attempts.iter().filter(|it| it.has_committed());
+        if let Some(attempt) = committed.find(|it| !it.fits(path, self.missed)) {
+            return Some(format!("the reads of transaction {}", attempt.script.label));
+        }
+        let read = self.past_reads.iter().find(|it| !it.fits(path))?;
+        Some(format!("the rows as of {}", read.timestamp))
+    }
+
+    /// Tries the orders of `remaining` after the states in `path`. If only a read rules an order out, `unexplained`
+    /// names that read.
+    fn extend(
+        &self,
+        rule: Rule,
+        path: &mut Vec<State>,
+        remaining: &[&Attempt<'_>],
+        unexplained: &mut String,
+    ) -> Option<Vec<State>> {
         if remaining.is_empty() {
-            let (last, (rows, revisions)) = (path.last()?, self.end);
-            let is_explained = last.database.committed == *rows
-                && revisions.is_none_or(|it| *it == last.revisions)
-                && (self.rule == Rule::Snapshots || self.attempts.iter().all(|it| it.fits(path)));
-            return is_explained.then(|| last.database.clone());
+            let last = path.last()?;
+            if last.database.committed != *self.rows
+                || self.revisions.is_some_and(|it| *it != last.revisions)
+            {
+                return None;
+            }
+            if rule == Rule::RealTime
+                && let Some(read) = self.contradicting_read(path)
+            {
+                *unexplained = read;
+                return None;
+            }
+            return Some(path.clone());
         }
 
         (0..remaining.len()).find_map(|index| {
             let mut rest = remaining.to_vec();
             let next = rest.remove(index);
-            let is_earlier = |other: &&Attempt<'_>| match self.rule {
-                Rule::RealTime => other.precedes(next),
+            let is_earlier = |other: &&Attempt<'_>| match rule {
+                Rule::RealTime => other.ends_before(next),
                 Rule::Snapshots => other.is_stored() && other.stored_at < next.stored_at,
             };
             if rest.iter().any(is_earlier) {
                 return None;
             }
 
-            let is_chosen = |step| self.rule == Rule::Snapshots || next.is_validated(step);
+            let is_chosen = |step| rule == Rule::Snapshots || next.is_validated(step);
             let state = next.replay(path.last()?, is_chosen)?;
             path.push(state);
-            let end = self.extend(path, &rest);
+            let end = self.extend(rule, path, &rest, unexplained);
             path.pop();
             end
         })
     }
 
-    fn failure(&self, start: &State) -> Failure {
-        let (before, (after, revisions)) = (&start.database.committed, self.end);
+    fn failure(&self, rule: Rule, unexplained: &str) -> Failure {
+        let (before, after) = (&self.start.database.committed, self.rows);
         let changed = before.differences(after);
         let changes: Vec<_> =
             changed.iter().map(|key| (before.rows.get(key), after.rows.get(key))).collect();
         let stored: BTreeMap<_, _> =
             self.attempts.iter().filter_map(|it| Some((it.script.label, it.stored_at?))).collect();
         format!(
-            "no serial order under the rule {:?} explains the results\n    stored: {stored:?}\n    \
-             changed rows: {changes:?}\n    revisions: from {:?} to {revisions:?}",
-            self.rule, start.revisions
+            "no serial order under the rule {rule:?} explains {unexplained}\n    \
+             stored: {stored:?}\n    changed rows: {changes:?}\n    revisions: from {:?} to {:?}",
+            self.start.revisions, self.revisions
         )
     }
 }

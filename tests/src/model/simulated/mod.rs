@@ -4,10 +4,13 @@
 //! passes back.
 
 mod check;
+mod errors;
+mod past;
 mod script;
+mod state;
 mod workload;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::time::Duration;
 
@@ -15,12 +18,13 @@ use super::Failure;
 use super::client::parse;
 use super::generator::{Generator, LEG_IDS, ROTATION_IDS};
 use super::schedule::Schedule;
-use super::schema::{Kind, Table};
+use super::schema::{GENERATED_ROTATIONS, Kind, Table};
 use super::sql::{Ids, column_list};
 use super::statement::Label;
 use crate::random::SplitMix;
-use check::{Attempt, Rule, State};
+use check::{Attempt, Rule, Search};
 use script::Script;
+use state::State;
 pub use workload::Workload;
 
 /// The number of consecutive rounds with the same workload, apart from those that only restore its rows.
@@ -29,15 +33,32 @@ const ROUNDS_PER_WORKLOAD: u32 = 10;
 /// The most clients in a round. The check may try all their orders.
 const CLIENTS_MAX: usize = 5;
 
+/// Lists the rotations of pipelines: their ids in the model and on the server, and the changes that inserted them.
+const PIPELINED_ROTATIONS: &str = "SELECT substr(after ->> 'name', 6), rotation_id, transaction_id \
+    FROM rotation_history WHERE version = 1 AND after ->> 'name' LIKE 'Line %'";
+
 /// Rows in PostgreSQL's text format.
 pub type TextRows = Vec<Vec<Option<String>>>;
 
-/// The work of one session. It ends at its first error.
+/// The way in which a session sends its requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SessionKind {
+    /// One transaction, which ends at its first error. The last request commits.
+    Transaction,
+    /// Executions of one statement with text parameters, sent all at once. Each is a transaction.
+    Pipeline,
+    /// Queries of the past, up to the first error.
+    PastReads,
+}
+
+/// The work of one session.
 #[derive(Clone, Debug)]
 pub struct SessionPlan {
+    /// The way in which it sends the requests.
+    pub kind: SessionKind,
     /// The settings with which the session starts.
     pub settings: Vec<(String, String)>,
-    /// Query strings with their parameters. The last one commits.
+    /// Query strings with their parameters.
     pub requests: Vec<(String, Vec<Option<String>>)>,
 }
 
@@ -48,8 +69,42 @@ pub struct Response {
     pub began: Duration,
     /// The simulated time of the response.
     pub ended: Duration,
-    /// The command tag and the rows of each statement, or the SQLSTATE and the message of an error.
-    pub result: Result<Vec<(String, TextRows)>, (&'static str, String)>,
+    /// The command tag and the rows of each statement.
+    pub result: Result<Vec<(String, TextRows)>, ErrorResponse>,
+}
+
+impl Response {
+    fn duration(&self) -> Duration {
+        self.ended.saturating_sub(self.began)
+    }
+}
+
+/// The fields of an error.
+#[derive(Clone, Debug)]
+pub struct ErrorResponse {
+    /// The SQLSTATE.
+    pub sqlstate: &'static str,
+    /// The name of the violated constraint.
+    pub constraint: Option<String>,
+    /// The message and its detail.
+    pub message: String,
+}
+
+impl ErrorResponse {
+    fn is_used_key(&self) -> bool {
+        self.constraint.as_deref() == Some("changes_idempotency_key")
+    }
+}
+
+/// The responses of one session, and the condition of its node.
+#[derive(Clone, Debug)]
+pub struct SessionResult {
+    /// There are fewer than requests after an error or a crash.
+    pub responses: Vec<Response>,
+    /// Whether the node lacked the writes of the previous round when this one began.
+    pub is_stale: bool,
+    /// Whether the node's process has ended.
+    pub has_crashed: bool,
 }
 
 /// The transactions that run at the same time.
@@ -59,40 +114,74 @@ pub struct Round {
     pub sessions: Vec<SessionPlan>,
     /// Whether a single client restores the rows for which later rounds compete.
     pub is_setup: bool,
+    /// The kind of its transactions.
+    pub workload: Workload,
     scripts: Vec<Script>,
+    /// The tables whose past the last session reads.
+    past_reads: Vec<Table>,
 }
 
-/// The worst event that a round had.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Disturbance {
-    /// No fault and no leader change.
-    None,
-    /// A fault that ended no reservation of a running commit.
-    Fault,
-    /// A cluster changed a leader, or may have closed a connection.
-    LostReservations,
+impl Round {
+    /// Returns the queries that read the stored state. Run them once no write of the round can still commit.
+    pub fn state_queries(&self) -> Vec<String> {
+        let rows = |it: Table| format!("SELECT {} FROM {}", column_list(it.columns()), it.name());
+        let others = ["SELECT note, id, changed_at FROM changes", "SELECT id, revision FROM legs"];
+
+        let mut queries = others.map(str::to_owned).to_vec();
+        queries.extend(Table::ALL.map(rows));
+        if self.scripts.iter().any(Script::is_pipelined) {
+            queries.push(PIPELINED_ROTATIONS.to_owned());
+        }
+        queries
+    }
 }
+
+/// Groups the scripts that share a session.
+fn by_session(scripts: &[Script]) -> impl Iterator<Item = &[Script]> {
+    scripts.chunk_by(|one, next| one.is_pipelined() && next.is_pipelined())
+}
+
+/// An event or a condition that the simulation has observed during a round.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Incident {
+    /// A shard has begun a new term.
+    LeaderChange,
+    /// A message was lost, or a process has ended.
+    BrokenConnection,
+    /// A write or a sync has failed.
+    DiskError,
+    /// A clock has jumped, in this round or an earlier one.
+    WrongClock,
+    /// A node has not applied the round's writes.
+    Lag,
+    /// Queues and retries have shrunk limits, which even a few sessions can reach.
+    SmallLimits,
+}
+
+/// The incidents of one round.
+pub type Incidents = BTreeSet<Incident>;
 
 /// Plans and checks the rounds of one seed, starting from an empty database.
 #[derive(Debug)]
 pub struct Rounds {
     seed: u64,
     only: Option<Workload>,
-    has_short_queues: bool,
     ids: Ids,
+    /// The labels of pipelined changes, by their ids. All changes of a session have the same note.
+    pipelined: BTreeMap<String, Label>,
     state: State,
+    /// The states since a node began to lag.
+    missed: Vec<State>,
     /// The number of checked rounds, apart from setups.
     step: u32,
     is_set_up: bool,
     last_label: Label,
     counts: [usize; 3],
-    snapshot_anomalies: usize,
 }
 
 impl Rounds {
-    /// Creates the rounds of a seed. The seed chooses their workloads, unless `only` names one. A database that
-    /// `has_short_queues` may reject even these few sessions as an overload.
-    pub fn new(seed: u64, only: Option<Workload>, has_short_queues: bool) -> Self {
+    /// Creates the rounds of a seed. The seed chooses their workloads, unless `only` names one.
+    pub fn new(seed: u64, only: Option<Workload>) -> Self {
         let random = SplitMix::new(seed);
         let pool = |count| {
             // Model ids must sort as the UUIDs do.
@@ -106,26 +195,20 @@ impl Rounds {
         Self {
             seed,
             only,
-            has_short_queues,
             ids,
+            pipelined: BTreeMap::new(),
             state,
+            missed: Vec::new(),
             step: 0,
             is_set_up: false,
             last_label: 0,
             counts: [0; 3],
-            snapshot_anomalies: 0,
         }
     }
 
     /// Returns the numbers of committed, failed and unknown transactions.
     pub fn counts(&self) -> [usize; 3] {
         self.counts
-    }
-
-    /// Returns the number of SERIALIZABLE rounds whose snapshots have no serial order after lost reservations. This is a
-    /// known fault: a shard that a transaction only reads logs nothing, so a later change can get an earlier timestamp.
-    pub fn snapshot_anomalies(&self) -> usize {
-        self.snapshot_anomalies
     }
 
     fn workload(&self) -> Workload {
@@ -153,72 +236,102 @@ impl Rounds {
         let is_setup = setup.is_some();
         let scripts = setup.map_or(scripts, |script| vec![script]);
 
-        let sessions = scripts.iter().map(|script| script.plan(&self.ids, random)).collect();
+        let plan_session = |scripts: &[Script]| {
+            scripts.iter().map(|it| it.plan(&self.ids, random)).reduce(|mut session, next| {
+                session.requests.extend(next.requests);
+                session
+            })
+        };
+        let mut sessions: Vec<_> = by_session(&scripts).filter_map(plan_session).collect();
+        let past_reads = if is_setup { Vec::new() } else { workload.past_reads(&generator) };
+        if !past_reads.is_empty() {
+            sessions.push(past::plan(&past_reads));
+        }
+
         self.last_label = scripts.last().map_or(first, |script| script.label);
-        Round { sessions, is_setup, scripts }
+        Round { sessions, is_setup, workload, scripts, past_reads }
     }
 
-    /// Returns the queries that read the stored state. Run them once no write of the round can still commit.
-    pub fn state_queries() -> Vec<String> {
-        let rows = |it: Table| format!("SELECT {} FROM {}", column_list(it.columns()), it.name());
-        let others = ["SELECT note, id, changed_at FROM changes", "SELECT id, revision FROM legs"];
-        others.map(str::to_owned).into_iter().chain(Table::ALL.map(rows)).collect()
-    }
-
-    /// Checks a round against the results of [`Self::state_queries`]. A session has fewer `responses` than requests if
-    /// it failed or its node crashed.
+    /// Checks the results of a round's sessions against those of [`Round::state_queries`].
     pub fn check(
         &mut self,
         round: &Round,
-        responses: &[Vec<Response>],
+        sessions: &[SessionResult],
         stored: &[TextRows],
-        disturbance: Disturbance,
+        incidents: &Incidents,
     ) -> Result<(), Failure> {
-        let title = format!("round {} of {}", self.step, self.workload().name());
-        self.advance(round, responses, stored, disturbance)
-            .map_err(|failure| format!("{title}: {failure}{}", transcript(round, responses)))
+        let title = format!("round {} of {} with {incidents:?}", self.step, round.workload.name());
+        self.advance(round, sessions, stored, incidents)
+            .map_err(|failure| format!("{title}: {failure}{}", transcript(round, sessions)))
     }
 
     fn advance(
         &mut self,
         round: &Round,
-        responses: &[Vec<Response>],
+        sessions: &[SessionResult],
         stored: &[TextRows],
-        disturbance: Disturbance,
+        incidents: &Incidents,
     ) -> Result<(), Failure> {
         let [changes, revisions, tables @ ..] = stored else {
             return Err("the state queries have no results".to_owned());
         };
+        for row in tables.get(Table::ALL.len()).into_iter().flatten() {
+            self.read_pipelined(row).ok_or_else(|| format!("no pipeline inserted {row:?}"))?;
+        }
         let times = self.read_changes(changes, round)?;
         let rows = self.read_rows(tables)?;
         let revisions = parse(revisions, &[Kind::LegId, Kind::Integer], &self.ids);
         let revisions =
             revisions.iter().filter_map(|it| Some((it[0].clone(), it[1].number()?))).collect();
 
-        let attempts: Vec<_> = (round.scripts.iter().zip(responses))
-            .map(|(it, responses)| Attempt::new(it, responses, times.get(&it.label), &self.ids))
-            .collect();
-        check::check_errors(&attempts, disturbance != Disturbance::None, self.has_short_queues)?;
-        let counts_revisions = !round.is_setup && self.workload().counts_revisions();
-        let end = (&rows, counts_revisions.then_some(&revisions));
-        let database = check::check_order(&self.state, &attempts, end, Rule::RealTime)?;
-        if round.scripts.iter().all(Script::is_serializable)
-            && let Err(failure) = check::check_order(&self.state, &attempts, end, Rule::Snapshots)
-        {
-            if disturbance != Disturbance::LostReservations {
-                return Err(failure);
+        let mut attempts = Vec::new();
+        for (scripts, session) in by_session(&round.scripts).zip(sessions) {
+            for (index, script) in scripts.iter().enumerate() {
+                let stored_at = times.get(&script.label);
+                attempts.push(Attempt::new(script, (session, index), stored_at, &self.ids));
             }
-            self.snapshot_anomalies += 1;
+        }
+        errors::check(&attempts, incidents)?;
+        let last_session = sessions.last().ok_or("the round has no session")?;
+        let past_reads = past::reads(&round.past_reads, last_session, incidents, &self.ids)?;
+
+        let search = Search {
+            start: &self.state,
+            missed: &self.missed,
+            attempts: &attempts,
+            past_reads: &past_reads,
+            rows: &rows,
+            revisions: (!round.is_setup && round.workload.counts_revisions()).then_some(&revisions),
+        };
+        let mut path = search.find(Rule::RealTime)?;
+        if round.scripts.iter().all(Script::is_serializable) {
+            search.find(Rule::Snapshots)?;
+        }
+
+        self.state = State { revisions, ..path.pop().expect("an order has a start") };
+        if incidents.contains(&Incident::Lag) {
+            self.missed.extend(path);
+        } else {
+            self.missed.clear();
         }
 
         for attempt in &attempts {
             let failed = if attempt.is_unknown() { 2 } else { 1 };
             self.counts[if attempt.is_acknowledged() { 0 } else { failed }] += 1;
         }
-        self.state = State { database, revisions };
         self.is_set_up = round.is_setup && attempts.iter().all(Attempt::is_settled);
         self.step += u32::from(!round.is_setup);
         Ok(())
+    }
+
+    /// Records a row of [`PIPELINED_ROTATIONS`].
+    fn read_pipelined(&mut self, row: &[Option<String>]) -> Option<()> {
+        let [Some(number), Some(rotation), Some(change)] = row else { return None };
+        let number: i64 = number.parse().ok()?;
+
+        self.ids.rotations.insert(number, rotation.clone());
+        self.pipelined.insert(change.clone(), Label::try_from(number - GENERATED_ROTATIONS).ok()?);
+        Some(())
     }
 
     /// Records the ids of the changes, and returns their timestamps. Those of earlier rounds must be the same as before.
@@ -233,7 +346,8 @@ impl Rounds {
             let [Some(note), Some(id), Some(time)] = row.as_slice() else {
                 return Err(unlabelled());
             };
-            let label: Label = note.parse().map_err(|_| unlabelled())?;
+            let label = self.pipelined.get(id).copied().or_else(|| note.parse().ok());
+            let label = label.ok_or_else(unlabelled)?;
             if ids.insert(label, id.clone()).is_some() {
                 return Err(format!("transaction {label} was stored twice"));
             }
@@ -262,12 +376,13 @@ impl Rounds {
 }
 
 /// Lists the requests of a round by session, with their times and responses.
-fn transcript(round: &Round, responses: &[Vec<Response>]) -> String {
+fn transcript(round: &Round, sessions: &[SessionResult]) -> String {
     let mut text = String::new();
-    for (plan, responses) in round.sessions.iter().zip(responses) {
+    for (plan, SessionResult { responses, is_stale, .. }) in round.sessions.iter().zip(sessions) {
         let settings: Vec<_> =
             plan.settings.iter().map(|it| format!("{}={}", it.0, it.1)).collect();
-        write!(text, "\n    -- {}", settings.join(" ")).expect("a String accepts all writes");
+        let node = if *is_stale { " on a stale node" } else { "" };
+        write!(text, "\n    -- {}{node}", settings.join(" ")).expect("a String accepts all writes");
 
         for (index, (sql, parameters)) in plan.requests.iter().enumerate() {
             let response = responses.get(index).map_or_else(

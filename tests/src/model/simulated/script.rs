@@ -1,14 +1,17 @@
 //! One client's transaction: its SQL, and which of its results must still hold when it commits.
 
-use super::{SessionPlan, TextRows};
+use super::{SessionKind, SessionPlan, TextRows};
 use crate::model::client::parse;
 use crate::model::generator::AIRPORTS;
-use crate::model::schema::{Column, Key, Kind, Table, Value};
+use crate::model::schema::{Column, Key, Kind, Table, Value, rotation_name};
 use crate::model::sql::{Ids, Request};
 use crate::model::statement::{
     Condition, Filter, Isolation, Label, OnConflict, Reply, Statement, Write,
 };
 use crate::random::SplitMix;
+
+/// The length of a [`Step::LongName`]. Five of them fill a log entry.
+const LONG_NAME_BYTES: usize = 53_000;
 
 /// A statement of the model, or a variant of one.
 #[derive(Clone, Debug)]
@@ -22,6 +25,15 @@ pub(super) enum Step {
     BumpRevision(i64),
     /// An upsert of an existing airplane's `rotation_id`.
     UpsertRotation(&'static str, i64),
+    /// An upsert of an existing airport, with a subquery for another airport's ground time.
+    CopyGroundTime {
+        from: usize,
+        to: usize,
+    },
+    /// Renames an existing rotation to a long run of one letter.
+    LongName(i64, char),
+    /// An INSERT of a rotation whose id the server generates. Consecutive ones share a session and a pipeline.
+    PipelinedRotation(i64),
 }
 
 /// How a client groups its statements.
@@ -34,15 +46,25 @@ pub(super) enum Framing {
     Explicit,
 }
 
+/// The value of `rotabase.consistency`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Consistency {
+    Session,
+    Strong,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     pub(super) label: Label,
     pub(super) steps: Vec<Step>,
     pub(super) framing: Framing,
     pub(super) isolation: Isolation,
+    pub(super) consistency: Consistency,
     pub(super) validates_reads: bool,
+    /// Whether each INSERT, UPDATE and DELETE has a computed `RETURNING` list.
+    pub(super) returns_rows: bool,
     pub(super) idempotency_key: Option<u32>,
-    /// Whether only a fault or a leader change may cause 40001.
+    /// Whether only a stale node, shrunk limits or the loss of its locks may cause 40001.
     pub(super) is_protected: bool,
 }
 
@@ -90,24 +112,22 @@ impl Step {
                  ON CONFLICT (registration) DO UPDATE SET rotation_id = excluded.rotation_id",
                 ids.rotations[rotation]
             ),
+            Self::CopyGroundTime { from, to } => format!(
+                "INSERT INTO airports (code, minimum_ground_time) VALUES ('{}', '0') \
+                 ON CONFLICT (code) DO UPDATE SET minimum_ground_time = \
+                 (SELECT a.minimum_ground_time FROM airports a WHERE a.code = '{}')",
+                AIRPORTS[*to], AIRPORTS[*from]
+            ),
+            Self::LongName(rotation, letter) => format!(
+                "UPDATE rotations SET name = repeat('{letter}', {LONG_NAME_BYTES}) WHERE id = '{}'",
+                ids.rotations[rotation]
+            ),
+            Self::PipelinedRotation(rotation) => {
+                let text = "INSERT INTO rotations (name) VALUES ($1)".to_owned();
+                return (text, vec![Some(rotation_name(*rotation))]);
+            }
         };
         (text, Vec::new())
-    }
-
-    /// Converts a command tag and its rows into the model's representation.
-    pub(super) fn reply(&self, (tag, rows): &(String, TextRows), ids: &Ids) -> Reply {
-        let kinds = match self {
-            Self::Plain(Statement::Select { table, .. })
-            | Self::ReadBesideLock(Statement::Select { table, .. }) => {
-                table.columns().iter().map(|it| it.kind()).collect()
-            }
-            Self::Plain(Statement::CountChanges(_)) | Self::BumpRevision(_) => vec![Kind::Integer],
-            _ => {
-                let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
-                return Reply::Count(count.unwrap_or(0));
-            }
-        };
-        Reply::Rows(parse(rows, &kinds, ids))
     }
 
     pub(super) fn is_write(&self) -> bool {
@@ -116,6 +136,18 @@ impl Step {
             Self::Plain(Statement::Write(_) | Statement::Undo(_))
                 | Self::BumpRevision(_)
                 | Self::UpsertRotation(..)
+                | Self::CopyGroundTime { .. }
+                | Self::LongName(..)
+                | Self::PipelinedRotation(_)
+        )
+    }
+
+    /// Whether its command tag shows that it has found no row.
+    pub(super) fn counts_rows(&self) -> bool {
+        use Write::{Advance, Truncate};
+        !matches!(
+            self,
+            Self::Plain(Statement::Undo(_) | Statement::Write(Advance { .. } | Truncate(_)))
         )
     }
 
@@ -156,6 +188,71 @@ impl Script {
         matches!(self.isolation, Isolation::Serializable)
     }
 
+    pub(super) fn is_pipelined(&self) -> bool {
+        matches!(self.steps[..], [Step::PipelinedRotation(_)])
+    }
+
+    pub(super) fn request_count(&self) -> usize {
+        if self.framing == Framing::Explicit { self.steps.len() + 2 } else { 1 }
+    }
+
+    /// Whether it can hold a row lock while it waits for another.
+    pub(super) fn holds_locks(&self) -> bool {
+        // A query string locks the rows that it writes, in the order of its statements.
+        (self.framing == Framing::QueryString && self.steps.len() > 1)
+            || self.steps.iter().any(|it| it.is_lock() || matches!(it, Step::ReadBesideLock(_)))
+    }
+
+    /// Whether the manual lets a step return the node's own rows without contacting a leader.
+    pub(super) fn reads_locally(&self, index: usize) -> bool {
+        let step = &self.steps[index];
+        matches!(self.isolation, Isolation::ReadCommitted)
+            && self.consistency == Consistency::Session
+            && !step.is_write()
+            && !step.is_lock()
+    }
+
+    /// Returns the write and the table of a step that has a `RETURNING` list.
+    pub(super) fn returning<'s>(&self, step: &'s Step) -> Option<(&'s Write, Table)> {
+        let Step::Plain(Statement::Write(write)) = step else { return None };
+        match write {
+            Write::Insert { table, .. }
+            | Write::Update { table, .. }
+            | Write::Delete { table, .. } => self.returns_rows.then_some((write, *table)),
+            _ => None,
+        }
+    }
+
+    fn request(&self, step: &Step, ids: &Ids, bind: bool) -> (String, Vec<Option<String>>) {
+        let (text, parameters) = step.request(ids, bind);
+        let Some((_, table)) = self.returning(step) else { return (text, parameters) };
+
+        let list: Vec<_> =
+            table.columns().iter().map(|it| format!("{}::text", it.name())).collect();
+        (format!("{text} RETURNING {}", list.join(", ")), parameters)
+    }
+
+    /// Converts a step's command tag and rows into the model's representation.
+    pub(super) fn reply(&self, step: &Step, (tag, rows): &(String, TextRows), ids: &Ids) -> Reply {
+        let kinds_of = |table: Table| table.columns().iter().map(|it| it.kind()).collect();
+        let kinds: Vec<Kind> = match (step, self.returning(step)) {
+            (_, Some((_, table))) => kinds_of(table),
+            (
+                Step::Plain(Statement::Select { table, .. })
+                | Step::ReadBesideLock(Statement::Select { table, .. }),
+                _,
+            ) => kinds_of(*table),
+            (Step::Plain(Statement::CountChanges(_)) | Step::BumpRevision(_), _) => {
+                vec![Kind::Integer]
+            }
+            _ => {
+                let count = tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+                return Reply::Count(count.unwrap_or(0));
+            }
+        };
+        Reply::Rows(parse(rows, &kinds, ids))
+    }
+
     /// Whether the server recomputes its statement, or locks its rows, instead of reporting a conflict.
     pub(super) fn waits_for_writers(&self) -> bool {
         // A leg that moves or is retimed can also conflict with its new neighbours.
@@ -174,7 +271,8 @@ impl Script {
 
     pub(super) fn plan(&self, ids: &Ids, random: &SplitMix) -> SessionPlan {
         let bind = self.framing != Framing::QueryString && random.chance(300);
-        let mut requests: Vec<_> = self.steps.iter().map(|it| it.request(ids, bind)).collect();
+        let mut requests: Vec<_> =
+            self.steps.iter().map(|it| self.request(it, ids, bind)).collect();
         match self.framing {
             Framing::Single => {}
             Framing::QueryString => {
@@ -193,7 +291,8 @@ impl Script {
             Isolation::RepeatableRead => "repeatable read",
             Isolation::Serializable => "serializable",
         };
-        let consistency = if random.chance(250) { "strong" } else { "session" };
+        let consistency =
+            if self.consistency == Consistency::Strong { "strong" } else { "session" };
         let settings = [
             ("rotabase.note", self.label.to_string()),
             ("default_transaction_isolation", isolation.to_owned()),
@@ -202,7 +301,9 @@ impl Script {
         ];
         let key = self.idempotency_key.map(|it| ("rotabase.idempotency_key", it.to_string()));
         let settings = settings.into_iter().chain(key).map(|it| (it.0.to_owned(), it.1)).collect();
-        SessionPlan { settings, requests }
+        let kind =
+            if self.is_pipelined() { SessionKind::Pipeline } else { SessionKind::Transaction };
+        SessionPlan { kind, settings, requests }
     }
 
     /// Whether the manual promises that a step's result still holds at the commit. `replies` has one for each step.

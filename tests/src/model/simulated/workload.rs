@@ -1,14 +1,20 @@
 //! The transactions with which simulated sessions compete. Most values repeat, so that many writes change nothing.
 
-use super::script::{Framing, Script, Step};
+use super::script::{Consistency, Framing, Script, Step};
 use crate::model::concurrent::Workload as Concurrent;
 use crate::model::concurrent::workload::{LEGS, leg};
 use crate::model::generator::{AIRPLANES, AIRPORTS, Generator, ISOLATION_LEVELS};
 use crate::model::schema::Column::*;
-use crate::model::schema::{Column, Key, Row, Table, Value};
+use crate::model::schema::{Column, GENERATED_ROTATIONS, Key, Row, Table, Value};
 use crate::model::statement::{
     Condition, Expression, Isolation, Label, Lock, OnConflict, Statement, Write, by_key,
 };
+
+/// The rotation that clients rename.
+const RENAMED_ROTATION: i64 = 2;
+
+/// The number of pipelined rotations beyond which a setup deletes them. The model copies all rows at each step.
+const PIPELINED_ROTATIONS_MAX: usize = 8;
 
 /// The kind of transactions in a round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,11 +43,21 @@ pub enum Workload {
     DeletedRotations,
     /// Clients write different rows with one idempotency key.
     Retries,
+    /// Single statements depend on rows that the previous round has deleted or changed.
+    StaleRows,
+    /// One transaction needs several log entries, while a query reads the past.
+    LargeWrites,
+    /// One client reads an airport and inserts a leg. The others look for that leg, and change the airport.
+    AbsentIds,
+    /// Under SERIALIZABLE, one client reads a row and writes another. The others change or read those rows.
+    SnapshotOrder,
+    /// Under SERIALIZABLE, one client lists the rotations and writes, while a pipeline inserts more of them.
+    Pipelines,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 21] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -58,6 +74,11 @@ impl Workload {
         Self::WriteSkew,
         Self::DeletedRotations,
         Self::Retries,
+        Self::StaleRows,
+        Self::LargeWrites,
+        Self::AbsentIds,
+        Self::SnapshotOrder,
+        Self::Pipelines,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -83,14 +104,16 @@ impl Workload {
         let clear = |table| Statement::Write(Write::Delete { table, filter: Vec::new() });
         let mut statements = Vec::new();
         let legs = generator.model.committed.table(Table::Legs).count();
-        if is_first || (self == Self::GetOrCreate && legs > 2) {
+        let inserts_legs = matches!(self, Self::GetOrCreate | Self::AbsentIds);
+        if is_first || (inserts_legs && legs > 2) {
             statements.extend([Table::Legs, Table::AirplaneRotations].map(clear));
         }
+        statements.extend(delete_pipelined_rotations(generator, is_first));
         if let Self::Concurrent(workload) = self {
             statements.extend(workload.setup(generator));
         } else {
             statements.extend(Concurrent::Serializable.setup(generator));
-            if self != Self::GetOrCreate {
+            if !inserts_legs {
                 let rows = LEGS.map(|id| first_leg(generator, id)).to_vec();
                 statements.push(Statement::Write(insert(Table::Legs, rows, OnConflict::Skip)));
             }
@@ -106,6 +129,16 @@ impl Workload {
         (!steps.is_empty()).then(|| explicit(label, steps, Isolation::ReadCommitted))
     }
 
+    /// Returns the tables whose past a further session reads during a round.
+    pub(super) fn past_reads(self, generator: &Generator<'_>) -> Vec<Table> {
+        let tables = [Table::Airports, Table::Rotations, Table::Legs];
+        match self {
+            Self::LargeWrites => vec![Table::Rotations; 2],
+            _ if generator.random.chance(700) => Vec::new(),
+            _ => generator.several(2, || *generator.random.pick(&tables)),
+        }
+    }
+
     /// Returns the transactions of one round.
     pub(super) fn scripts(
         self,
@@ -113,26 +146,50 @@ impl Workload {
         labels: impl Iterator<Item = Label>,
     ) -> Vec<Script> {
         let random = generator.random;
-        if let Self::Concurrent(workload) = self {
-            return labels.map(|label| without_copy(workload, generator, label)).collect();
+        let mut scripts: Vec<_> = match self {
+            Self::Concurrent(it) => {
+                labels.map(|label| without_copy(it, generator, label)).collect()
+            }
+            _ => self.scripts_for_two_rows(generator, labels),
+        };
+
+        for script in &mut scripts {
+            script.returns_rows = random.chance(if self == Self::StaleRows { 800 } else { 250 });
+            if random.chance(250) {
+                script.consistency = Consistency::Strong;
+            }
         }
+        scripts
+    }
 
+    fn scripts_for_two_rows(
+        self,
+        generator: &Generator<'_>,
+        labels: impl Iterator<Item = Label>,
+    ) -> Vec<Script> {
+        let random = generator.random;
         let mut rows = vec![airport(0), airport(1), leg_key(LEGS[0]), leg_key(LEGS[1])];
-        rows.push((Table::Rotations, vec![2.into()]));
+        rows.push((Table::Rotations, vec![RENAMED_ROTATION.into()]));
         let rows = [(); 2].map(|()| rows.swap_remove(random.index(rows.len())));
-        let common_level = random.chance(500).then(|| *random.pick(&ISOLATION_LEVELS));
+        let common_level = match self {
+            Self::SnapshotOrder | Self::Pipelines => Some(Isolation::Serializable),
+            Self::StaleRows | Self::AbsentIds => Some(*random.pick(&ISOLATION_LEVELS[..2])),
+            _ => random.chance(500).then(|| *random.pick(&ISOLATION_LEVELS)),
+        };
 
-        let script = |(number, label)| {
-            let first = random.index(2);
+        let script = |(number, label): (usize, Label)| {
+            let first = if self == Self::SnapshotOrder { number.min(1) } else { random.index(2) };
             let client = Client { generator, label, own: &rows[first], other: &rows[1 - first] };
             let isolation = common_level.unwrap_or_else(|| *random.pick(&ISOLATION_LEVELS));
             let mut script = explicit(label, client.steps(self, number), isolation);
 
-            if script.steps.iter().all(Step::is_write) && random.chance(500) {
+            if self == Self::StaleRows || script.is_pipelined() {
+                script.framing = Framing::Single;
+            } else if script.steps.iter().all(Step::is_write) && random.chance(500) {
                 let is_single = script.steps.len() == 1 && random.chance(700);
                 script.framing = if is_single { Framing::Single } else { Framing::QueryString };
             }
-            script.validates_reads = random.chance(600);
+            script.validates_reads = self == Self::AbsentIds || random.chance(600);
             script.idempotency_key = (self == Self::Retries).then_some(generator.step);
             script.is_protected = self == Self::OwnLegs || script.waits_for_writers();
             script
@@ -141,13 +198,25 @@ impl Workload {
     }
 }
 
+fn delete_pipelined_rotations(generator: &Generator<'_>, is_first: bool) -> Option<Statement> {
+    let ids = generator.model.committed.table(Table::Rotations).map(|it| it[&RotationKey].clone());
+    let ids: Vec<_> = ids.filter(|id| id.number() >= Some(GENERATED_ROTATIONS)).collect();
+
+    (is_first || ids.len() > PIPELINED_ROTATIONS_MAX).then(|| {
+        let filter = vec![Condition::In(RotationKey, ids)];
+        Statement::Write(Write::Delete { table: Table::Rotations, filter })
+    })
+}
+
 fn explicit(label: Label, steps: Vec<Step>, isolation: Isolation) -> Script {
     Script {
         label,
         steps,
         framing: Framing::Explicit,
         isolation,
+        consistency: Consistency::Session,
         validates_reads: true,
+        returns_rows: false,
         idempotency_key: None,
         is_protected: false,
     }
@@ -230,6 +299,13 @@ impl Client<'_> {
             (Workload::OwnLegs, _) => self.own_leg(number),
             (Workload::OneRotation, _) => self.one_rotation(),
             (Workload::DeletedRotations, _) => vec![self.assign_or_delete(number).into()],
+            (Workload::StaleRows, _) => vec![self.stale_row_step(number)],
+            (Workload::AbsentIds, _) => self.insert_or_miss(number),
+            (Workload::Pipelines, _) => self.list_or_pipeline(number),
+            (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
+
+            (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
+            (Workload::SnapshotOrder, 0..3) => vec![read(own), read(other)],
 
             (Workload::Upserts, 0..5) => vec![self.upsert(own), self.upsert(other)],
             (Workload::Upserts, 5) => vec![self.upsert(own)],
@@ -335,10 +411,59 @@ impl Client<'_> {
         insert(table, vec![table.row([registration, rotation])], OnConflict::Fail)
     }
 
-    fn get_or_create(&self) -> Vec<Step> {
+    /// Each client has its own row, so that no concurrent write can explain the result of a stale read.
+    fn stale_row_step(&self, number: usize) -> Step {
+        let (table, row) = match number {
+            0 => (Table::Rotations, vec![3.into(), Value::Null]),
+            1 => return self.change(&airport(1)),
+            2 => return Step::CopyGroundTime { from: 1, to: 0 },
+            3 => (Table::Airplanes, vec![AIRPLANES[2].into(), Value::Null, 0.into()]),
+            _ if self.generator.random.chance(500) => return self.move_leg(&leg_key(LEGS[0])),
+            _ => return self.upsert(&leg_key(LEGS[0])),
+        };
+        let row = table.row(row);
+        let key = table.key(&row);
+
         let Generator { random, model, .. } = self.generator;
+        if model.committed.rows.contains_key(&key) && random.chance(600) {
+            return Write::Delete { table, filter: by_key(&key) }.into();
+        }
+        insert(table, vec![row], OnConflict::Skip).into()
+    }
+
+    fn insert_or_miss(&self, number: usize) -> Vec<Step> {
+        let id = self.legs_absent_first()[0];
+        let airport = airport(usize::from(self.generator.step.is_multiple_of(2)));
+        if number > 0 {
+            return vec![read(&leg_key(id)), self.change(&airport)];
+        }
+        let rows = vec![leg(self.generator, id)];
+        vec![read(&airport), insert(Table::Legs, rows, OnConflict::Fail).into()]
+    }
+
+    fn list_or_pipeline(&self, number: usize) -> Vec<Step> {
+        if number > 0 {
+            return vec![Step::PipelinedRotation(GENERATED_ROTATIONS + i64::from(self.label))];
+        }
+        // A commit in two shards takes a sync between its validation and its timestamp.
+        let list = Statement::Select { table: Table::Rotations, filter: Vec::new(), lock: None };
+        vec![Step::Plain(list), self.change(self.own), self.change(self.other)]
+    }
+
+    fn large_write(&self) -> Vec<Step> {
+        let long_names = ('a'..='e').map(|letter| Step::LongName(RENAMED_ROTATION, letter));
+        let last = self.change(&(Table::Rotations, vec![RENAMED_ROTATION.into()]));
+        long_names.chain([last]).collect()
+    }
+
+    fn legs_absent_first(&self) -> [i64; 4] {
         let mut ids = LEGS;
-        ids.sort_by_key(|id| model.committed.rows.contains_key(&leg_key(*id)));
+        ids.sort_by_key(|id| self.generator.model.committed.rows.contains_key(&leg_key(*id)));
+        ids
+    }
+
+    fn get_or_create(&self) -> Vec<Step> {
+        let (random, ids) = (self.generator.random, self.legs_absent_first());
         let first = usize::from(random.chance(300));
         let [own, other] = [ids[first], ids[1 - first]];
 

@@ -1,0 +1,96 @@
+//! Checks that each error of a round has the cause that the manual documents for it.
+//!
+//! The cause of a constraint error is a state of the rows, so the [search for an order](super::check) finds it.
+
+use std::time::Duration;
+
+use super::check::Attempt;
+use super::script::{Framing, Script};
+use super::{Incident, Incidents, Response};
+use crate::model::Failure;
+use crate::model::client::LEADER_TIMEOUT;
+use crate::model::concurrent::serial_order::{OUTCOME_UNKNOWN, PREDICTABLE};
+
+/// The time for which a node tries to learn the outcome of a write.
+const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The wait after which a node looks for a deadlock.
+const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Checks that each error has its cause, that no failed attempt was stored, and that no key was used twice.
+pub(super) fn check(attempts: &[Attempt<'_>], incidents: &Incidents) -> Result<(), Failure> {
+    for attempt in attempts {
+        let label = attempt.script.label;
+        let others: Vec<_> = attempts.iter().filter(|it| it.script.label != label).collect();
+        if attempt.is_stored() && is_key_used(attempt.script, &others) {
+            return Err(format!("the idempotency key of transaction {label} was used twice"));
+        }
+
+        let Some(sqlstate) = attempt.sqlstate else { continue };
+        if !has_cause(attempt, &others, incidents) {
+            return Err(format!("transaction {label} got {sqlstate} without its documented cause"));
+        }
+        if attempt.is_stored() && !attempt.is_unknown() {
+            return Err(format!("transaction {label} got {sqlstate}, but was stored"));
+        }
+    }
+    Ok(())
+}
+
+fn has_cause(attempt: &Attempt<'_>, others: &[&Attempt<'_>], incidents: &Incidents) -> bool {
+    let Some(response @ Response { result: Err(error), .. }) = attempt.responses.last() else {
+        return attempt.session.has_crashed;
+    };
+    let script = attempt.script;
+    let is_commit = attempt.responses.len() == script.request_count();
+
+    match error.sqlstate {
+        "23505" if error.is_used_key() => is_key_used(script, others),
+        "23505" => !attempt.has_missed_key(),
+        "40001" => {
+            let has_rival = others.iter().any(|it| it.is_stored() && !attempt.ends_before(it));
+            let has_old_snapshot = attempt.session.is_stale && script.framing != Framing::Single;
+            // Beyond a limit of concurrent changes, all legs of a rotation count as changed.
+            let is_coarse = incidents.contains(&Incident::SmallLimits)
+                && (script.framing != Framing::Single || script.is_serializable());
+            let may_conflict = !script.is_protected || is_coarse || may_lose_locks(incidents);
+            has_old_snapshot || (has_rival && may_conflict)
+        }
+        "40P01" => {
+            response.duration() >= DEADLOCK_TIMEOUT
+                && (script.holds_locks() || others.iter().any(|it| it.script.holds_locks()))
+        }
+        // A quorum is lost only together with connections. A leader change alone leaves no outcome unknown.
+        OUTCOME_UNKNOWN => {
+            is_commit
+                && response.duration() >= OUTCOME_TIMEOUT
+                && incidents.contains(&Incident::BrokenConnection)
+        }
+        // COMMIT reports any other broken constraint as a conflict.
+        other if PREDICTABLE.contains(&other) => !is_commit || script.framing != Framing::Explicit,
+        other => is_outage(other, response.duration(), incidents),
+    }
+}
+
+/// Whether the incidents explain an error that any statement can get, after it has run for `duration`.
+pub(super) fn is_outage(sqlstate: &str, duration: Duration, incidents: &Incidents) -> bool {
+    let has_small_limits = incidents.contains(&Incident::SmallLimits);
+    match sqlstate {
+        // A shrunk table of row locks fills up like a queue.
+        "53200" | "53300" => has_small_limits,
+        // A shrunk number of retries can end before the timeout.
+        "57P03" => may_lose_locks(incidents) && (duration >= LEADER_TIMEOUT || has_small_limits),
+        "58030" => incidents.contains(&Incident::DiskError),
+        _ => false,
+    }
+}
+
+/// Whether a session may have lost a leader, and with it the locks there.
+fn may_lose_locks(incidents: &Incidents) -> bool {
+    incidents.contains(&Incident::LeaderChange) || incidents.contains(&Incident::BrokenConnection)
+}
+
+fn is_key_used(script: &Script, others: &[&Attempt<'_>]) -> bool {
+    let key = script.idempotency_key;
+    key.is_some() && others.iter().any(|it| it.is_stored() && it.script.idempotency_key == key)
+}
