@@ -149,10 +149,16 @@ impl<'a> Attempt<'a> {
     /// Predicts the result of one step, on `state` with the transaction's earlier writes.
     fn predict(&self, state: &State, index: usize) -> Prediction {
         let mut state = state.clone();
+        state.database.execute(&Statement::Begin(self.script.isolation), self.script.label)?;
+
         for (earlier, step) in self.script.steps[..index].iter().enumerate() {
             let has_effect = !step.counts_rows() || self.replies.get(earlier).is_none_or(has_rows);
             if step.is_write() && has_effect {
-                drop(state.run(self.script, step));
+                // Under READ COMMITTED, the write may have succeeded in an older state only.
+                let mut after = state.clone();
+                if after.run(self.script, step).is_ok() {
+                    state = after;
+                }
             }
         }
         state.run(self.script, &self.script.steps[index])
