@@ -1,11 +1,13 @@
 //! Runs the simulation over a range of seeds. Replay a failure with `cargo simulate --seed N`.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use rotabase_simulation::{
     Bug, Fault, Options, Report, STEPS_DEFAULT, SqlWorkload, Thresholds, run,
 };
 use rotabase_test_size::sized;
+use rotabase_tests::model::simulated::{ErrorResponse, Incident, Response, Rounds, SessionResult};
 
 /// The number of seeds to run.
 const SEEDS: u64 = 200;
@@ -114,6 +116,45 @@ fn commit_stores_what_its_transaction_saw() {
     }
 }
 
+/// Returns whether the checker accepts an error after `seconds`, for the only transaction on an empty database.
+fn accepts(sqlstate: &'static str, seconds: u64, incidents: &[Incident], at_commit: bool) -> bool {
+    let mut rounds = Rounds::new(0, Some(SqlWorkload::Updates));
+    let round = rounds.plan();
+    let response =
+        |result| Response { began: Duration::ZERO, ended: Duration::from_secs(seconds), result };
+
+    let successes = if at_commit { round.sessions[0].requests.len() - 1 } else { 1 };
+    let mut responses = vec![response(Ok(vec![(String::new(), Vec::new())])); successes];
+    responses.push(response(Err(ErrorResponse {
+        sqlstate,
+        constraint: None,
+        message: String::new(),
+    })));
+
+    let session = SessionResult { responses, is_stale: false, has_crashed: false };
+    let stored = vec![Vec::new(); round.state_queries().len()];
+    rounds.check(&round, &[session], &stored, &incidents.iter().copied().collect()).is_ok()
+}
+
+#[test]
+fn checker_rejects_errors_without_their_documented_cause() {
+    let outage = [Incident::LeaderChange, Incident::BrokenConnection];
+    assert!(accepts("08007", 10, &outage, true));
+    assert!(!accepts("08007", 9, &outage, true));
+    assert!(!accepts("08007", 10, &outage, false));
+    assert!(!accepts("08007", 10, &[Incident::LeaderChange], true));
+
+    assert!(accepts("57P03", 5, &outage, false));
+    assert!(!accepts("57P03", 4, &outage, false));
+    assert!(!accepts("57P03", 5, &[], false));
+
+    let constraints = ["21000", "23502", "23503", "23505", "23514", "23P01", "55000", "P0002"];
+    for sqlstate in constraints.into_iter().chain(["40001", "40P01", "53300", "58030"]) {
+        assert!(!accepts(sqlstate, 10, &outage, false), "{sqlstate} of a statement");
+        assert!(!accepts(sqlstate, 10, &outage, true), "{sqlstate} of COMMIT");
+    }
+}
+
 /// Replay a failure with `cargo simulate --seed N --sql yes`.
 #[test]
 #[ignore = "slow"]
@@ -122,7 +163,14 @@ fn sql_transactions_have_a_serial_order_under_faults() {
 
     let committed: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
     assert!(committed > 35 * reports.len(), "only {committed} transactions committed");
-    for fault in [Fault::TransferAtCommit, Fault::TransferBeforeDecision, Fault::Crash] {
+    for fault in [
+        Fault::TransferAtCommit,
+        Fault::TransferBeforeDecision,
+        Fault::StallAfterDecision,
+        Fault::LaggingProjections,
+        Fault::LaggingLog,
+        Fault::Crash,
+    ] {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times >= 50, "{fault:?} was injected only {times} times");
     }
@@ -226,9 +274,8 @@ fn seeds_choose_small_and_large_workloads_with_and_without_faults() {
     assert!((20..60).contains(&shapes.iter().filter(|it| !it.has_faults).count()));
 }
 
-/// The planted bugs, each with the seed to try first. Other seeds follow, because any code change alters a seed's
-/// execution.
-const PLANTED: &[(Bug, u64)] = &[
+/// The seed to try first for a planted bug. Other seeds follow, because any code change alters a seed's execution.
+const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::AckBeforeSync, 1),
     (Bug::VoteNotSynced, 1),
     (Bug::SyncErrorIgnored, 27),
@@ -259,7 +306,7 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::DeadlockUndetected, 0),
     (Bug::CascadeSkipped, 7),
     (Bug::KeyLocksSkipped, 9),
-    (Bug::KeyFencesSkipped, 18),
+    (Bug::KeyFencesSkipped, 1),
     (Bug::ReplicaIdReused, 2),
     (Bug::OutcomeAssumed, 2),
     (Bug::TornKept, 23),
@@ -267,29 +314,39 @@ const PLANTED: &[(Bug, u64)] = &[
     (Bug::PartRefusedWithoutProof, 1),
     (Bug::MinorityConfirms, 1),
     (Bug::LaterVoteCounted, 1),
-    (Bug::RowsOlderThanCatalog, 0),
+    (Bug::RowsOlderThanCatalog, 2),
     (Bug::BindingIgnored, 1),
     (Bug::StoredWriteOverlooked, 1),
     (Bug::DeadVoterPreferred, 1),
     (Bug::MembersNotExchanged, 3),
     (Bug::ElectionsNotDelayed, 45),
-    (Bug::ReferenceFencesSkipped, 5),
+    (Bug::ReferenceFencesSkipped, 0),
     (Bug::AbsenceAssumedLocked, 3),
     (Bug::ExpectedLegOmitted, 0),
-    (Bug::ShardsAwaitedAtOnce, 1),
-    (Bug::ReadersIgnored, 1),
+    (Bug::ShardsAwaitedAtOnce, 3),
+    (Bug::ReadersIgnored, 3),
+    (Bug::PipelineIgnoresIsolation, 7),
 ];
+
+/// Returns whether some seed detects a planted bug. That seed must pass without the bug.
+fn is_detected(bug: Bug) -> bool {
+    let first = FIRST_SEEDS.iter().find(|it| it.0 == bug).map_or(0, |it| it.1);
+    (first..SEEDS).chain(0..first).any(|seed| {
+        let options = Options { seed, ..Options::default() }.with_bug(bug);
+        if run(options).wrong.is_empty() {
+            return false;
+        }
+
+        let sound = run(Options { planted: None, ..options });
+        assert!(sound.wrong.is_empty(), "seed {seed} also fails without {bug:?}: {sound}");
+        true
+    })
+}
 
 #[test]
 #[ignore = "slow"]
 fn planted_bugs_are_detected() {
-    let found = for_all(PLANTED, |(bug, hint)| {
-        let options = Options::default().with_bug(*bug);
-        let finds = |seed: &u64| !run(Options { seed: *seed, ..options }).wrong.is_empty();
-        std::iter::once(*hint).chain(0..SEEDS).find(finds)
-    });
-    for ((bug, _), found) in PLANTED.iter().zip(&found) {
-        assert!(found.is_some(), "no seed finds {bug:?}");
-    }
-    assert!(PLANTED.len() >= 20);
+    let found = for_all(&Bug::ALL, |bug| is_detected(*bug));
+    let missed: Vec<_> = Bug::ALL.iter().zip(found).filter(|it| !it.1).map(|it| it.0).collect();
+    assert!(missed.is_empty(), "no seed finds {missed:?}");
 }
