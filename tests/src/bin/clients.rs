@@ -5,6 +5,7 @@
 //! packages (`npm:`), Python packages (`pip:`) or `Cargo.toml` lines (`cargo:`). `--install` installs them. `--record`
 //! first records the expected output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when
 //! named. A script with the line `# nodes: N` runs on a cluster, whose ports are in the variable `NODE_PORTS`.
+//! One with the line `# postgres: no` needs Rotabase's own statements, so `--record` keeps its expected output.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -44,6 +45,7 @@ struct Client {
     packages: Vec<String>,
     /// The size of the cluster, or `None` for a single node.
     nodes: Option<usize>,
+    runs_on_postgres: bool,
 }
 
 /// The result of testing one client.
@@ -61,7 +63,8 @@ impl Client {
         let name = script.file_stem()?.to_str()?.to_owned();
         let nodes = text.lines().find_map(|line| line.strip_prefix("# nodes: "));
         let nodes = nodes.map(|it| it.parse().expect("a number of nodes"));
-        Some(Self { name, script, source, packages, nodes })
+        let runs_on_postgres = text.lines().all(|line| line != "# postgres: no");
+        Some(Self { name, script, source, packages, nodes, runs_on_postgres })
     }
 
     /// Returns the version of the client library, or `None` if its Debian package is not installed.
@@ -198,7 +201,7 @@ impl Client {
             self.run(&[server.port])
         };
         let mut diff = Command::new("diff");
-        diff.args(["-U1", "--label", "PostgreSQL", "--label", "Rotabase"]).arg(self.expected());
+        diff.args(["-U1", "--label", "expected", "--label", "Rotabase"]).arg(self.expected());
         let difference = tool::run(diff.arg("-"), &printed.out);
         if printed.success && difference.success {
             return Ok(());
@@ -218,6 +221,7 @@ impl Client {
                 Outcome::Skipped(missing)
             };
         }
+        let postgres = postgres.filter(|_| self.runs_on_postgres);
         let recorded = postgres.map_or(Ok(()), |postgres| self.record(postgres));
         match recorded.and_then(|()| self.compare()) {
             Ok(()) => Outcome::Passed,
@@ -312,7 +316,7 @@ fn install(clients: &[Client]) {
     }
     for client in clients.iter().filter(|it| it.source == Source::Pip && !it.missing().is_empty()) {
         succeed(Command::new("python3").args(["-m", "venv"]).arg(client.environment()));
-        let options = ["-m", "pip", "install", "--quiet", "--only-binary", ":all:"];
+        let options = ["-m", "pip", "install", "--quiet", "--prefer-binary"];
         succeed(Command::new(client.program("python3")).args(options).args(&client.packages));
     }
 }
