@@ -149,7 +149,9 @@ impl SessionApi for Session {
         text: &str,
         parameter_oids: &[u32],
     ) -> Result<Arc<Prepared<SessionStatement>>> {
-        self.preparing(text, parameter_oids).await.inspect_err(|error| self.log_failure(text, error))
+        self.preparing(text, parameter_oids)
+            .await
+            .inspect_err(|error| self.log_failure(text, error))
     }
 
     fn describe_again(

@@ -23,7 +23,9 @@ fn expiry(certificate: &CertificateReport) -> String {
     match seconds_left(certificate) {
         0 => "has expired".to_owned(),
         1..HOUR_SECONDS => "expires within an hour".to_owned(),
-        left @ HOUR_SECONDS..DAY_SECONDS => format!("expires in {}", counted(left / HOUR_SECONDS, "hour")),
+        left @ HOUR_SECONDS..DAY_SECONDS => {
+            format!("expires in {}", counted(left / HOUR_SECONDS, "hour"))
+        }
         left => format!("expires in {}", counted(left / DAY_SECONDS, "day")),
     }
 }
@@ -38,7 +40,9 @@ pub(super) fn certificates(report: &NodeReport) -> Markup {
 /// Describes the problems in the report of node `id`.
 pub(super) fn failures(id: &str, report: &NodeReport) -> Vec<String> {
     let mut failures = Vec::new();
-    for certificate in report.certificates.iter().filter(|it| seconds_left(it) < EXPIRY_WARNING_SECONDS) {
+    for certificate in
+        report.certificates.iter().filter(|it| seconds_left(it) < EXPIRY_WARNING_SECONDS)
+    {
         let (setting, expiry) = (&certificate.setting, expiry(certificate));
         failures.push(format!(
             "The {setting} of node {id} {expiry}. Replace the certificate and its key. The node \
