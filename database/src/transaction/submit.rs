@@ -147,7 +147,8 @@ impl Pipeline {
         statement: &running::StatementGuard,
     ) -> Vec<Result<(), SubmitError>> {
         let limits = statement.wait_limits();
-        let storing = context.database.node().execute_pipelined(self.statements, limits);
+        let storing =
+            context.database.node().execute_pipelined_with_limits(self.statements, limits);
         let outcomes = storing.await.into_iter().zip(self.admitted);
         let results = outcomes.map(|(outcome, (count, changes_time_zones))| {
             let outcome = outcome?;

@@ -119,11 +119,7 @@ pub(crate) async fn execute(
         return Box::pin(execute_checked(database, (requests, changes), metadata, &limits, nowait))
             .await;
     }
-    if nowait {
-        database.node().execute_computed(requests, metadata, limits).await
-    } else {
-        database.node().execute(requests, metadata, limits).await
-    }
+    database.node().execute_with_limits(requests, metadata, limits, nowait).await
 }
 
 /// Like [`execute`], for commands that belong to no session. Later reads on this node see their events.
@@ -221,7 +217,7 @@ async fn execute_in_one_step(
     let stored = tokio::spawn(rotabase_raft::runtime::controlled(async move {
         let timeouts = Timeouts { started, ended: OUTCOME_TIMEOUT };
         let limits = WaitLimits { timeouts, cancellation };
-        let outcome = node.execute_computed(requests, metadata, limits).await;
+        let outcome = node.execute_with_limits(requests, metadata, limits, true).await;
         drop(turn);
         outcome
     }));

@@ -36,10 +36,10 @@ pub enum Feature {
     AccessLists,
     /// Writes that only one leadership accepts, and the search for their outcomes.
     BoundWrites,
-    /// The request that withdraws a cancelled statement from a remote leader's queue.
-    Withdrawals,
     /// Reservations that the readers of an aggregate share.
     SharedReservations,
+    /// The request that withdraws a cancelled statement from a remote leader's queue.
+    Withdrawals,
     /// The order to store an entry with a timestamp after the confirmation of its reads.
     OrderedCommits,
 }

@@ -69,16 +69,15 @@ impl Deadlines {
 }
 
 impl<D: Domain> Node<D> {
-    /// Executes a statement's requests atomically, and waits until their events are durable or `limits` end the wait.
+    /// Executes a statement's requests atomically, and waits until their events are durable or `timeouts` end the wait.
     /// If the future is dropped, the statement may still commit.
     pub async fn execute(
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        limits: impl Into<WaitLimits>,
+        timeouts: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, limits.into(), false).await;
-        executed.map_err(|error| self.inner.explain(error))
+        self.execute_with_limits(requests, metadata, WaitLimits::from(timeouts), false).await
     }
 
     /// Like [`Node::execute`], for a statement computed from a read. Fails with [`WriteError::Conflict`] if another
@@ -87,9 +86,20 @@ impl<D: Domain> Node<D> {
         &self,
         requests: Vec<Request<D>>,
         metadata: Metadata,
-        limits: impl Into<WaitLimits>,
+        timeouts: impl Into<Timeouts>,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, limits.into(), true).await;
+        self.execute_with_limits(requests, metadata, WaitLimits::from(timeouts), true).await
+    }
+
+    /// Like [`Node::execute`], or with `nowait` like [`Node::execute_computed`], for a statement that can be cancelled.
+    pub async fn execute_with_limits(
+        &self,
+        requests: Vec<Request<D>>,
+        metadata: Metadata,
+        limits: WaitLimits,
+        nowait: bool,
+    ) -> Result<Outcome, WriteError<D>> {
+        let executed = self.execute_in_time(requests, metadata, limits, nowait).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 

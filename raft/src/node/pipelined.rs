@@ -40,20 +40,29 @@ impl<D: Domain> Node<D> {
     }
 
     /// Executes statements as if by sequential calls of [`Node::execute`], and returns their results in order. Each
-    /// statement's requests must be for one aggregate. A cancellation applies to all statements.
+    /// statement's requests must be for one aggregate.
     pub async fn execute_pipelined(
         &self,
         pipelined: Vec<PipelinedWrite<D>>,
-        limits: impl Into<WaitLimits>,
+        deadline: std::time::Duration,
     ) -> Vec<Result<Outcome, WriteError<D>>> {
-        let limits: WaitLimits = limits.into();
+        self.execute_pipelined_with_limits(pipelined, deadline.into()).await
+    }
+
+    /// Like [`Node::execute_pipelined`]. A cancellation applies to all statements.
+    pub async fn execute_pipelined_with_limits(
+        &self,
+        pipelined: Vec<PipelinedWrite<D>>,
+        limits: WaitLimits,
+    ) -> Vec<Result<Outcome, WriteError<D>>> {
         let mut responses = Vec::with_capacity(pipelined.len());
         let mut pipelined = pipelined.into_iter();
         if self.supports_pipelining() && !limits.is_cancelled() {
             self.execute_together(&mut pipelined, &limits, &mut responses).await;
         }
         for (requests, metadata) in pipelined {
-            responses.push(self.execute(requests, metadata, limits.clone()).await);
+            responses
+                .push(self.execute_with_limits(requests, metadata, limits.clone(), false).await);
         }
         responses
     }

@@ -210,12 +210,7 @@ impl<D: Domain> NodeSession<D> {
                 let statement = (requests, metadata, transaction);
                 self.execute(node.clone(), shard, statement, deadline, options)
             }
-            LeaderRequest::Withdraw { transaction } => {
-                if let Some(cancellation) = self.executing.lock().get(&transaction) {
-                    cancellation.request();
-                }
-                futures::future::ready(Bytes::new()).boxed()
-            }
+            LeaderRequest::Withdraw { transaction } => self.withdraw(transaction),
 
             LeaderRequest::Search { shard, search } => {
                 let searching = node.inner.shard(shard).map(|here| here.search_write(search));
@@ -227,11 +222,8 @@ impl<D: Domain> NodeSession<D> {
                 let here = node.inner.shard(shard);
                 let reserved =
                     here.map_or(Reserved::Elsewhere, |here| here.reserve(write, wanted, may_wait));
-                async move {
-                    let response: Result<(), WriteError<D>> = wait_for(shard, reserved).await;
-                    pack(&response)
-                }
-                .boxed()
+                async move { pack::<Result<(), WriteError<D>>>(&wait_for(shard, reserved).await) }
+                    .boxed()
             }
 
             LeaderRequest::Decide { shard, part } => handle_part(node, shard, part),
@@ -302,6 +294,14 @@ impl<D: Domain> NodeSession<D> {
             executing.lock().remove(&transaction);
             pack(&outcome_of(response).map_err(|error| for_peer(&node, error)))
         })
+    }
+
+    /// Cancels a forwarded statement, unless it has ended.
+    fn withdraw(&self, transaction: Uuid) -> BoxFuture<'static, Bytes> {
+        if let Some(cancellation) = self.executing.lock().get(&transaction) {
+            cancellation.request();
+        }
+        futures::future::ready(Bytes::new()).boxed()
     }
 
     /// Passes a remote coordinator's order to the local shard.
