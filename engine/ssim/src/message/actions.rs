@@ -561,7 +561,9 @@ impl<'a> Editor<'a> {
         for (target, mut legs, mut dates) in taken {
             if days != 0 {
                 legs = self.copied(&legs, target.date, target.date + days)?;
-                dates.values_mut().for_each(|date| *date += days);
+                for date in dates.values_mut() {
+                    *date += days;
+                }
             }
             for planned in &mut legs {
                 self.router.set_elements(planned, it.elements.iter().chain(target.elements));

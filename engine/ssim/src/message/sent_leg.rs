@@ -102,7 +102,7 @@ impl SentLeg {
                 return;
             }
             ("L" | "S" | "X" | "Z", _) => {
-                self.operator.push(Element::new(number, NAMED_IN_SEGMENT))
+                self.operator.push(Element::new(number, NAMED_IN_SEGMENT));
             }
             _ => {
                 self.add_unsent("operating airline disclosure", fields, DISCLOSURE_FIELD);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::Leg;
 
+use super::clock::UtcOffsets;
 use super::sent_leg::{SEGMENT_DATA, SentLeg, is_addressable};
 
 /// A field of SSIM records that exported messages erase or leave outdated at their receiver.
@@ -39,6 +40,19 @@ impl UnsentFields {
             if let Some(old) = same_route.min_by_key(|old| old.leg.block != new.leg.block) {
                 let changed = old.unsent.symmetric_difference(&new.unsent);
                 self.add(&new.leg, changed.map(|it| it.0).collect());
+            }
+        }
+    }
+
+    /// Adds the legs whose UTC offsets contradict their time zones, from which a receiver of their times derives its own.
+    pub(super) fn add_offsets(&mut self, legs: &[SentLeg], zones: UtcOffsets<'_>) {
+        for SentLeg { leg, .. } in legs {
+            let departure = zones(leg.designator.departure_airport, leg.block.departure());
+            let arrival = zones(leg.arrival_airport, leg.block.arrival());
+            if departure.is_some_and(|it| it != leg.departure_utc_offset_minutes)
+                || arrival.is_some_and(|it| it != leg.arrival_utc_offset_minutes)
+            {
+                self.add(leg, BTreeSet::from(["UTC offsets"]));
             }
         }
     }

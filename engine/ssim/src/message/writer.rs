@@ -358,6 +358,9 @@ impl<'a> MessageWriter<'a> {
             } else {
                 self.unsent.add_kept(&change.before, &change.after);
             }
+            if described.bodies.iter().any(|it| states_all(it) || it.action == Action::Tim) {
+                self.unsent.add_offsets(&change.after, self.offsets);
+            }
 
             if change.after.is_empty() {
                 cancellations.push(described);
@@ -392,6 +395,7 @@ impl<'a> MessageWriter<'a> {
                 return;
             };
             self.unsent.add_stated(&change.after);
+            self.unsent.add_offsets(&change.after, self.offsets);
             additions.push(added);
         }
 
@@ -437,7 +441,7 @@ impl<'a> MessageWriter<'a> {
             for body in run[0].bodies.iter().cloned() {
                 match kind {
                     Kind::Ssm => {
-                        self.write_ssm(flight, mode, run.iter().map(|it| it.date).collect(), body)
+                        self.write_ssm(flight, mode, run.iter().map(|it| it.date).collect(), body);
                     }
                     Kind::Asm => self.write_asm(flight, mode, date, body),
                 }

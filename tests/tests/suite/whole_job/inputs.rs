@@ -63,8 +63,8 @@ fn round_trip(random: &SplitMix, trip: usize, departure: i64) -> [Series; 2] {
         number: 2 * trip + 1,
         airports: [HUB, spoke],
         departure,
-        weekdays: *random.pick(&["1234567", "1234567", "12345..", "1.3.5.7"]),
-        aircraft_type: *random.pick(&TYPES),
+        weekdays: random.pick::<&str>(&["1234567", "1234567", "12345..", "1.3.5.7"]),
+        aircraft_type: random.pick::<&str>(&TYPES),
     };
     let inbound = Series {
         number: 2 * trip + 2,

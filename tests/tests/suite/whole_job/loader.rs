@@ -7,15 +7,16 @@ use std::ops::RangeInclusive;
 
 use super::leg::{DAY, Leg};
 
-/// The fields that `legs` lacks: passenger times, offsets, terminals, the onward flight and the seats.
-const DETAIL_BYTES: [RangeInclusive<usize>; 5] = [40..=43, 48..=54, 62..=72, 138..=146, 173..=192];
+/// The fields that `legs` lacks: passenger times, terminals, the onward flight and the seats.
+const DETAIL_BYTES: [RangeInclusive<usize>; 6] =
+    [40..=43, 53..=54, 62..=65, 71..=72, 138..=146, 173..=192];
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct LoadedLeg {
     pub(super) leg: Leg,
     /// The flight's date in the file's time mode, in days since 1970.
     date: i64,
-    details: [String; 5],
+    pub(super) details: [String; 6],
+    pub(super) offsets: [String; 2],
 }
 
 /// The schedule of one carrier.
@@ -74,6 +75,7 @@ fn expand(record: &str, is_local: bool) -> impl Iterator<Item = LoadedLeg> {
             aircraft_type: field(record, 73..=75).to_owned(),
         },
         date: day - days_after_origin,
+        offsets: [48..=52, 66..=70].map(|bytes| field(record, bytes).to_owned()),
         details: DETAIL_BYTES.map(|bytes| field(record, bytes).to_owned()),
     })
 }

@@ -20,6 +20,8 @@ pub(super) struct Receivers {
     since: String,
     /// The last day whose changes are ad hoc messages.
     asm_until: String,
+    /// Whether an export has warned that its messages cannot carry some UTC offsets.
+    lacks_offsets: bool,
     /// The number of messages so far.
     pub(super) messages: usize,
 }
@@ -37,7 +39,16 @@ impl Receivers {
         partner.run(REGISTER_AIRPORTS).await;
 
         let (utc, local) = Default::default();
-        Self { utc, local, partner, _server: server, since, asm_until, messages: 0 }
+        Self {
+            utc,
+            local,
+            partner,
+            _server: server,
+            since,
+            asm_until,
+            lacks_offsets: false,
+            messages: 0,
+        }
     }
 
     /// Publishes the sender's schedule, and asserts that every receiver then has its `legs`.
@@ -61,7 +72,12 @@ impl Receivers {
         // The partner's own export shows the seats, terminals and onward flights that the messages have left there.
         let file = export(&self.partner, "COPY ssim TO STDOUT (TIME_MODE utc)").await;
         let subject = format!("{step}: the partner's export");
-        assert_same(&self.utc.loaded, &Loader::with_file(&file).loaded, &subject);
+        let (exported, has_offsets) = (Loader::with_file(&file), !self.lacks_offsets);
+        let [sent, received] = [&self.utc, &exported].map(|loader| {
+            let legs = loader.loaded.iter();
+            legs.map(move |it| (&it.leg, &it.details, has_offsets.then_some(&it.offsets)))
+        });
+        assert_same(sent, received, &subject);
     }
 
     async fn send_messages(&mut self, sender: &TestClient, mode: &str, step: &str) {
@@ -78,6 +94,11 @@ impl Receivers {
             self.messages += 1;
         }
         self.since = until;
+
+        let notices = sender.notices();
+        let warnings = notices.iter().filter(|it| it.message().contains("cannot carry"));
+        self.lacks_offsets |=
+            warnings.filter_map(|it| it.detail()).any(|it| it.contains("UTC offsets"));
     }
 }
 
