@@ -101,13 +101,15 @@ pub(crate) async fn follow(database: Database, replica: Arc<Replica>) {
 async fn follow_for_ever(database: &Database, replica: &Replica) {
     let nodes = choice::order(database, replica).await;
     let (mut next, mut pause, mut behind_max) = (0, PAUSE_MIN, CUT_OFF_MAX);
+    let mut attempts = 0_usize;
     while let Some(node) = nodes.get(next) {
         let mut attempt = Attempt::new(database, replica, node, behind_max);
         let Err(error) = attempt.run().await;
         attempt.end(&error);
         behind_max = attempt.behind_max;
 
-        if replica.upstreams.borrow().have_all_failed(&replica.options) {
+        attempts += 1;
+        if attempts >= nodes.len() || replica.upstreams.borrow().have_all_failed(&replica.options) {
             serve_stored_data(database, replica);
         }
 
@@ -364,7 +366,7 @@ impl<'a> Attempt<'a> {
                 replica.upstreams.send_modify(|it| it.refused = Some(format!("{node}: {error}")));
             }
             _ if was_connected => {
-                tracing::warn!(node, %error, "lost the connection to the upstream")
+                tracing::warn!(node, %error, "lost the connection to the upstream");
             }
             FollowError::Upstream(error) => log_failure(node, error),
             _ => tracing::info!(node, %error, "could not replicate from upstream"),

@@ -214,7 +214,18 @@ impl Requester<'_> {
             });
         }
 
-        let (is_reported, passed) = join(report, join_all(barriers)).await;
-        is_reported && !passed.contains(&false)
+        // A connection that hangs without a waiter must not delay the next round.
+        let abandoned = async {
+            tokio::time::sleep(super::choice::SILENCE_MAX).await;
+            for response in waiters.values() {
+                response.closed().await;
+            }
+        };
+        let answered = join(report, join_all(barriers));
+        tokio::select! {
+            biased;
+            (is_reported, passed) = answered => is_reported && !passed.contains(&false),
+            () = abandoned => false,
+        }
     }
 }
