@@ -67,11 +67,13 @@ pub(super) fn write_failure(
         |word: &str| ["role", "user", "group"].iter().any(|it| word.eq_ignore_ascii_case(it));
     let may_have_password =
         error.state == SqlState::SYNTAX_ERROR && text.split_whitespace().any(names_role);
-    let masked = may_have_password.then(|| without_literals(text));
+    // A password can also precede that word, as the value of a variable.
+    let names_password = without_password(text).ends_with(HIDDEN);
+    let masked = (names_password || may_have_password).then(|| without_literals(text));
     let text = without_password(masked.as_deref().unwrap_or(text));
 
     // The error message can quote the redacted part.
-    let reason = if text.ends_with(HIDDEN) { HIDDEN.into() } else { logged_reason(error) };
+    let reason = if names_password { HIDDEN.into() } else { logged_reason(error) };
     let message = format!("{prefix}statement failed: {text}");
     write_entry(session, &message, parameters, Some((error.state, &reason)));
 }

@@ -36,10 +36,10 @@ impl LogLines {
         session: &Session,
         prepared: &Prepared<SessionStatement>,
         parameters: &[Datum],
-    ) -> Box<Self> {
+    ) -> Self {
         let settings = &session.context.settings;
         let (effect, text) = session.logged(&prepared.statement);
-        let lines = Box::new(Self {
+        let lines = Self {
             log: settings.statement_log(),
             line: match prepared.statement.bound {
                 Some(_) => format!("execute {}: {text}", session.name_of(prepared)),
@@ -53,7 +53,7 @@ impl LogLines {
                 .collect(),
             error_parameter_bytes: settings.error_log().parameter_bytes,
             settings: settings.shared(),
-        });
+        };
 
         if lines.was_shown {
             session.write_log(&lines.line, lines.parameters(usize::MAX).as_deref());

@@ -91,7 +91,7 @@ impl Session {
             role: settings.tracks_statements().then(|| role_oid(settings.identity().0)),
             logs_errors: error_log.is_on,
             executed: named.map(|it| Arc::clone(&it.statement.statement)),
-            lines: needs_lines.then(|| LogLines::begin(self, prepared, parameters)),
+            lines: needs_lines.then(|| Box::new(LogLines::begin(self, prepared, parameters))),
             begun: Instant::now(),
         }
     }

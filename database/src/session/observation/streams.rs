@@ -113,7 +113,7 @@ impl CopySource for Observed<Box<dyn CopySource>> {
             let step = self.source.next().await;
             match &step {
                 Ok(CopyStep::Rows(rows)) => {
-                    self.rows += u64::try_from(rows.ends.len()).unwrap_or(0)
+                    self.rows += u64::try_from(rows.ends.len()).unwrap_or(0);
                 }
                 Ok(CopyStep::Done(tag)) => self.transfer.finish(Ok(tagged_rows(tag))),
                 Err(error) => self.transfer.finish(Err(error)),

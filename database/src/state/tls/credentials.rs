@@ -124,8 +124,9 @@ impl Credentials {
 
     fn date_problem(&self) -> Option<String> {
         let now = UnixTime::now().as_secs();
-        let mut chain = self.pair.chain().iter().filter_map(|it| Fields::of(it));
-        let invalid = chain.find(|it| !(it.not_before..=it.not_after).contains(&now))?;
+        // Clients ignore a further certificate that they do not need, such as an expired cross-signed root.
+        let leaf = Fields::of(self.pair.chain().first()?);
+        let invalid = leaf.filter(|it| !(it.not_before..=it.not_after).contains(&now))?;
 
         Some(if now > invalid.not_after {
             format!("the certificate expired at {}: renew it", utc(invalid.not_after))

@@ -41,7 +41,7 @@ async fn parameters_are_logged_only_on_request_and_passwords_never() {
 
     client.query(failing, &[&"swordfish"]).await.unwrap_err();
     client.batch_execute("CREATE ROLE anna PASWORD 'swordfish'").await.unwrap_err();
-    client.batch_execute("SELECT 'password', 'swordfish'::int").await.unwrap_err();
+    client.batch_execute("SELECT 'swordfish', 'password', 'swordfish'::int").await.unwrap_err();
     client.batch_execute("SET log_min_error_statement = panic").await.unwrap();
     client.batch_execute("SELECT swordfish").await.unwrap_err();
 
