@@ -53,7 +53,7 @@ use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
-use crate::transaction::modes::may_bypass_transaction;
+use crate::transaction::modes::{begin_read_only, is_read_only, may_bypass_transaction};
 
 /// The maximum number of times that a single statement in a scenario runs.
 const SCENARIO_ATTEMPTS_MAX: usize = 4;
@@ -401,6 +401,13 @@ impl Session {
                     Some(rest) => Box::pin(self.utility(rest, &statement)).await,
                     None => Ok(Execution::Done(skipped.tag.to_owned())),
                 }
+            }
+            Bound::Utility(utility @ Utility::Discard(sql::Discard::All))
+                if in_sequence && is_read_only(context) =>
+            {
+                let done = Box::pin(self.utility(utility, &statement)).await?;
+                begin_read_only(&mut self.context);
+                Ok(done)
             }
             Bound::Utility(utility) => Box::pin(self.utility(utility, &statement)).await,
         }

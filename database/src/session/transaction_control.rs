@@ -4,7 +4,7 @@
 //! catalog changes and locks.
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
-use rotabase_queries::sql::{Bound, CopySource, Set, TransactionModes, Utility};
+use rotabase_queries::sql::{Bound, CopySource, Isolation, Set, TransactionModes, Utility};
 
 use crate::session::client::Session;
 use crate::state::session::api::Execution;
@@ -56,7 +56,13 @@ impl Session {
         let is_transaction = in_sequence
             || matches!(bound, Bound::Truncate(tables) if tables.deletes.len() > 1)
             || !may_bypass_transaction(&self.context);
-        if is_transaction && needs_open_transaction(bound) || in_sequence && sets_mode(bound) {
+        let is_serializable_export = exports_snapshot(bound)
+            && current_modes(&self.context).isolation == Isolation::Serializable;
+
+        if is_transaction && needs_open_transaction(bound)
+            || in_sequence && sets_mode(bound)
+            || is_serializable_export
+        {
             self.begin_implicit_transaction();
         } else if in_sequence && sets_something(bound) {
             begin_without_data(&mut self.context);
@@ -239,6 +245,12 @@ fn needs_open_transaction(bound: &Bound) -> bool {
         Bound::Execute(_) | Bound::Utility(Notify { .. } | Listen(_) | Unlisten(_)) => true,
         _ => super::client::accesses_data(bound),
     }
+}
+
+/// Returns whether a statement is a COPY TO that reads its transaction's snapshot.
+fn exports_snapshot(bound: &Bound) -> bool {
+    let Bound::CopyTo(copy) = bound else { return false };
+    matches!(copy.source, CopySource::Plan(_) | CopySource::Ssim(_))
 }
 
 /// Returns whether a statement's only purpose is to affect the later statements of its transaction.

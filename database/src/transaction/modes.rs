@@ -47,6 +47,14 @@ pub(crate) fn begin_without_data(context: &mut StatementContext) {
     context.transaction.implicit_modes = Some(current_modes(context));
 }
 
+/// Keeps the statements after DISCARD ALL read-only until their implicit transaction ends. That transaction cannot begin
+/// earlier, because DISCARD ALL refuses to run in one.
+pub(crate) fn begin_read_only(context: &mut StatementContext) {
+    context.settings.enter_transaction();
+    context.transaction.implicit_modes = Some(Modes { read_only: true, ..default_modes(context) });
+    show_modes(context);
+}
+
 /// Applies a default that a statement has set by `name` to an implicit transaction that has accessed no data yet.
 /// PostgreSQL does not, but scripts for earlier releases rely on it.
 pub(crate) fn adopt_default(context: &mut StatementContext, name: &str) {

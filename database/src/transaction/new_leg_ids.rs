@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{Event, LegId, Refusal, Schedule};
 use rotabase_queries::error::Result;
+use rotabase_queries::exec::Conflict;
 use rotabase_queries::projection::LegIdChanges;
 use rotabase_raft::{KeyLocks, Write, WriteError, offload};
 
@@ -80,6 +81,24 @@ pub(super) fn may_have_lost_generated_id(
     inserted.is_ok_and(|ids| {
         context.database.node().has_seen_key_locks(&KeyLocks::for_keys(ids.keys()), started)
     })
+}
+
+/// Fails if a generated id is taken. It takes no key locks, which would trigger this check in other transactions.
+pub(super) async fn check_generated(
+    context: &mut StatementContext,
+    finished: &CommitRequest,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    super::row_locks::read_newest(context, statement).await?;
+
+    let changes = changes_of(finished);
+    let snapshot = context.database.projections().snapshot();
+    let checked = blocking(move || {
+        let Ok(ids) = changes.into_new_ids() else { return Ok(()) };
+        let Some(id) = ids.first_taken(&snapshot)? else { return Ok(()) };
+        Err(super::commit::conflict_error(Conflict::Leg(id), &snapshot))
+    });
+    checked.await
 }
 
 /// Returns whether the transaction relies on an id being free, but may leave no row that fails a concurrent insert of it.

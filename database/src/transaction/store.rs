@@ -34,12 +34,20 @@ pub(crate) async fn store_transaction(
     }
     context.key.is_spent = false;
     let has_events = txn.as_ref().is_some_and(OpenTransaction::has_written);
-    if !has_events && context.names.are_changed() {
+    let changes_catalog = context.names.are_changed();
+    if !has_events && changes_catalog {
         Box::pin(confirm_unused(context, statement)).await?;
     }
     match store_changes(context, txn, statement).await {
         Err(error) => Err(Box::pin(explain_failure(context, error, statement)).await),
-        Ok(()) if !context.key.is_spent => Box::pin(record_key(context, statement)).await,
+        Ok(()) if !context.key.is_spent => match Box::pin(record_key(context, statement)).await {
+            Err(error) if changes_catalog && !sqlstate::is_used_key(&error) => {
+                let message = "the transaction is committed, but its idempotency key may be unused";
+                context.notices.warn(SqlState::WARNING, message);
+                Ok(())
+            }
+            result => result,
+        },
         Ok(()) => Ok(()),
     }
 }

@@ -40,7 +40,6 @@ use super::row_locks::{lock_rows, read_newest};
 use super::submit::note_stored;
 use super::{new_leg_ids, rehearsals};
 use crate::state::blocking::blocking;
-use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Severity;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -110,7 +109,7 @@ pub(crate) async fn commit_transaction(
     super::text_limits::check_metadata(&request.metadata(context))?;
 
     if new_leg_ids::may_have_lost_generated_id(context, &request, started) {
-        request.leg_ids = LegIdSource::FoundFree;
+        Box::pin(new_leg_ids::check_generated(context, &request, statement)).await?;
     }
 
     let request = Arc::new(request);

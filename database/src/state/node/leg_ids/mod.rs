@@ -2,7 +2,7 @@
 //!
 //! Statements reject an id that their snapshot already shows. That misses concurrent writes, so [`crate::transaction::unique_keys`] repeats
 //! the lookup under the ids' key locks ([`rotabase_raft::KeyLocks`]) just before the commit. Generated ids are random and skip both
-//! steps, unless another write has used their locks while their transaction was open.
+//! steps. COMMIT only looks them up if another write has used their locks while their transaction was open.
 
 pub(crate) mod unapplied;
 

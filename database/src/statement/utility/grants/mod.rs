@@ -28,12 +28,18 @@ pub(super) async fn grant(
         change.targets.iter().filter_map(|it| missing_options(&before, grant, &change, it)),
     );
 
-    let effects = change.effects(&before);
+    // Outside a transaction, the statement applies to the latest catalog, so that concurrent ones are serial.
+    let effects = context.settings.in_transaction().then(|| change.effects(&before));
     let stored = change.clone();
     let views = change.targets.iter().filter(|it| before.view_owner(it).is_some());
     let views = views.map(|it| object_name(it).to_owned()).collect();
     let subjects = Subjects { roles: change.grantees.clone(), views };
-    context.define(statement, subjects, move |objects| stored.apply(&effects, objects)).await?;
+    context
+        .define(statement, subjects, move |objects| match &effects {
+            Some(effects) => stored.apply(effects, objects),
+            None => stored.apply(&stored.effects(objects), objects),
+        })
+        .await?;
 
     if matches!(change.action, Action::Revoke { only_option: false, .. }) {
         warnings.extend(remaining_privileges(context, grant, &change));
