@@ -95,23 +95,29 @@ fn minutes(text: &str) -> Option<Reading<i64>> {
 /// would raise a question, except that a whole number always counts minutes.
 pub fn parse_ground_time(text: &str) -> Result<i64> {
     let (text, calendar) = (text.trim(), &Calendar::default());
-    if let Some(time) = duration(text, calendar) {
-        return Ok(time);
+    // The last number of `1 hour 30` would count seconds.
+    let lacks_unit = !text.contains(':') && text.ends_with(|it: char| it.is_ascii_digit());
+    let invalid = || error!(INVALID_DATETIME_FORMAT, "invalid ground time \"{text}\"");
+    let hint = "Write hours and minutes as 1:30, or minutes as 90.";
+    match duration(text, calendar) {
+        Some(time) if lacks_unit && time % MINUTE != 0 => return Err(invalid().with_hint(hint)),
+        Some(time) => return Ok(time),
+        None => {}
     }
 
-    let verdict = GROUND_TIMES.weigh(&[text], is_digits(text).then_some(Unit::Minutes), calendar);
-    let readings = verdict.candidates.iter().filter_map(|it| (it.read)(text, calendar));
+    let shortlist = GROUND_TIMES.weigh(&[text], is_digits(text).then_some(Unit::Minutes), calendar);
+    let readings = shortlist.candidates.iter().filter_map(|it| (it.read)(text, calendar));
     let times: Vec<i64> = readings.map(|it| it.value).collect();
     let error = match times[..] {
-        [time] if verdict.example.is_none() => return Ok(time),
-        [] | [_] => error!(INVALID_DATETIME_FORMAT, "invalid ground time \"{text}\""),
+        [time] if shortlist.example.is_none() => return Ok(time),
+        [] | [_] => invalid(),
         _ => {
             let times: Vec<String> = times.into_iter().map(clock_text).collect();
             error!(INVALID_DATETIME_FORMAT, "ground time \"{text}\" is ambiguous")
                 .with_detail(format!("It can mean {}.", times.join(" or ")))
         }
     };
-    Err(error.with_hint("Write hours and minutes as 1:30, or minutes as 90."))
+    Err(error.with_hint(hint))
 }
 
 /// Parses a duration with units or colons, such as `1h30`, `90 min`, `90'`, `1:30` or `PT1H30M`.
@@ -125,8 +131,8 @@ fn duration(text: &str, _: &Calendar) -> Option<i64> {
         return digits(minutes.trim())?.checked_mul(MINUTE);
     }
 
-    // PostgreSQL would read a number without a unit as seconds, also in `1 hour 30`.
-    if !text.contains(':') && !text.trim_end_matches('.').ends_with(char::is_alphabetic) {
+    // PostgreSQL would read a bare number as seconds.
+    if !text.contains(|it: char| it == ':' || it.is_alphabetic()) {
         return None;
     }
     match text::read(
