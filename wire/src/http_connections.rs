@@ -46,7 +46,7 @@ const IDLE_GRACE: Duration = Duration::from_millis(100);
 /// The age at which an unauthenticated connection can be evicted during its request.
 const UNAUTHENTICATED_GRACE: Duration = Duration::from_secs(2);
 
-/// The wait after which a new connection evicts any other, because WebSockets never become idle.
+/// The wait after which a new connection evicts any other, because a WebSocket never becomes idle.
 const QUEUE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The interval at which a waiting connection checks for capacity.
@@ -369,7 +369,12 @@ impl AsyncWrite for LimitedStream {
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         match &mut self.transport {
             Transport::Plain(stream) => Pin::new(stream).poll_flush(context),
-            Transport::Tls(stream) => Pin::new(stream).poll_flush(context),
+            Transport::Tls(stream) => {
+                // TLS buffers the end of a response, so only the flush waits for a slow client.
+                let flushed = Pin::new(stream).poll_flush(context);
+                self.client.activity.lock().is_blocked = flushed.is_pending();
+                flushed
+            }
             // Nothing was written.
             _ => Poll::Ready(Ok(())),
         }

@@ -39,7 +39,10 @@ pub(crate) async fn begin(
     answer: Response,
 ) -> Result<Response> {
     let proved = check(console, peer, claim).await.inspect_err(|refusal| {
-        log_refused_login(&claim.user, Some(peer.address), Some("console"), &refusal.error);
+        // The throttle limits the other refusals, but nothing limits its own.
+        if refusal.status != StatusCode::TOO_MANY_REQUESTS {
+            log_refused_login(&claim.user, Some(peer.address), Some("console"), &refusal.error);
+        }
     })?;
     tracing::info!(user = claim.user, client = %peer.address, "console login");
 

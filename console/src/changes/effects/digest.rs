@@ -12,9 +12,12 @@ use uuid::Uuid;
 use crate::error::SqlResult;
 use crate::format::Digest;
 
+/// The most events whose rows are held in memory. A larger change has an empty digest, and only its counts are compared.
+const EVENTS_MAX: usize = 500_000;
+
 /// Returns the digest of both states of each row that the open transaction changes.
 pub(super) async fn read(session: &mut Session) -> SqlResult<Digest> {
-    let rows = session.changed_rows(usize::MAX).await?.unwrap_or_default();
+    let rows = session.changed_rows(EVENTS_MAX).await?.unwrap_or_default();
     Ok(offload::run_if_large(rows.len(), || of_rows(rows)))
 }
 

@@ -110,7 +110,10 @@ pub(super) enum Effect {
 
 /// Returns the series that exist only before or only after the import: the cancelled ones first, then those of
 /// changed flights, then the added ones.
-fn changes<'f>(before: &'f Flights, after: &'f Flights) -> Vec<(&'f Flight, Effect, &'f Series)> {
+pub(super) fn changes<'f>(
+    before: &'f Flights,
+    after: &'f Flights,
+) -> Vec<(&'f Flight, Effect, &'f Series)> {
     fn only<'f>(these: Option<&'f Vec<Series>>, others: Option<&Vec<Series>>) -> Vec<&'f Series> {
         let is_other = |it: &&Series| others.is_none_or(|others| others.binary_search(it).is_err());
         these.into_iter().flatten().filter(is_other).collect()
