@@ -71,6 +71,7 @@ pub(super) fn may_have_lost_generated_id(
     context: &StatementContext,
     finished: &CommitRequest,
     started: i64,
+    is_explicit: bool,
 ) -> bool {
     if finished.leg_ids.needs_check() {
         return false;
@@ -78,9 +79,15 @@ pub(super) fn may_have_lost_generated_id(
 
     let inserted =
         offload::run_if_large(finished.events.len(), || changes_of(finished).into_new_ids());
-    inserted.is_ok_and(|ids| {
-        context.database.node().has_seen_key_locks(&KeyLocks::for_keys(ids.keys()), started)
-    })
+    let Ok(ids) = inserted else { return false };
+    let node = context.database.node();
+    if node.has_seen_key_locks(&KeyLocks::for_keys(ids.keys()), started) {
+        return true;
+    }
+
+    // A node that leads no shard sees no key locks of other nodes. Implicit transactions skip the barrier, because their
+    // clients rarely read a result before the commit.
+    is_explicit && !ids.is_empty() && !node.status().iter().any(|shard| shard.leading)
 }
 
 /// Fails if a generated id is taken. It takes no key locks, which would trigger this check in other transactions.

@@ -312,21 +312,28 @@ async fn commit_fails_if_its_generated_id_was_taken() {
     }
 }
 
-/// Only one of the nodes leads a shard. The commits of the others miss the key lock, and need the repair.
+/// Only one of the full nodes leads a shard, but all detect the conflict. A write node's commit needs the repair.
 #[tokio::test]
 async fn generated_id_that_another_node_takes_hides_no_leg() {
-    let cluster = Cluster::start_with_shards(3, 1);
+    let mut cluster = Cluster::start_with_shards(3, 1);
     create_rotations(&TestClient::to(cluster.node(1)).await).await;
 
-    let mut stored = 0;
     for node in 1..=3 {
         let generating = TestClient::strong(cluster.node(node)).await;
         let taking = TestClient::strong(cluster.node(node % 3 + 1)).await;
-        let committed = take_generated_id(&generating, &taking, node).await;
-        assert!(committed.as_ref().err().is_none_or(|state| state == "40001"), "{committed:?}");
-        stored += 1 + usize::from(committed.is_ok());
+        assert_eq!(take_generated_id(&generating, &taking, node).await, Err("40001".to_owned()));
     }
 
+    let writer = cluster.add_with(&["--node-type", "write"]);
+    eventually("the write node accepts writes", || {
+        let printed = cluster.node(writer).psql("INSERT INTO rotations DEFAULT VALUES;");
+        printed.success.then_some(()).ok_or(printed.err)
+    });
+    let generating = TestClient::to(cluster.node(writer)).await;
+    let taking = TestClient::strong(cluster.node(1)).await;
+    assert_eq!(take_generated_id(&generating, &taking, writer).await, Ok(0));
+
+    let stored: usize = 5;
     eventually("all stored legs are visible", || {
         let visible = cluster.node(1).run("SELECT count(*) FROM legs;");
         (visible.trim() == stored.to_string()).then_some(()).ok_or(visible)
