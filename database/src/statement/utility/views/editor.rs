@@ -67,12 +67,13 @@ impl<'a> ViewEditor<'a> {
         Ok(())
     }
 
+    /// Drops views, and returns them with the dependents that `cascade` has dropped.
     pub(super) fn drop_views(
         &mut self,
         names: &[String],
         if_exists: bool,
         cascade: bool,
-    ) -> Result<()> {
+    ) -> Result<Vec<StoredView>> {
         let mut dropped = Vec::new();
         for name in names {
             if !dropped.contains(name) && (!if_exists || self.objects.views.contains_key(name)) {
@@ -92,13 +93,15 @@ impl<'a> ViewEditor<'a> {
             }
         }
 
+        let mut removed = Vec::new();
         for name in &dropped {
-            self.objects.views.remove(name);
+            removed.extend(self.objects.views.remove(name));
             self.objects.remove_grants(name);
         }
 
         // A built-in relation takes the place of the view that hid it.
-        orphans.iter().try_for_each(|it| self.adapt(it, None))
+        orphans.iter().try_for_each(|it| self.adapt(it, None))?;
+        Ok(removed)
     }
 
     /// Prepares the dependents of `name` that are not `dropped` for a later view of that name. PostgreSQL refuses to

@@ -19,6 +19,7 @@ use super::roles::role_name;
 use crate::state::roles::{Objects, Privilege, StoredView, Subjects};
 use crate::state::session::api::{Execution, Severity};
 use crate::state::session::running;
+use crate::state::sqlstate;
 use crate::transaction::StatementContext;
 
 /// Executes CREATE VIEW.
@@ -39,8 +40,18 @@ pub(crate) async fn create_view(
     };
     let subjects = Subjects::of_views(vec![view.name.clone()]);
     let replace = create.replace;
-    edit(context, statement, subjects, move |editor| editor.create(&view, &inputs, replace))
-        .await?;
+    let is_explicit = !context.transaction.is_idle();
+    let existed = OnceLock::<bool>::new();
+    edit(context, statement, subjects, move |editor| {
+        let is_present = editor.objects.views.contains_key(&view.name);
+        let is_new = !*existed.get_or_init(|| is_present);
+        editor.create(&view, &inputs, replace)?;
+        if is_explicit && is_new && is_present {
+            return Err(unseen_view(&view.name, "replace"));
+        }
+        Ok(())
+    })
+    .await?;
     if let Some(warning) = warning {
         context.notices.add(Severity::Warning, warning);
     }
@@ -58,10 +69,38 @@ pub(super) async fn drop_views(
     let names: Vec<String> = views.iter().map(|(_, name)| name.clone()).collect();
     let subjects = Subjects::of_views(names.clone());
     let (before, _) = context.names.catalog_with_temporary();
-    edit(context, statement, subjects, move |editor| editor.drop_views(&names, if_exists, cascade))
-        .await?;
+    let checks_dependents = cascade && !context.transaction.is_idle();
+    let first_run = OnceLock::<Vec<StoredView>>::new();
+    edit(context, statement, subjects, move |editor| {
+        let dropped = editor.drop_views(&names, if_exists, cascade)?;
+        if !checks_dependents {
+            return Ok(());
+        }
+
+        let seen = first_run.get_or_init(|| dropped.clone());
+        let unseen = dropped.iter().find(|view| !seen.iter().any(|it| is_same_view(it, view)));
+        unseen.map_or(Ok(()), |view| Err(unseen_view(&view.name, "drop")))
+    })
+    .await?;
     handle_temporary_dependents(context, &before, cascade);
     Ok(())
+}
+
+/// Returns whether `later` is the view `earlier`, possibly renamed. A replay can change the OID of an uncommitted view.
+fn is_same_view(earlier: &StoredView, later: &StoredView) -> bool {
+    if earlier.identity.is_some() {
+        return earlier.identity == later.identity;
+    }
+    earlier.oid == later.oid || earlier.name == later.name
+}
+
+/// Returns the error for a replay that would replace or drop a view which the statement itself did not affect.
+fn unseen_view(name: &str, action: &str) -> SqlError {
+    sqlstate::conflict()
+        .with_detail(format!(
+            "Another transaction has defined view {name}, which this one would {action}."
+        ))
+        .with_hint("The transaction might succeed if retried.")
 }
 
 /// Finds the session's temporary views that have lost a stored input since the catalog `before`. Drops them with
