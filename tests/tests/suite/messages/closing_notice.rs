@@ -65,6 +65,22 @@ fn cancelled_onward_flights_are_reported_and_still_written() {
 }
 
 #[test]
+fn messages_report_the_legs_whose_onward_flight_they_cancel() {
+    let server = with_shuttle();
+    server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-06'");
+    let since = mark(&server);
+    server.rows("DELETE FROM legs WHERE flight_number = 2 AND day_of_origin = '2026-11-04'");
+
+    let messages = format!("COPY schedule_messages TO STDOUT (SINCE '{since}')");
+    let expected = ["1 leg whose onward flight is cancelled or missed"];
+    assert_eq!(problems(&server, &messages), expected);
+
+    // A leg that also gets a message counts once.
+    server.rows(&shift(5, "flight_number = 1 AND day_of_origin = '2026-11-04'"));
+    assert_eq!(problems(&server, &messages), expected);
+}
+
+#[test]
 fn onward_flights_are_compared_within_and_between_rotations() {
     let server = with_shuttle();
     apply(&server, "SSM|NEW|RB004|02NOV26 02NOV26 1|J 320 Y.Y180|MUC1200 FRA1300");

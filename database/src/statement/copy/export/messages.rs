@@ -1,6 +1,7 @@
 //! `COPY schedule_messages TO STDOUT`: writes the difference between the schedule at two points in time as SSM and ASM.
 //!
-//! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule.
+//! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule. Only a
+//! cancellation reads all legs of its carrier, because onward flights have no index.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,12 +14,14 @@ use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::projection::{LegRow, Snapshot};
+use rotabase_queries::relation::Bound;
 use rotabase_queries::sql::CopyOptions;
-use rotabase_queries::tables::legs;
+use rotabase_queries::tables::{FlightCursor, legs};
 use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
 use super::message_receiver::{add_former_legs, unsent_warning};
+use super::onward::CancelledLegs;
 use super::review::Review;
 use super::ssim::{Pieces, Written, stream, warning};
 use crate::state::node::copy_progress::Entry;
@@ -160,6 +163,7 @@ impl MessageExport {
         let mut changed_flights = Listed::default();
         let (written, unsent) = with_offsets(&self.exec.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
+            let mut cancelled = CancelledLegs::default();
             for flight in flights {
                 cancel.check()?;
                 let before = self.legs(&self.past, flight, &mut published_then)?;
@@ -174,8 +178,18 @@ impl MessageExport {
                         review.add_leg(&row.leg, row.rotation(), published)?;
                     }
                 }
+
+                let departure =
+                    |leg: &Leg| (leg.designator.day_of_origin, leg.designator.departure_airport);
+                let kept: BTreeSet<_> = after.iter().map(|(row, _)| departure(&row.leg)).collect();
+                for (row, _) in &before {
+                    if !kept.contains(&departure(&row.leg)) {
+                        cancelled.add(&row.leg);
+                    }
+                }
             }
 
+            self.review_inbound_legs(&cancelled, &writer, &mut review)?;
             add_former_legs(&mut writer, &self.exec, &self.past, self.asm_until)?;
             Ok(writer.finish_with_unsent())
         })?;
@@ -196,6 +210,34 @@ impl MessageExport {
         ];
         let notices = notices.into_iter().flatten().collect();
         Ok(Written { legs: written.legs, notices, changed_flights })
+    }
+
+    /// Reviews the legs that get no message, but name a cancelled leg as their onward flight.
+    fn review_inbound_legs(
+        &self,
+        cancelled: &CancelledLegs,
+        writer: &MessageWriter<'_>,
+        review: &mut Review<'_>,
+    ) -> Result<()> {
+        let mut published = PublishedAttributes::new(&self.end, self.defaults.clone());
+        for carrier in cancelled.carriers() {
+            let prefix = [Datum::text(carrier)];
+            let mut flights = FlightCursor::new(&prefix, &Bound::Open, &Bound::Open, false)?;
+            while let Some(flight) = flights.advance(&self.end)? {
+                self.exec.eval.cancel.check()?;
+                let reviewed_days = writer.changed_days(flight);
+                for row in self.end.legs_of_flight(flight)? {
+                    let Some(onward) = published.of(&row.leg)?.onward else { continue };
+                    if !reviewed_days.contains(&row.leg.designator.day_of_origin)
+                        && cancelled.has_onward(&row.leg, onward)
+                        && self.is_selected(&self.end, &row)?
+                    {
+                        review.add_onward(&row.leg, row.rotation(), onward)?;
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Returns the two versions of a flight, unless they are equal.

@@ -1,6 +1,6 @@
 //! Compares the onward flight that an export publishes for a leg with the planned legs and rotations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use rotabase_engine::schedule::{
@@ -53,9 +53,7 @@ impl<'s> OnwardCheck<'s> {
         rotation: Option<RotationId>,
         onward: OnwardFlight,
     ) -> Result<Option<OnwardFault>> {
-        let earliest = leg.block.arrival().0.saturating_add(i64::from(onward.layover) * DAY);
-        let expected =
-            Expected { leg, flight: onward.flight, times: earliest..earliest.saturating_add(DAY) };
+        let expected = Expected::new(leg, onward);
 
         let next = match rotation {
             Some(rotation) => self.next_leg(leg, rotation)?,
@@ -141,6 +139,28 @@ impl<'s> OnwardCheck<'s> {
     }
 }
 
+/// The legs that a set of messages cancels, by flight without its operational suffix.
+#[derive(Default)]
+pub(super) struct CancelledLegs(BTreeMap<FlightId, Vec<Leg>>);
+
+impl CancelledLegs {
+    pub(super) fn add(&mut self, leg: &Leg) {
+        let flight = FlightId { suffix: Suffix::NONE, ..leg.designator.flight };
+        self.0.entry(flight).or_default().push(*leg);
+    }
+
+    pub(super) fn carriers(&self) -> BTreeSet<&str> {
+        self.0.keys().map(|it| it.carrier.as_str()).collect()
+    }
+
+    /// Returns whether the onward flight of `leg` denotes one of these legs.
+    pub(super) fn has_onward(&self, leg: &Leg, onward: OnwardFlight) -> bool {
+        let expected = Expected::new(leg, onward);
+        let flight = FlightId { suffix: Suffix::NONE, ..onward.flight };
+        self.0.get(&flight).is_some_and(|legs| legs.iter().any(|it| expected.matches(it)))
+    }
+}
+
 /// The departure that a leg's onward flight denotes.
 struct Expected<'l> {
     leg: &'l Leg,
@@ -148,7 +168,12 @@ struct Expected<'l> {
     times: Range<i64>,
 }
 
-impl Expected<'_> {
+impl<'l> Expected<'l> {
+    fn new(leg: &'l Leg, onward: OnwardFlight) -> Self {
+        let earliest = leg.block.arrival().0.saturating_add(i64::from(onward.layover) * DAY);
+        Self { leg, flight: onward.flight, times: earliest..earliest.saturating_add(DAY) }
+    }
+
     fn matches(&self, next: &Leg) -> bool {
         // Onward flights often omit the operational suffix.
         let flight = next.designator.flight;

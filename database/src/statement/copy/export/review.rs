@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AggregateId, AircraftType, FlightId, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{
+    AggregateId, AircraftType, FlightId, Leg, LegId, OnwardFlight, RotationId,
+};
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::needs_airplane;
@@ -127,20 +129,32 @@ impl<'s> Review<'s> {
         }
 
         if let Some(onward) = published.onward {
-            let claim = || format!("{} names {}", label(), AggregateId::Flight(onward.flight));
-            match self.onward.fault(leg, rotation, onward)? {
-                Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
-                Some(OnwardFault::OtherLeg(next)) => {
-                    let describe = || format!("{}, but {} follows", claim(), next.label());
-                    self.other_onward.add(flight, describe);
-                }
-                None => {}
-            }
+            self.add_onward(leg, rotation, onward)?;
         }
 
         self.pending.insert(leg.id, flight);
         if self.pending.len() == PENDING_LEGS_MAX {
             self.find_violations()?;
+        }
+        Ok(())
+    }
+
+    /// Checks only the onward flight of a leg.
+    pub(super) fn add_onward(
+        &mut self,
+        leg: &Leg,
+        rotation: Option<RotationId>,
+        onward: OnwardFlight,
+    ) -> Result<()> {
+        let flight = leg.designator.flight;
+        let claim = || format!("{} names {}", leg.label(), AggregateId::Flight(onward.flight));
+        match self.onward.fault(leg, rotation, onward)? {
+            Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
+            Some(OnwardFault::OtherLeg(next)) => {
+                let describe = || format!("{}, but {} follows", claim(), next.label());
+                self.other_onward.add(flight, describe);
+            }
+            None => {}
         }
         Ok(())
     }
