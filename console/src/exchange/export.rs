@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use axum::body::Body;
+use axum::body::{Body, Bytes};
 use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use futures::StreamExt as _;
@@ -96,6 +96,10 @@ impl PublishingOptions {
 pub(crate) struct ExportSummary {
     pub(crate) legs: u64,
     pub(crate) changed_flights: Listed<ChangedFlight>,
+    /// The checksum of an SSIM file's records.
+    pub(crate) checksum: u32,
+    /// The checksum of those records and the notices.
+    pub(crate) fingerprint: u32,
 }
 
 impl ExportOptions {
@@ -419,17 +423,55 @@ pub(crate) async fn try_schedule(
     let tried = request.work(without_timeout(settings()), move |session| {
         Box::pin(async move {
             let mut copy = session.copy_out(&sql).await?;
-            loop {
-                if let CopyStep::Done(tag) = copy.source.next().await? {
-                    let changed_flights = copy.source.take_changed_flights();
-                    let summary = ExportSummary { legs: affected_rows(&tag), changed_flights };
-                    return Ok((summary, copy.source.take_notices()));
+            let mut checksum = 0;
+            let legs = loop {
+                match copy.source.next().await? {
+                    CopyStep::Rows(rows) => checksum = extend_checksum(checksum, &rows.bytes),
+                    CopyStep::Done(tag) => break affected_rows(&tag),
                 }
+            };
+
+            let notices = copy.source.take_notices();
+            let mut fingerprint = checksum;
+            for notice in &notices {
+                let text = notice.error.detail.as_ref().unwrap_or(&notice.error.message);
+                fingerprint = crc32c::crc32c_append(fingerprint, text.as_bytes());
             }
+
+            let changed_flights = copy.source.take_changed_flights();
+            Ok((ExportSummary { legs, changed_flights, checksum, fingerprint }, notices))
         })
     });
     let SessionResult { value: (value, notices), position, .. } = tried.await?;
     Ok(SessionResult { value, position, notices: notices.into_iter().map(Into::into).collect() })
+}
+
+/// Adds whole SSIM records to a checksum, without the creation date and time of carrier records.
+fn extend_checksum(mut checksum: u32, lines: &[u8]) -> u32 {
+    for line in lines.split_inclusive(|byte| *byte == b'\n') {
+        checksum = match (line.first(), line.get(..28), line.get(35..190)) {
+            (Some(b'2'), Some(before_date), Some(before_time)) => {
+                crc32c::crc32c_append(crc32c::crc32c_append(checksum, before_date), before_time)
+            }
+            _ => crc32c::crc32c_append(checksum, line),
+        };
+    }
+    checksum
+}
+
+/// Makes the download of an SSIM file fail at its end, unless the file has the `expected` checksum.
+pub(crate) fn verified(file: Body, expected: u32) -> Body {
+    let mut checksum = 0;
+    let chunks = file.into_data_stream().map(Some).chain(futures::stream::iter([None]));
+    Body::from_stream(chunks.map(move |chunk| match chunk {
+        Some(Ok(bytes)) => {
+            checksum = extend_checksum(checksum, &bytes);
+            Ok(bytes)
+        }
+        Some(Err(error)) => Err(error),
+        None if checksum == expected => Ok(Bytes::new()),
+        None => Err(axum::Error::new("the schedule has changed since its review")),
+    }))
 }
 
 /// Streams the rows of a query as a CSV file in which a spreadsheet leaves all text as it is.

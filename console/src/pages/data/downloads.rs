@@ -13,7 +13,7 @@ use super::export_form;
 use super::marks::{Mark, Marks};
 use crate::error::Result;
 use crate::exchange::export::{
-    ExportOptions, ExportSummary, PublishingOptions, download, try_schedule,
+    ExportOptions, ExportSummary, PublishingOptions, download, try_schedule, verified,
 };
 use crate::format::{counted, encoded, time};
 use crate::pages::common::{Reader, layout, listing};
@@ -27,6 +27,8 @@ const TITLE: &str = "Export";
 pub(super) struct FormParams {
     /// Whether to show the export's warnings before the download.
     check: bool,
+    /// The fingerprint of the SSIM export that the user has reviewed.
+    reviewed: Option<u32>,
     /// Whether the request has the form's publishing options, which replace the remembered ones even if they are empty.
     remember: bool,
     /// The receiver of messages.
@@ -87,7 +89,8 @@ async fn respond(
     if is_messages {
         complete_times(request, &mut options, &form.partner, &marks).await?;
     }
-    if form.check && (is_messages || options.format == "ssim") {
+    let needs_check = form.check || form.reviewed.is_some();
+    if needs_check && (is_messages || options.format == "ssim") {
         return check(request, options, form, &marks, query).await;
     }
 
@@ -99,7 +102,8 @@ async fn respond(
     Ok(response)
 }
 
-/// Tries an export, and returns the page that precedes its download. An SSIM file without notices is returned at once.
+/// Tries an export, and returns the page that precedes its download. An SSIM file is returned at once if it is
+/// unchanged since its review, or needs none.
 async fn check(
     request: &AuthenticatedRequest,
     mut options: ExportOptions,
@@ -116,10 +120,15 @@ async fn check(
 
     let cookie = options_cookie(request, &options.publishing);
     let is_forgotten = form.remember && cookie.is_none();
-    let mut response = if is_messages || is_forgotten || !tried.notices.is_empty() {
+    let needs_review = match form.reviewed {
+        Some(fingerprint) => fingerprint != tried.value.fingerprint,
+        None => is_forgotten || !tried.notices.is_empty(),
+    };
+    let mut response = if is_messages || needs_review {
         let skipped =
             marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
         let warnings = html! {
+            @if form.reviewed.is_some() { p.notice { "The schedule has changed since your review. Review the export again." } }
             @if let Some(time) = skipped {
                 p.notice { "The changes between " (shown(time)) " and " (shown(&options.since)) " UTC have not been downloaded for these flights." }
             }
@@ -130,7 +139,9 @@ async fn check(
         let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);
         layout::page(request, "/data", TITLE, html! {}, body).await
     } else {
-        download(request, &options).await?
+        // The download reads a later snapshot than the check.
+        let checksum = tried.value.checksum;
+        download(request, &options).await?.map(|file| verified(file, checksum))
     };
 
     if form.remember {
@@ -169,11 +180,15 @@ fn shown(time: &str) -> String {
 }
 
 /// Returns the address of the checked download, which no longer depends on the clock or the cookies.
-fn checked_address(options: &ExportOptions, query: &str) -> String {
+fn checked_address(options: &ExportOptions, fingerprint: u32, query: &str) -> String {
+    let fingerprint = fingerprint.to_string();
     let mut fixed = options.publishing.of_format(&options.format);
     fixed.push(("since", &*options.since));
     fixed.push(("until", &*options.until));
     fixed.push(("asm_until", &*options.asm_until));
+    if options.format == "ssim" {
+        fixed.push(("reviewed", fingerprint.as_str()));
+    }
 
     let is_kept = |parameter: &&str| {
         let name = parameter.split('=').next().unwrap_or_default();
@@ -187,7 +202,7 @@ fn checked_address(options: &ExportOptions, query: &str) -> String {
 fn confirmation(
     request: &AuthenticatedRequest,
     (options, mark): (&ExportOptions, &Mark),
-    ExportSummary { legs, changed_flights }: &ExportSummary,
+    ExportSummary { legs, changed_flights, fingerprint, .. }: &ExportSummary,
     warnings: &Markup,
     query: &str,
 ) -> Markup {
@@ -207,7 +222,7 @@ fn confirmation(
                 }
                 (warnings)
                 @if changed_flights.count > 0 { (flight_table(changed_flights)) }
-                p.actions { a.button.main href=(checked_address(options, query)) { "Download" } " " a.button href=(request.link("/data")) { "Back" } }
+                p.actions { a.button.main href=(checked_address(options, *fingerprint, query)) { "Download" } " " a.button href=(request.link("/data")) { "Back" } }
             }
         }
     }

@@ -308,6 +308,23 @@ fn exports_remember_their_options_and_show_the_notice_and_the_changed_flights() 
 }
 
 #[test]
+fn an_ssim_file_that_changes_after_its_review_is_reviewed_again() {
+    let (server, client) = shuttle();
+    let follow = |page: &str| {
+        let query = between(page, "main\" href=\"?", "\"").replace("&amp;", "&");
+        export(&client, &format!("schedule.ssim?{query}")).body
+    };
+    asked(&server, "UPDATE legs SET aircraft_type = '320'");
+    let page = export(&client, "schedule.ssim?check=true").body;
+    assert!(follow(&page).starts_with("1AIRLINE"));
+
+    asked(&server, &format!("{RETIME} {TUESDAY}"));
+    let page = follow(&page);
+    assert!(page.contains("has changed since your review"), "{page}");
+    assert!(follow(&page).starts_with("1AIRLINE"));
+}
+
+#[test]
 fn marks_and_options_fit_the_default_header_buffers_of_nginx() {
     let (_server, mut client) = shuttle();
     let login = client.cookie.clone();
