@@ -94,7 +94,7 @@ impl Reassignments {
 #[derive(Debug, Default)]
 struct Moves {
     legs: u64,
-    /// The registrations before and after. `None` stands for no aircraft.
+    /// The registrations before and after. `None` means no aircraft.
     moves: BTreeSet<[Option<String>; 2]>,
 }
 

@@ -67,7 +67,7 @@ fn check_dates(fields: &Fields<'_>, time: UnixTime) -> Result<(), CertificateErr
     Ok(())
 }
 
-/// Returns whether a common name denotes `host`. A leading `*` stands for one label.
+/// Returns whether a common name denotes `host`. A leading `*` matches one label.
 fn names_host(common_name: &str, host: &str) -> bool {
     match (common_name.strip_prefix("*."), host.split_once('.')) {
         (Some(domain), Some((_, parent))) => domain.eq_ignore_ascii_case(parent),

@@ -377,7 +377,7 @@ impl FlightMerge {
 
 /// Maps the itinerary variations of one day of an export to those of the `known` legs that match, by `indexes`.
 ///
-/// An export numbers each series anew. Its numbers would separate a flight from its legs that are deleted, entered by
+/// An export renumbers its series. Its numbers would separate a flight from its legs that are deleted, entered by
 /// hand or not selected, and a flight without its first leg can have another date.
 fn known_variations(
     file: &[FileLeg],

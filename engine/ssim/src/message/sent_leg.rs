@@ -106,7 +106,7 @@ impl SentLeg {
             }
             _ => {
                 self.add_unsent("operating airline disclosure", fields, DISCLOSURE_FIELD);
-                // A receiver would take a lone owner for the operating carrier.
+                // A receiver would otherwise take the owner for the operating carrier.
                 let is_other = owner.parse::<Carrier>().is_ok_and(|it| it != self.leg.carrier());
                 if is_other && named.is_none() {
                     self.operator.push(Element::new(number, NIL));
