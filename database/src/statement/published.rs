@@ -1,6 +1,6 @@
 //! Looks up the attributes with which stored legs are published. Files, messages and `flight_series` share them.
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, OnwardFlight};
+use rotabase_engine::schedule::{AircraftType, AirportCode, FiledLegs, Leg, OnwardFlight};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::ScheduleExport;
@@ -58,6 +58,11 @@ impl PublishedAttributes {
             let has_seats = SsimDetails::of(&attributes).seats.is_some();
             Published { has_seats, onward: attributes.onward_flight(), attributes }
         }))
+    }
+
+    /// Returns the filing of the flight whose leg was looked up last.
+    pub(super) fn current_filing(&self) -> impl Iterator<Item = &FiledLegs> {
+        self.filed.current_filing()
     }
 
     /// Returns a warning about the renumbered legs whose filed attributes were not found, if there are any.

@@ -8,6 +8,7 @@
 
 use rotabase_engine::schedule::AirportCode;
 
+use super::chain::Shape;
 use super::error::Fault;
 use super::findings::Findings;
 use super::leg_record::LastLeg;
@@ -85,13 +86,30 @@ impl<'a> Segment<'a> {
         off: Option<AirportCode>,
         data: &str,
     ) -> String {
-        let indicator = |at: usize| ('A'..='Z').nth(at).unwrap_or('Z');
         let off = off.as_ref().map_or(ARRIVAL, AirportCode::as_str);
         format!(
             "{}{}{element:03}{DEPARTURE}{off}{data}",
             indicator(stations.0),
             indicator(stations.1)
         )
+    }
+
+    /// Returns the point indicators for a segment of the leg at index `at` of an edited route, or `None` if the route
+    /// no longer reaches the off point. A segment with invalid points keeps its indicators.
+    pub(super) fn indicators_on(&self, legs: &[Shape], at: usize) -> Option<String> {
+        let (board, off) = self.points(legs[at].departure_airport, legs[at].arrival_airport);
+        if board != Some(legs[at].departure_airport) || off.is_none() {
+            return Some(self.indicators_and_element[..2].to_owned());
+        }
+
+        // If the route reaches the off point twice, the filed number of legs decides.
+        let filed = self.indicators_and_element.as_bytes();
+        let filed_end = at + usize::from(filed[1].saturating_sub(filed[0]));
+        let end = (at..legs.len())
+            .filter(|last| Some(legs[*last].arrival_airport) == off)
+            .map(|last| last + 1)
+            .min_by_key(|end| filed_end.abs_diff(*end))?;
+        Some(format!("{}{}", indicator(at), indicator(end)))
     }
 
     /// Writes all fields except the key and the data into a record.
@@ -109,6 +127,11 @@ impl<'a> Segment<'a> {
             );
         }
     }
+}
+
+/// Returns the point indicator of the station at index `at` of a flight.
+fn indicator(at: usize) -> char {
+    ('A'..='Z').nth(at).unwrap_or('Z')
 }
 
 /// Validates a segment data record, and checks that it refers to the preceding leg record.

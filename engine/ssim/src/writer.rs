@@ -6,7 +6,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{Carrier, DAY_MINUTES, DayOfOrigin, FlightId, Leg, UtcTime};
+use rotabase_engine::schedule::{
+    AirportCode, Carrier, DAY_MINUTES, DayOfOrigin, FiledLegs, FlightId, Leg, UtcTime,
+};
 
 use super::attributes::SsimAttributes;
 use super::chain::{self, Chain, Moment, Shape, Written};
@@ -132,6 +134,10 @@ pub struct SsimWriter {
     selects_flights: bool,
     flight: Option<FlightId>,
     legs: Vec<Written>,
+    /// The filed routes of the current flight, if the caller has supplied them.
+    filed_routes: Option<BTreeSet<DatedRoute>>,
+    /// The current airline's chains on days whose routes differ from the filed ones.
+    rerouted: BTreeMap<FlightId, BTreeSet<Chain>>,
     options: CarrierOptions,
     written: SsimWritten,
     /// The current airline's flights. Its sections are known only after the last one.
@@ -165,6 +171,13 @@ impl FlightChains {
     }
 }
 
+/// A leg's day of origin, departure airport and arrival airport.
+type DatedRoute = (i32, AirportCode, AirportCode);
+
+fn dated_route(leg: &Leg) -> DatedRoute {
+    (leg.designator.day_of_origin.0, leg.designator.departure_airport, leg.arrival_airport)
+}
+
 /// The series under one carrier record.
 type Block<'c> = Vec<(FlightId, Series<'c>)>;
 
@@ -187,6 +200,8 @@ impl SsimWriter {
             selects_flights: false,
             flight: None,
             legs: Vec::new(),
+            filed_routes: None,
+            rerouted: BTreeMap::new(),
             options: CarrierOptions::default(),
             written: SsimWritten::default(),
             flights: Vec::new(),
@@ -263,6 +278,16 @@ impl SsimWriter {
         self.legs.push((*leg, attributes.cloned()));
     }
 
+    /// Supplies the filing of the flight whose leg was added last. On days with other routes than the filed ones, segment
+    /// data gets new point indicators, and is omitted if the flight no longer reaches its off point.
+    pub fn set_filing<'f>(&mut self, runs: impl Iterator<Item = &'f FiledLegs>) {
+        let mut routes = BTreeSet::new();
+        for run in runs {
+            routes.extend(run.dated().map(|leg| dated_route(&leg)));
+        }
+        self.filed_routes = Some(routes);
+    }
+
     /// Writes the rest of the file. Fails if any leg was omitted.
     pub fn finish(self, out: &mut Vec<u8>) -> Result<(), SsimExportError> {
         self.finish_with(out).as_result()
@@ -297,9 +322,17 @@ impl SsimWriter {
         self.written
     }
 
+    /// Returns the days of origin on which the current flight's routes differ from the filed ones.
+    fn take_rerouted_days(&mut self) -> BTreeSet<i32> {
+        let Some(filed) = self.filed_routes.take() else { return BTreeSet::new() };
+        let current: BTreeSet<DatedRoute> = self.legs.iter().map(|it| dated_route(&it.0)).collect();
+        filed.symmetric_difference(&current).map(|route| route.0).collect()
+    }
+
     /// Groups the current flight's legs into chains.
     fn end_flight(&mut self) {
         let Some(flight) = self.flight else { return };
+        let rerouted_days = self.take_rerouted_days();
         let sections = self.sections.entry(flight.carrier).or_default();
         let left_out = &mut self.written.left_out;
         let left_out_before = left_out.count;
@@ -309,6 +342,12 @@ impl SsimWriter {
         for (chain, days) in &chains {
             let shift = flight_date(0, &chain.legs[0], self.mode);
             sections.covered.extend(days.iter().map(|day| (*day, day + shift)));
+
+            // A leg that the export's condition excludes still operates, and so do its segments.
+            if days.iter().any(|day| rerouted_days.contains(day) && !sections.omitted.contains(day))
+            {
+                self.rerouted.entry(flight).or_default().insert(chain.clone());
+            }
         }
         if !chains.is_empty() {
             self.flights.push(FlightChains { flight, chains });
@@ -333,6 +372,7 @@ impl SsimWriter {
                 self.write_block(carrier, heading, &block, out);
             }
         }
+        self.rerouted.clear();
     }
 
     /// Numbers the series of a section. They form one block, unless some of a flight share a variation.
@@ -417,15 +457,32 @@ impl SsimWriter {
         let named = shape.attributes.as_ref().and_then(operator::of_attributes);
         // If a planner has changed the operating carrier, the leg overrides the imported attributes.
         let is_as_named = named.filter(|it| *it != flight.carrier) == shape.operating_carrier;
-        if !is_as_named {
+        let is_rerouted = self.rerouted.get(&flight).is_some_and(|it| it.contains(series.chain));
+        let loses_operator = is_rerouted
+            && shape.operating_carrier.is_some()
+            && segments().any(|it| {
+                operator::is_named_by(it.element())
+                    && it.indicators_on(&series.chain.legs, at).is_none()
+            });
+        if !is_as_named || loses_operator {
             operator::put(&mut leg, shape.operating_carrier);
+            if is_as_named && shape.attributes.as_ref().is_some_and(SsimAttributes::is_wet_lease) {
+                leg.put(149, b"S");
+            }
         }
         self.write(&leg, "", out);
+
         for segment in segments().filter(|it| is_as_named || !operator::is_named_by(it.element())) {
             let mut line = Line::new(b'4');
             line.put(2, leg.bytes(2, 14));
             line.put(28, leg.bytes(128, 128));
             segment.put(&mut line, shape.departure_airport, shape.arrival_airport);
+            if is_rerouted {
+                let Some(indicators) = segment.indicators_on(&series.chain.legs, at) else {
+                    continue;
+                };
+                line.put(29, indicators.as_bytes());
+            }
             // Earlier releases stored the flights of a message in the message's form, which has no blanks.
             let element = segment.element().parse().ok().filter(|_| !segment.data.contains(' '));
             for data in codeshare::record_data(element.unwrap_or(0), segment.data) {

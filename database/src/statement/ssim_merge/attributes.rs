@@ -129,6 +129,11 @@ impl FiledAttributes {
         Ok(self.run_of(leg)?.map(|run| &run.attributes))
     }
 
+    /// Returns the filing of the flight whose leg was looked up last.
+    pub(crate) fn current_filing(&self) -> impl Iterator<Item = &FiledLegs> {
+        self.own.runs.iter().map(|run| &run.legs)
+    }
+
     /// Returns the filed values of a leg, if any.
     pub(super) fn filed_leg(&mut self, leg: &Leg) -> Result<Option<Leg>> {
         Ok(self.run_of(leg)?.and_then(|run| run.legs.dated().find(|it| it.id == leg.id)))

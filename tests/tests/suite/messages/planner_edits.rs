@@ -42,3 +42,21 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
         assert!(printed.err.contains("WARNING:  renumbered legs"), "{}", printed.err);
     }
 }
+
+#[test]
+fn segment_records_follow_an_edited_route() {
+    let server = with_flight();
+    apply(&server, "SSM|ADM|RB100|03NOV26 03NOV26 2|FRAFCO 10/ZZ900|MUCFCO 505/ET");
+    let segments = || {
+        let file = copy_out(&server, "COPY ssim TO STDOUT");
+        let records = file.lines().filter(|record| record.starts_with('4'));
+        records.map(|record| record[28..39].to_owned()).collect::<Vec<String>>()
+    };
+    assert_eq!(segments(), ["AC010FRAFCO", "BC505MUCFCO"]);
+
+    server.rows("UPDATE legs SET arrival_airport = 'LHR' WHERE leg_sequence = 2");
+    assert_eq!(segments(), ["BC505MUCLHR"]);
+
+    server.rows("DELETE FROM legs WHERE leg_sequence = 1");
+    assert_eq!(segments(), ["AB505MUCLHR"]);
+}

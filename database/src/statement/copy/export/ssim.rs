@@ -171,12 +171,16 @@ fn write(
 
     let mut out = Vec::new();
     let mut count = 0;
+    let mut flight: Option<FlightId> = None;
     each_batch(legs, selection, exec, &mut |rows| {
         for row in rows {
             let (leg, rotation) = legs::read_leg(row)?;
-            let published = published.of(&leg)?;
-            review.add_leg(&leg, rotation, published)?;
-            writer.leg_with(&leg, Some(&published.attributes), &mut out);
+            let resolved = published.of(&leg)?;
+            review.add_leg(&leg, rotation, resolved)?;
+            writer.leg_with(&leg, Some(&resolved.attributes), &mut out);
+            if flight.replace(leg.designator.flight) != Some(leg.designator.flight) {
+                writer.set_filing(published.current_filing());
+            }
             count += 1;
         }
         entry.rows(count);
