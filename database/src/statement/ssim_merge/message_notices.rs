@@ -24,6 +24,14 @@ pub(super) fn notify(
     summary.unassigned_registrations =
         Listed::first(ERRORS_MAX, report.registrations.iter().cloned());
     output.outcome(Outcome::Import(summary));
+
+    for message in &report.ambiguous_dates {
+        let warning = SqlError::new(SqlState::WARNING, message.clone()).with_hint(
+            "Senders that run Rotabase 0.1.3 or older should export with TIME_MODE local.",
+        );
+        output.notice(Severity::Warning, warning);
+    }
+
     let mut notice = |message: String| {
         output.notice(Severity::Notice, SqlError::new(SqlState::SUCCESSFUL_COMPLETION, message));
     };
@@ -37,6 +45,7 @@ pub(super) fn notify(
     });
     report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
     let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
+        + report.ambiguous_date_count.saturating_sub(ERRORS_MAX)
         + messages.ignored.len().saturating_sub(ERRORS_MAX);
     if omitted > 0 {
         notice(format!("{omitted} more notices about single messages are omitted"));

@@ -188,10 +188,7 @@ impl<'a> Editor<'a> {
             }
             if (it.kind, it.mode) == (Kind::Asm, TimeMode::Utc) && is_displaced(days, &found, date)
             {
-                let date = DayOfOrigin(date);
-                self.router.remark_once(format!(
-                    "{date} denotes the flight scheduled on that date, not the one moved into it"
-                ));
+                self.router.report.add_ambiguous_date(it, DayOfOrigin(date));
             }
             let sets_times = matches!(it.action, Action::Tim | Action::Rpl | Action::Rev);
             if found.iter().any(|other| other.day != found[0].day)

@@ -37,9 +37,24 @@ pub struct MessageReport {
     pub remarks: Vec<String>,
     /// The number of all such differences.
     pub remark_count: usize,
+    /// The first [`ERRORS_MAX`] UTC dates of ASMs that are one flight's scheduled date and another's current date.
+    pub ambiguous_dates: Vec<String>,
+    /// The number of all such dates.
+    pub ambiguous_date_count: usize,
 }
 
 impl MessageReport {
+    pub(super) fn add_ambiguous_date(&mut self, instruction: &Instruction, date: DayOfOrigin) {
+        self.ambiguous_date_count += 1;
+        if self.ambiguous_dates.len() < ERRORS_MAX {
+            self.ambiguous_dates.push(format!(
+                "message {}, line {}: {date} denotes the flight scheduled on that date, \
+                 not the one moved into it",
+                instruction.message, instruction.line
+            ));
+        }
+    }
+
     pub(super) fn remark(&mut self, instruction: &Instruction, text: &str) {
         self.remark_count += 1;
         if self.remarks.len() < ERRORS_MAX {
