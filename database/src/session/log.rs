@@ -69,7 +69,8 @@ pub(super) fn write_failure(
         error.state == SqlState::SYNTAX_ERROR && text.split_whitespace().any(names_role);
     // A password can also precede that word, as the value of a variable.
     let names_password = without_password(text).ends_with(HIDDEN);
-    let masked = (names_password || may_have_password).then(|| without_literals(text));
+    let masked =
+        (names_password || may_have_password).then(|| without_literals(&without_password(text)));
     let text = without_password(masked.as_deref().unwrap_or(text));
 
     // The error message can quote the redacted part.
