@@ -75,6 +75,9 @@ async fn compare_rows(server: &Server, expected: &Path) -> usize {
             assert_airport_codes_are_kept(&rows, &shown);
             continue;
         }
+        let is_series = path.ends_with("flight_series.csv");
+        let [shown, rows] =
+            [shown, rows].map(|csv| if is_series { without_variations(&csv) } else { csv });
         assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
         compared += rows.lines().count();
     }
@@ -423,4 +426,16 @@ async fn clusters_of_all_releases_open() {
     check_clusters("47dd4662").await;
     check_clusters("bf880692").await;
     check_clusters("e659bd12").await;
+}
+
+/// Removes `itinerary_variation` from the rows of `flight_series`. That column has the numbers of an export, which
+/// releases up to 0.1.3 repeated. The stored numbers are in `legs`.
+fn without_variations(csv: &str) -> String {
+    let mut rows = Vec::new();
+    for line in csv.lines() {
+        let mut fields: Vec<&str> = line.split(',').collect();
+        fields.remove(4);
+        rows.push(fields.join(","));
+    }
+    rows.join("\n")
 }
