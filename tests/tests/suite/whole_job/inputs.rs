@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use rotabase_tests::random::SplitMix;
 
 use super::leg::{DAY, Leg};
-use super::loader::{self, Loader};
+use super::loader;
 
 pub(super) struct Input {
     pub(super) statement: &'static str,
@@ -131,7 +131,7 @@ pub(super) fn seasons(random: &SplitMix, file: &str) -> [Input; 2] {
     }
 
     [file.to_owned(), next].map(|file| {
-        let legs = Loader::with_file(&file).legs().cloned().collect();
+        let legs = loader::all_legs(&file);
         Input { statement: "COPY ssim FROM STDIN (REPLACE)", file, legs }
     })
 }

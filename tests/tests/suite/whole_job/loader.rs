@@ -53,6 +53,13 @@ impl Loader {
     }
 }
 
+/// Returns the legs of a file without clearing any, because an airline's own file can interleave its flights.
+pub(super) fn all_legs(file: &str) -> Vec<Leg> {
+    let is_local = file.lines().any(|record| record.starts_with("2L"));
+    let records = file.lines().filter(|record| record.starts_with('3'));
+    records.flat_map(|record| expand(record, is_local)).map(|it| it.leg).collect()
+}
+
 /// Returns the dated legs of a flight leg record. No leg of the job lasts a whole day.
 fn expand(record: &str, is_local: bool) -> impl Iterator<Item = LoadedLeg> {
     let [departure, arrival] = [(44, 48), (58, 66)].map(|(time, offset)| {
