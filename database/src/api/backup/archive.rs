@@ -242,12 +242,6 @@ fn old_rows(
         let open = log.index().prepared(shard)?.into_iter().map(|prepared| prepared.index).min();
         let mut end = applied.min(folded.get(shard).index()).min(open.unwrap_or(applied));
         let mut first = log.first(shard);
-
-        // A replica resumes at the last entry with events, and must not need the archive for that.
-        while end > first && log.get(shard, end)?.is_some_and(|row| row.kind != RowKind::Events) {
-            end = LogIndex(end.0 - 1);
-        }
-
         // Binary search works because timestamps ascend, except for a few outcomes, which were written at about the
         // same time as their neighbours.
         while first < end {
