@@ -15,6 +15,7 @@ const ITEM_KEYWORDS: [&str; 8] =
 const HOMONYMS: &[(&str, &str)] = &[
     ("libfuzzer-sys", "initialize"),
     ("regex", "pos"),
+    ("ring", "der"),
     ("rustls-pki-types", "remainder"),
     ("serde", "from_utf8_lossy"),
     ("serde", "size_hint"),

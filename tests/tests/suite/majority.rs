@@ -80,7 +80,8 @@ fn empty_node_replaces_the_dead_member_at_its_address() {
         if status.contains("200") { Ok(()) } else { Err(reason) }
     });
     let status = cluster.command(3, &["status"]).out;
-    assert_eq!(status.matches(" 1,2,4").count(), 2, "{status}");
+    let data_shards = status.lines().skip(1).filter(|line| line.contains(" 1,2,4"));
+    assert_eq!(data_shards.count(), 2, "{status}");
     assert!(!status.contains("target"), "{status}");
 
     cluster.node(1).wait_for_output("SELECT node FROM rotabase.nodes ORDER BY 1;", "1\n2\n4\n");
