@@ -36,7 +36,7 @@ pub struct FlightSeries {
 }
 
 /// Groups the legs of one flight, each with its filed attributes, into series. The series are ordered by their first
-/// day of origin, itinerary variation and departure.
+/// day of origin, stored itinerary variation and departure.
 pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeries> {
     let mut ungrouped = Ungrouped::new(legs.iter().map(|(leg, _)| *leg));
     let chains = chain::chains(legs, &mut SsimLeftOut::default());
@@ -44,6 +44,8 @@ pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeri
         chains.iter().flat_map(|(chain, days)| variations::series_of(chain, days)).collect();
     // If the numbers run out, an export keeps the stored ones too.
     let _ = variations::renumber(&mut exported);
+    // The new numbers must not decide which of two equal legs a series takes.
+    exported.sort_by_key(|it| (it.chain, it.period.from));
 
     let mut all = Vec::new();
     for Series { chain, period, variation } in exported {
@@ -52,16 +54,18 @@ pub fn flight_series(legs: Vec<(Leg, Option<SsimAttributes>)>) -> Vec<FlightSeri
         for (sequence, shape) in (1..).zip(&chain.legs) {
             let Some(values) = SharedValues::of_shape(shape) else { continue };
             let legs = period.dates().filter_map(|day| ungrouped.take(day, &values, stored));
-            all.push(FlightSeries::new((variation, sequence), period, legs.collect()));
+            all.push((stored, FlightSeries::new((variation, sequence), period, legs.collect())));
         }
     }
 
-    ungrouped.group_remainder(&mut all);
-    all.sort_by_key(|series| {
-        let first = series.legs.first();
-        first.map(|leg| (day(leg), series.itinerary_variation, leg.block.departure()))
+    let mut remainder = Vec::new();
+    ungrouped.group_remainder(&mut remainder);
+    all.extend(remainder.into_iter().map(|series| (series.itinerary_variation, series)));
+
+    all.sort_by_key(|(stored, series)| {
+        series.legs.first().map(|leg| (day(leg), *stored, leg.block.departure()))
     });
-    all
+    all.into_iter().map(|(_, series)| series).collect()
 }
 
 impl FlightSeries {
