@@ -29,11 +29,11 @@ fn a_write_node_starts_only_by_joining_a_cluster() {
     }
 
     // A member that has never connected does not lower the protocol version. This one is admitted, and then fails
-    // to create its directory `cluster`.
+    // to lock its store in `cluster`.
     let silent = data.with_file_name("silent");
     std::fs::create_dir(&silent).unwrap();
     std::fs::write(silent.join("rotabase.toml"), "").unwrap();
-    std::fs::write(silent.join("cluster"), "").unwrap();
+    std::fs::create_dir_all(silent.join("cluster/LOCK")).unwrap();
     let failure =
         Server::try_start_on(&silent, &["--peer", &new_peer(), "--join", &seed]).unwrap_err();
     assert!(failure.contains("admitted to the cluster"), "{failure}");
