@@ -153,16 +153,21 @@ impl Notices {
         if !self.wants_missing_zone() {
             return;
         }
-        let Some(MissingZone { airport, known_zone }) = missing else {
+        let Some(MissingZone { airport, known_zone, is_defaulted }) = missing else {
             return;
         };
 
+        let (source, effect) = if is_defaulted {
+            ("defaults to 0", "so local times and exports will be wrong")
+        } else {
+            ("comes from known_airports", "but other legs may still have the default offset 0")
+        };
         let mut notice = error!(
             SUCCESSFUL_COMPLETION,
-            "airport {airport} has no stored time zone, so its UTC offset defaults to 0"
+            "airport {airport} has no stored time zone, so its UTC offset {source}"
         )
         .with_detail(format!(
-            "Its known zone is {known_zone}, so local times and exports will be wrong. \
+            "Its known zone is {known_zone}, {effect}. \
              After storing the zones, set departure_utc_offset and arrival_utc_offset \
              of such legs to DEFAULT. This notice appears once per session."
         ))

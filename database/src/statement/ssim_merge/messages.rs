@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{Carrier, Filing, FilingLayer, FlightId, Leg, Leg
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::projection::{LegRow, Snapshot};
-use rotabase_queries::tables::Target;
+use rotabase_queries::tables::{MissingZone, Target};
 use rotabase_sheets::known_airports;
 use rotabase_ssim::{
     DistantMoves, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageOutcome,
@@ -109,6 +109,7 @@ pub(crate) fn apply_messages(
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = state.tally.counts;
     let affected = scheduled + retimed + changed + cancelled;
     notify(state.tally.outcome(affected), &report, messages, output);
+    output.missing_zone = report.guessed_zone.filter(|_| may_read).and_then(MissingZone::guessed);
     notify_restored(&restored, output);
     notify_moves(&moves, may_read, output);
     notify_skipped(skipped, output);

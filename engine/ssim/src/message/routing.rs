@@ -1,9 +1,11 @@
 //! Converts the leg lines of a message into dated legs.
 
 use std::collections::BTreeSet;
+use std::convert::Infallible;
 
 use rotabase_engine::schedule::{
-    AirportCode, BlockTime, DAY_MINUTES, DayOfOrigin, FlightDesignator, Leg, LegId,
+    AirportCode, BlockTime, DAY_MINUTES, DayOfOrigin, FlightDesignator, Leg, LegEnd, LegId,
+    UtcTime, ZoneOffsets,
 };
 
 use super::clock::{self, UtcOffsets};
@@ -29,6 +31,8 @@ const INFERRED_DISTANCE_MAX: i64 = DAY_MINUTES / 2;
 pub struct MessageReport {
     /// The airports whose time zone is needed and unknown. The result is invalid unless this is empty.
     pub missing_zones: BTreeSet<AirportCode>,
+    /// An airport whose known zone gave an offset to a flight that had only offsets of 0.
+    pub guessed_zone: Option<AirportCode>,
     /// The registrations that the messages name.
     pub registrations: BTreeSet<String>,
     /// The number of dated legs that SSMs changed beneath ad hoc changes.
@@ -161,24 +165,28 @@ impl Router<'_> {
         }
     }
 
-    /// Returns the offset that one of `legs` has at an airport, unless it follows the airport's time zone. Every offset
-    /// follows a stored zone, but only one that matches it follows another zone.
-    fn kept_offset(&self, airport: AirportCode, legs: &[PlannedLeg]) -> Option<i32> {
-        let mut ends = legs.iter().flat_map(|PlannedLeg { leg, .. }| {
-            let from = leg.designator.departure_airport;
-            [
-                (from, leg.block.departure(), leg.departure_utc_offset_minutes),
-                (leg.arrival_airport, leg.block.arrival(), leg.arrival_utc_offset_minutes),
-            ]
-        });
-        let (_, time, offset) = ends.find(|end| end.0 == airport)?;
-
-        let is_stored = self.stored_zones.is_none_or(|it| it.contains(&airport));
-        let follows = (self.offsets)(airport, time).is_some_and(|it| is_stored || it == offset);
-        (!follows).then_some(offset)
+    fn has_stored_zone(&self, airport: AirportCode) -> bool {
+        self.stored_zones.is_none_or(|it| it.contains(&airport))
     }
 
-    /// Resolves a call on the flight date `date`. In UTC, it can [keep](Self::kept_offset) its offset in `known`.
+    /// Returns the UTC offset of a call. In UTC, it moves the nearest call of `legs` at its airport. A new call, or one
+    /// in local time, has the offset of the airport's zone.
+    fn offset(&self, airport: AirportCode, time: UtcTime, legs: &[PlannedLeg]) -> Option<i32> {
+        let nearest = ends(legs)
+            .filter(|it| it.airport == airport)
+            .min_by_key(|it| it.time.0.abs_diff(time.0));
+        let Some(from) = nearest.filter(|_| self.instruction.mode == TimeMode::Utc) else {
+            return (self.offsets)(airport, time);
+        };
+
+        let Ok(moved) = from.moved_offset::<Infallible>((airport, time), |airport, time| {
+            let known = (self.offsets)(airport, time);
+            Ok(ZoneOffsets { stored: known.filter(|_| self.has_stored_zone(airport)), known })
+        });
+        Some(moved.unwrap_or(from.offset))
+    }
+
+    /// Resolves a call on the flight date `date`. `known` has the legs that the message changes.
     fn resolve(
         &mut self,
         call: &Call,
@@ -201,11 +209,15 @@ impl Router<'_> {
         let minutes =
             if is_utc { Some(written) } else { clock::to_utc(self.offsets, call.airport, written) };
         let minutes = minutes.unwrap_or(written);
-        let kept = if is_utc { self.kept_offset(call.airport, known) } else { None };
-        let offset = kept.or_else(|| (self.offsets)(call.airport, clock::timestamp(minutes)));
+
+        let offset = self.offset(call.airport, clock::timestamp(minutes), known);
+        let had_only_zeros = !known.is_empty() && ends(known).all(|it| it.offset == 0);
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
+        } else if had_only_zeros && offset != Some(0) && !self.has_stored_zone(call.airport) {
+            self.report.guessed_zone.get_or_insert(call.airport);
         }
+
         let is_skipped = !is_utc && offset.is_some_and(|it| minutes + i64::from(it) != written);
         Ok(ResolvedCall {
             airport: call.airport,
@@ -432,6 +444,10 @@ impl Router<'_> {
         inherit_sources(&mut legs, replaced);
         Ok(legs)
     }
+}
+
+fn ends(legs: &[PlannedLeg]) -> impl Iterator<Item = LegEnd> {
+    legs.iter().flat_map(|it| LegEnd::both(&it.leg))
 }
 
 /// Returns whether any line specifies a day. Some senders never do, and their legs follow each other as closely as

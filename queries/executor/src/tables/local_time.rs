@@ -3,11 +3,10 @@
 //! An offset is derived unless the statement specifies one. In an UPDATE, only a value that differs from the stored one
 //! counts as specified, because ORMs write back every column that they read.
 //!
-//! Without a stored zone, an offset defaults to 0. The zone in `known_airports` applies only to a moved departure or
-//! arrival whose offset was right before.
+//! Without a stored zone, an offset defaults to 0. [`LegEnd::moved_offset`] has the rule for a changed time or airport.
 
 use rotabase_airports as known_airports;
-use rotabase_engine::schedule::{AirportCode, Leg, UtcTime};
+use rotabase_engine::schedule::{AirportCode, Leg, LegEnd, UtcTime, ZoneOffsets};
 use rotabase_projection::TimeZones;
 use rotabase_values::error::Result;
 use rotabase_values::{Datum, compare};
@@ -47,13 +46,15 @@ impl End {
     }
 }
 
-/// An airport at which a leg gets the default offset 0, although its known time zone has another one.
+/// An airport at which a leg gets a doubtful offset, because it has no stored time zone.
 #[derive(Clone, Copy, Debug)]
 pub struct MissingZone {
     /// The airport, which has no stored time zone.
     pub airport: AirportCode,
     /// The name of its zone in `known_airports`.
     pub known_zone: &'static str,
+    /// Whether the leg gets a wrong 0. Otherwise it gets the known zone's offset, although its others may be defaults.
+    pub is_defaulted: bool,
 }
 
 impl MissingZone {
@@ -61,12 +62,18 @@ impl MissingZone {
     pub fn of_inserted(target: Target, row: &[Option<Datum>]) -> Option<Self> {
         let mut omitted =
             ENDS.iter().filter(|it| target == Target::Legs && row[it.offset].is_none());
-        omitted.find_map(|end| Self::at(end.place(|column| row[column].as_ref())?))
+        omitted.find_map(|end| Self::defaulted(end.place(|column| row[column].as_ref())?))
     }
 
-    fn at((airport, time): (AirportCode, UtcTime)) -> Option<Self> {
+    /// Describes an airport whose known zone gives an offset to a leg that had only offsets of 0.
+    pub fn guessed(airport: AirportCode) -> Option<Self> {
+        let known_zone = known_airports::find(airport)?.time_zone;
+        Some(Self { airport, known_zone, is_defaulted: false })
+    }
+
+    fn defaulted((airport, time): (AirportCode, UtcTime)) -> Option<Self> {
         known_airports::offset(airport, time).filter(|minutes| *minutes != 0)?;
-        Some(Self { airport, known_zone: known_airports::find(airport)?.time_zone })
+        Some(Self { is_defaulted: true, ..Self::guessed(airport)? })
     }
 }
 
@@ -94,7 +101,7 @@ pub fn fill_in_offsets(
 
 /// Recomputes the UTC offset of an updated leg's departure or arrival if its time or airport changed, unless the UPDATE
 /// also changed that offset. `defaulted` lists the columns set to `DEFAULT`, whose offsets are recomputed in any case.
-/// Returns an airport at which the leg newly has a wrong offset of 0.
+/// Returns an airport at which the leg newly has a doubtful offset.
 pub fn follow_clocks(
     target: Target,
     old: &[Datum],
@@ -106,6 +113,7 @@ pub fn follow_clocks(
         return Ok(None);
     }
 
+    let had_only_zeros = ENDS.iter().all(|end| matches!(old[end.offset], Datum::Int4(0)));
     let mut missing = None;
     for end in &ENDS {
         let (Some(from), Some(to), &Datum::Int4(offset)) =
@@ -117,15 +125,18 @@ pub fn follow_clocks(
         let derived = if is_defaulted {
             time_zones.offset(to.0, to.1)?
         } else if compare::any(&new[end.offset], &old[end.offset]).is_eq() {
-            moved_offset(offset, from, to, time_zones)?
+            moved_offset(LegEnd { airport: from.0, time: from.1, offset }, to, time_zones)?
         } else {
             continue;
         };
 
         if let Some(minutes) = derived {
             new[end.offset] = Datum::Int4(minutes);
+            if had_only_zeros && minutes != 0 && time_zones.offset(to.0, to.1)?.is_none() {
+                missing = missing.or_else(|| MissingZone::guessed(to.0));
+            }
         } else if is_defaulted || (offset == 0 && from.0 != to.0) {
-            missing = missing.or_else(|| MissingZone::at(to));
+            missing = missing.or_else(|| MissingZone::defaulted(to));
         }
     }
     Ok(missing)
@@ -133,35 +144,26 @@ pub fn follow_clocks(
 
 /// Recomputes the UTC offset of a leg's departure or arrival if its time or airport differs from that in `before`.
 pub fn follow_clocks_of_leg(before: &Leg, leg: &mut Leg, time_zones: &TimeZones) -> Result<()> {
-    let departure = |leg: &Leg| (leg.designator.departure_airport, leg.block.departure());
-    let offset = before.departure_utc_offset_minutes;
-    if let Some(minutes) = moved_offset(offset, departure(before), departure(leg), time_zones)? {
-        leg.departure_utc_offset_minutes = minutes;
-    }
+    let ends = LegEnd::both(before).into_iter().zip(LegEnd::both(leg));
+    let offsets = [&mut leg.departure_utc_offset_minutes, &mut leg.arrival_utc_offset_minutes];
 
-    let arrival = |leg: &Leg| (leg.arrival_airport, leg.block.arrival());
-    let offset = before.arrival_utc_offset_minutes;
-    if let Some(minutes) = moved_offset(offset, arrival(before), arrival(leg), time_zones)? {
-        leg.arrival_utc_offset_minutes = minutes;
+    for ((from, to), offset) in ends.zip(offsets) {
+        *offset = moved_offset(from, to.place(), time_zones)?.unwrap_or(to.offset);
     }
     Ok(())
 }
 
-/// Returns the new offset of a departure or arrival that had `offset` at `from`, or `None` if it keeps that one.
+/// Returns the offsets of an airport at a time, given that of its `stored` zone.
+pub fn zone_offsets(airport: AirportCode, time: UtcTime, stored: Option<i32>) -> ZoneOffsets {
+    ZoneOffsets { stored, known: known_airports::offset(airport, time) }
+}
+
 fn moved_offset(
-    offset: i32,
-    from: (AirportCode, UtcTime),
+    from: LegEnd,
     to: (AirportCode, UtcTime),
     time_zones: &TimeZones,
 ) -> Result<Option<i32>> {
-    if from == to {
-        return Ok(None);
-    }
-    if let Some(stored) = time_zones.offset(to.0, to.1)? {
-        return Ok(Some(stored));
-    }
-
-    let was_right = known_airports::offset(from.0, from.1) == Some(offset)
-        || time_zones.offset(from.0, from.1)? == Some(offset);
-    Ok(if was_right { known_airports::offset(to.0, to.1) } else { None })
+    from.moved_offset(to, |airport, time| {
+        Ok(zone_offsets(airport, time, time_zones.offset(airport, time)?))
+    })
 }

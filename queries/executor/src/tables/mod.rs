@@ -54,6 +54,7 @@ pub use history::row_jsonb;
 use history::{HistoryRelation, Kind};
 pub use local_time::{
     MissingZone, fill_in_offsets, follow_clocks, follow_clocks_of_leg, leaves_out_offsets,
+    zone_offsets,
 };
 use rotabase_projection::Projections;
 pub use schedule_violations::findings_of;

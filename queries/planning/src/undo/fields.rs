@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AirportCode, BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, MaintenancePeriod,
+    BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, LegEnd, MaintenancePeriod,
     RotationId, RowState, UtcTime,
 };
 
@@ -49,22 +49,6 @@ impl PlacedLeg {
                 one.offset != other.offset,
             ]
         })
-    }
-}
-
-/// The departure or the arrival of a leg.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct LegEnd {
-    pub(super) airport: AirportCode,
-    pub(super) time: UtcTime,
-    /// The UTC offset in minutes.
-    pub(super) offset: i32,
-}
-
-impl LegEnd {
-    /// Returns whether both ends have the same airport and time.
-    pub(super) fn is_at(self, other: Self) -> bool {
-        (self.airport, self.time) == (other.airport, other.time)
     }
 }
 

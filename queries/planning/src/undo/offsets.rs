@@ -1,6 +1,7 @@
 //! Derives the UTC offsets of a leg whose airport and time come from different changes.
 
-use rotabase_engine::schedule::{AirportCode, RowState, TimeZoneName};
+use rotabase_engine::schedule::{AirportCode, RowState, UtcTime, ZoneOffsets};
+use rotabase_executor::tables::zone_offsets;
 use rotabase_projection::{Snapshot, TimeZones};
 use rotabase_values::error::Result;
 
@@ -14,11 +15,12 @@ pub(crate) struct RestoredZones<'a> {
 }
 
 impl RestoredZones<'_> {
-    fn of(&self, airport: AirportCode) -> Result<Option<TimeZoneName>> {
-        Ok(match (self.restored)(airport) {
+    fn offsets(&self, airport: AirportCode, time: UtcTime) -> Result<ZoneOffsets> {
+        let zone = match (self.restored)(airport) {
             Some(RowState::Airport { time_zone, .. }) => *time_zone,
             _ => self.snapshot.airport(airport)?.and_then(|row| row.time_zone),
-        })
+        };
+        Ok(zone_offsets(airport, time, zone.and_then(|it| TimeZones::offset_in(&it, time))))
     }
 
     /// Corrects the offsets of `back`, the result of an undo on the leg `now`. `found` is the leg before the undone
@@ -34,16 +36,20 @@ impl RestoredZones<'_> {
 
         for (end, offset) in offsets.into_iter().enumerate() {
             let [found, now, back] = ends.map(|ends| ends[end]);
-            if back == now || back.is_at(found) {
+            if back == now || back.place() == found.place() {
                 continue;
             }
-            let Some(zone) = self.of(back.airport)? else { continue };
-            let offset_at = |time| TimeZones::offset_in(&zone, time);
 
-            // An undo of only the offset restores a value that deviated from the time zone as it was.
-            if !back.is_at(now) || offset_at(found.time) == Some(found.offset) {
-                *offset = offset_at(back.time).unwrap_or(back.offset);
+            // An undo of only the offset restores a value that deviated from the stored zone as it was.
+            let stored = self.offsets(found.airport, found.time)?.stored;
+            if back.place() == now.place() && stored.is_some_and(|it| it != found.offset) {
+                continue;
             }
+
+            let from = if back.airport == found.airport { found } else { now };
+            let moved =
+                from.moved_offset(back.place(), |airport, time| self.offsets(airport, time))?;
+            *offset = moved.unwrap_or(back.offset);
         }
         Ok(())
     }
