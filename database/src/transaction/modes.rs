@@ -34,11 +34,17 @@ pub(crate) fn is_read_only(context: &StatementContext) -> bool {
 
 /// Returns whether a write that ends its implicit transaction may go to the shards without a COMMIT.
 pub(crate) fn may_bypass_transaction(context: &StatementContext) -> bool {
-    let is_serializable = match context.transaction.modes() {
+    context.transaction.open().is_none()
+        && !context.names.are_changed()
+        && !is_serializable(context)
+}
+
+/// Returns whether the isolation of [`current_modes`] is SERIALIZABLE, without looking up settings.
+pub(crate) fn is_serializable(context: &StatementContext) -> bool {
+    match context.transaction.modes() {
         Some(modes) => modes.isolation == Isolation::Serializable,
         None => context.settings.is_serializable(),
-    };
-    context.transaction.open().is_none() && !context.names.are_changed() && !is_serializable
+    }
 }
 
 /// Begins an implicit transaction that has accessed no data yet. It keeps its modes if the defaults change.
@@ -47,11 +53,11 @@ pub(crate) fn begin_without_data(context: &mut StatementContext) {
     context.transaction.implicit_modes = Some(current_modes(context));
 }
 
-/// Keeps the statements after DISCARD ALL read-only until their implicit transaction ends. That transaction cannot begin
+/// Begins the implicit transaction of the statements after DISCARD ALL, with the `modes` from before it. It cannot begin
 /// earlier, because DISCARD ALL refuses to run in one.
-pub(crate) fn begin_read_only(context: &mut StatementContext) {
+pub(crate) fn begin_after_discard(context: &mut StatementContext, modes: Modes) {
     context.settings.enter_transaction();
-    context.transaction.implicit_modes = Some(Modes { read_only: true, ..default_modes(context) });
+    context.transaction.implicit_modes = Some(modes);
     show_modes(context);
 }
 
