@@ -8,6 +8,7 @@ use super::roles::role_name;
 use crate::state::roles::{Objects, Subjects};
 use crate::state::session::api::Severity;
 use crate::state::session::running;
+use crate::state::sqlstate::conflict;
 use crate::transaction::StatementContext;
 
 /// Grants or revokes role memberships.
@@ -27,8 +28,16 @@ pub(super) async fn grant_role(
 
     let changed = changed_memberships(context, &seen, grant, &members);
     let GrantRole { grant: grants, admin_option, .. } = *grant;
+    let is_deferred = context.settings.in_transaction();
     let change = move |objects: &mut Objects| {
-        for (of, member) in &changed {
+        for ChangedMembership { of, member, existed } in &changed {
+            // A grant of only the admin option must not restore a membership that was revoked since.
+            let exists = objects.roles.get(member).is_some_and(|it| it.member_of.contains_key(of));
+            if is_deferred && grants && *existed && !exists {
+                let detail = format!("Role \"{member}\" is no longer a member of role \"{of}\".");
+                return Err(conflict().with_detail(detail));
+            }
+
             if grants {
                 objects.add_member(of, member, admin_option)?;
             } else {
@@ -42,14 +51,21 @@ pub(super) async fn grant_role(
     context.define(statement, subjects, authority.guard(change)).await
 }
 
-/// Returns the role and the member of each membership that the statement changes. Raises a notice for each granted one
-/// that already exists, and a warning for each revoked one that does not.
+struct ChangedMembership {
+    of: String,
+    member: String,
+    /// Whether the statement saw the membership.
+    existed: bool,
+}
+
+/// Returns the memberships that the statement changes. Raises a notice for each granted one that already exists, and a
+/// warning for each revoked one that does not.
 fn changed_memberships(
     context: &mut StatementContext,
     seen: &Objects,
     grant: &GrantRole,
     members: &[String],
-) -> Vec<(String, String)> {
+) -> Vec<ChangedMembership> {
     let mut changed = Vec::new();
     for of in &grant.granted {
         for member in members {
@@ -67,7 +83,11 @@ fn changed_memberships(
                     context.notices.add(Severity::Warning, warning);
                 }
                 Some(before) if !grant.grant && grant.admin_option && !before.admin => {}
-                _ => changed.push((of.clone(), member.clone())),
+                before => changed.push(ChangedMembership {
+                    of: of.clone(),
+                    member: member.clone(),
+                    existed: before.is_some(),
+                }),
             }
         }
     }
