@@ -241,6 +241,7 @@ impl StatementContext {
         if self.settings.in_transaction() {
             let system = self.names.change(subjects, change)?;
             self.settings.show_objects(system);
+            self.warn_of_shared_definition();
             return Ok(());
         }
         // Only the wait can be cancelled, so that the client learns the outcome.
@@ -248,7 +249,20 @@ impl StatementContext {
         writer.change(change).await?;
         self.visibility.note_defined();
         self.warn_of_unused_metadata();
+        self.warn_of_shared_definition();
         Ok(())
+    }
+
+    /// Warns that the session's scenario does not contain a change of roles, grants or views.
+    fn warn_of_shared_definition(&mut self) {
+        let Some(scenario) = self.settings.scenario() else { return };
+
+        let message =
+            format!("this change applies to everyone, not only to scenario \"{scenario}\"");
+        let warning = SqlError::new(SqlState::WARNING, message)
+            .with_detail("The plan and all scenarios share their views, roles and grants.")
+            .with_hint("To try a view privately, use CREATE TEMP VIEW, or BEGIN and ROLLBACK.");
+        self.notices.warn_once(warning);
     }
 
     /// Warns that a commit of only roles, grants and views has stored neither the session's idempotency key nor its note.
