@@ -9,6 +9,9 @@ use crate::catalog::PROCEDURES;
 
 pub(crate) const DATABASES: &str = "This server has one database, \"rotabase\". For a what-if, \
     use CALL create_scenario('name') and SET rotabase.scenario = 'name'.";
+pub(crate) const OWN_RULES: &str = "To validate the schedule, create a view named house_rule_NAME \
+    with the columns leg_id and message. Its rows appear in \"rule_breaches\" and in the console, \
+    but it rejects no write.";
 pub(crate) const INDEXES: &str = "Indexes are built in, and \"legs\" is searched by any column \
     without one. EXPLAIN shows the plan of a query.";
 /// The hint that names the statement for files of any type.

@@ -252,8 +252,13 @@ fn refusal(cursor: &TokenCursor<'_>) -> SqlError {
         ) => word.to_ascii_uppercase(),
         _ => return cursor.error(),
     };
+
+    let mut hint = "Omit the clause, and check the rows with a query.".to_owned();
+    if cursor.is_word("check") {
+        hint = format!("{hint} {}", crate::topics::OWN_RULES);
+    }
     cursor
         .unsupported(format!("{clause} is not supported for temporary tables"))
         .with_detail("A column can only have DEFAULT and NOT NULL.")
-        .with_hint("Omit the clause, and check the rows with a query.")
+        .with_hint(hint)
 }

@@ -65,8 +65,10 @@ fn alternative(command: &str) -> Option<&'static str> {
         "create materialized view" | "refresh" => {
             Some("Use CREATE VIEW. The built-in views of violations are always up to date.")
         }
-        "create trigger" | "create rule" => Some(
-            "Write your rule as a view, and follow it with COPY (SUBSCRIBE TO view) TO STDOUT.",
+        "create assertion" | "create rule" => Some(topics::OWN_RULES),
+        "create trigger" => Some(
+            "Write your rule as a view named house_rule_NAME, and follow it with \
+             COPY (SUBSCRIBE TO rule_breaches) TO STDOUT.",
         ),
         "create function" | "create procedure" | "create extension" | "do" => Some(
             "All functions and procedures are built in. In psql, \\df lists Rotabase's own. \
@@ -121,12 +123,16 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
     if noun != "table" && noun != "index" {
         return error.with_hint("You can define only views, roles and temporary tables.");
     }
+    if verb == "alter" && (0..cursor.rest().len()).any(|it| cursor.word_nth(it) == Some("check")) {
+        return error.with_hint(topics::OWN_RULES);
+    }
     let tables = Target::list(Target::ALL);
     if (verb, noun) == ("create", "table") {
         return error.with_hint(format!(
-            "The tables are fixed: {tables}. Stage data in a temporary table with CREATE TEMP \
-             TABLE, or keep it in PostgreSQL and read the schedule there through postgres_fdw. \
-             Define views with CREATE VIEW."
+            "The tables are fixed: {tables}. Store reference data with CREATE VIEW name (columns) \
+             AS VALUES, and stage a file with CREATE TEMP TABLE. Keep other tables in PostgreSQL, \
+             which can read the schedule through postgres_fdw. For Alembic and dbt's seeds, see \
+             docs/guide/clients.md."
         ));
     }
     error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW. Temporary tables cannot be altered or indexed."))
@@ -162,7 +168,7 @@ fn noun<'a>(cursor: &TokenCursor<'a>) -> &'a str {
                 | "publication" | "subscription" | "server" | "aggregate" | "operator"
                 | "collation" | "conversion" | "cast" | "language" | "statistics"
                 | "tablespace" | "view" | "system" | "default" | "routine" | "transform"
-                | "access" | "text" | "owned"),
+                | "access" | "text" | "owned" | "assertion"),
             ),
             _,
         ) => noun,
