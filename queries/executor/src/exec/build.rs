@@ -66,7 +66,7 @@ fn row_operator(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
             set_operation::build(builder, *kind, *all, left, right)
         }
         PlanNode::With { ctes, body } => cte::build_with(builder, ctes, body),
-        PlanNode::CteScan { cte, .. } => cte::build_scan(builder, *cte, width),
+        PlanNode::CteScan { cte, name, .. } => cte::build_scan(builder, *cte, name, width),
         PlanNode::RecursiveUnion { cte, start, step, distinct } => {
             cte::build_recursive(builder, *cte, start, step, *distinct)
         }

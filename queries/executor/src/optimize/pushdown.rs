@@ -13,7 +13,7 @@ use crate::optimize::shape::{self, filter};
 use crate::optimize::{join_order, lateral_order, sargable, transitive};
 use crate::plan::{
     Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, references,
-    walk,
+    rule_boundary, walk,
 };
 
 /// Returns `plan` filtered by `conditions`, with these and the plan's own predicates pushed down as far as possible.
@@ -134,7 +134,14 @@ fn single_input(
     conditions: Vec<Expr>,
     budget: &PlanningBudget,
 ) -> Plan {
-    let (down, up) = passing(&node, conditions, budget);
+    let (mut down, up) = passing(&node, conditions, budget);
+    if let Some(rule) = rule_boundary::enclosed(&mut node) {
+        let admitted: Vec<Expr> = down.extract_if(.., |it| rule_boundary::admits(it)).collect();
+        if !admitted.is_empty() {
+            *rule = push(shape::take(rule), admitted, budget);
+        }
+    }
+
     match &mut node {
         PlanNode::ProjectSet { input, .. }
         | PlanNode::Aggregate { input, .. }

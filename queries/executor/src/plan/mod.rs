@@ -8,6 +8,7 @@ mod backward;
 pub mod equality;
 pub mod lineage;
 pub mod references;
+pub mod rule_boundary;
 pub mod size;
 pub mod walk;
 

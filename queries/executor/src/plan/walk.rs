@@ -241,7 +241,7 @@ pub fn visit<'a>(expr: &'a Expr, level: usize, f: &mut dyn FnMut(&'a Expr, usize
 }
 
 /// Applies [`visit`] to all expressions of a plan and its inputs.
-pub(crate) fn visit_plan<'a>(plan: &'a Plan, level: usize, f: &mut dyn FnMut(&'a Expr, usize)) {
+pub fn visit_plan<'a>(plan: &'a Plan, level: usize, f: &mut dyn FnMut(&'a Expr, usize)) {
     expressions(&plan.node, &mut |expr| visit(expr, level, f));
     inputs(&plan.node, &mut |input, deeper| visit_plan(input, level + deeper, f));
 }

@@ -15,7 +15,7 @@ use crate::exec::environment::{Env, ExecState};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{BatchStore, SharedBatches, can_spill};
-use crate::plan::Plan;
+use crate::plan::{Plan, rule_boundary};
 
 /// The source of a CTE scan's rows.
 #[derive(Clone)]
@@ -176,21 +176,29 @@ struct CteScan {
     outside: usize,
     width: usize,
     next: usize,
+    /// The house rule that the CTE encloses, if any.
+    rule: Option<String>,
 }
 
 /// Builds a scan of a common table expression.
 pub(crate) fn build_scan(
     builder: &mut Builder<'_>,
     number: usize,
+    name: &str,
     width: usize,
 ) -> Result<BoxOperator> {
     let (source, outside) = builder.cte(number)?;
-    Ok(Box::new(CteScan { source, outside, width, next: 0 }))
+    let rule = rule_boundary::rule_of(name).map(str::to_owned);
+    Ok(Box::new(CteScan { source, outside, width, next: 0, rule }))
 }
 
 impl Operator for CteScan {
     fn next(&mut self, env: Env<'_>) -> Result<Option<Batch>> {
-        let batch = self.source.batch(self.next, self.width, env.outside(self.outside))?;
+        let batch = self.source.batch(self.next, self.width, env.outside(self.outside));
+        let batch = batch.map_err(|error| match &self.rule {
+            Some(rule) => rule_boundary::name_rule(error, rule),
+            None => error,
+        })?;
         self.next += 1;
         Ok(batch)
     }
