@@ -310,8 +310,10 @@ impl Session {
         self.begin_implicit(&bound.bound, continues);
         self.begin_in_scenario(bound);
 
-        if let Some(txn) = self.context.transaction.open_mut() {
-            txn.queried |= accesses_data(&bound.bound);
+        if let Some(txn) = self.context.transaction.open_mut()
+            && accesses_data(&bound.bound)
+        {
+            txn.note_data_statement(bound);
         }
         // This comes last, because it records whether the write belongs to a transaction.
         idempotency::begin(&mut self.context, &bound.bound)

@@ -8,15 +8,17 @@ use rotabase_engine::schedule::{Event, LegId, Refusal, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Conflict;
 use rotabase_queries::projection::LegIdChanges;
+use rotabase_queries::sql::Bound;
 use rotabase_raft::{KeyLocks, Write, WriteError, offload};
 
 use crate::state::blocking::blocking;
 use crate::state::node::leg_ids;
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::sqlstate;
 use crate::transaction::StatementContext;
-use crate::transaction::open::{CommitRequest, PendingEvent};
+use crate::transaction::open::{CommitRequest, OpenTransaction, PendingEvent};
 use crate::transaction::unique_keys;
 
 /// Checks the idempotency key of a decided transaction, and the ids of the legs that it inserts or did not find. The
@@ -65,13 +67,30 @@ pub(super) async fn report_taken(
     taken.await?.map_or(Ok(()), |id| Err(sqlstate::refused(&Refusal::LegExists(id))))
 }
 
+impl OpenTransaction {
+    /// Records that a statement is about to read or write data, and whether it can show the client a generated leg id.
+    pub(crate) fn note_data_statement(&mut self, statement: &BoundStatement) {
+        self.queried = true;
+
+        // Even a statement without result rows can pass a row that it reads to `set_config` or to a notice.
+        let may_read_new_legs = self.has_written();
+        self.may_have_shown_ids |= match &statement.bound {
+            Bound::Insert(insert) if insert.returning.is_none() && insert.on_conflict.is_none() => {
+                may_read_new_legs && !statement.rows.as_ref().is_some_and(|rows| rows.literal)
+            }
+            Bound::Query(_) | Bound::Update(_) | Bound::Delete(_) => may_read_new_legs,
+            _ => true,
+        };
+    }
+}
+
 /// Returns whether another write may have taken an id that the server has generated for a transaction since `started`. The
 /// client can have read the id and passed it on. [`super::leg_id_repair`] handles the writes that this node has not seen.
 pub(super) fn may_have_lost_generated_id(
     context: &StatementContext,
     finished: &CommitRequest,
     started: i64,
-    is_explicit: bool,
+    are_ids_shown: bool,
 ) -> bool {
     if finished.leg_ids.needs_check() {
         return false;
@@ -85,9 +104,8 @@ pub(super) fn may_have_lost_generated_id(
         return true;
     }
 
-    // A node that leads no shard sees no key locks of other nodes. Implicit transactions skip the barrier, because their
-    // clients rarely read a result before the commit.
-    is_explicit && !ids.is_empty() && !node.status().iter().any(|shard| shard.leading)
+    // A node that leads no shard sees no key locks of other nodes.
+    are_ids_shown && !ids.is_empty() && !node.status().iter().any(|shard| shard.leading)
 }
 
 /// Fails if a generated id is taken. It takes no key locks, which would trigger this check in other transactions.

@@ -87,6 +87,8 @@ pub(crate) struct OpenTransaction {
     pub(crate) queried: bool,
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
+    /// Whether the client can have learned an id that the server has generated for one of those legs.
+    pub(crate) may_have_shown_ids: bool,
     /// The schedule that its statements read and write, once one has.
     scope: Option<Scope>,
     draft: Draft,
@@ -231,6 +233,7 @@ impl OpenTransaction {
             implicit,
             queried: false,
             leg_ids: LegIdSource::Generated,
+            may_have_shown_ids: false,
             scope: None,
             draft: Draft::default(),
             deferred: Vec::new(),
@@ -493,6 +496,8 @@ impl OpenTransaction {
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
+        // An error can name a leg.
+        self.may_have_shown_ids = true;
         self.modes.read_only = self.savepoints[at].read_only;
         let events = self.savepoints[at].events;
         let before = self.savepoints[at].before.clone();
