@@ -272,9 +272,9 @@ impl Store {
             + u64::try_from(self.buffer().bytes()).unwrap_or(u64::MAX)
     }
 
-    /// Returns the size of the block cache and the row cache, in bytes.
+    /// Returns the size of the block cache and the caches of rows, in bytes.
     pub(crate) fn cache_bytes(&self) -> u64 {
-        let cached_rows = self.inner.cached_rows.bytes();
+        let cached_rows = self.inner.cached_rows.bytes() + self.buffer().cache_bytes();
         self.db().block_cache_bytes().0 + u64::try_from(cached_rows).unwrap_or(u64::MAX)
     }
 
@@ -283,10 +283,11 @@ impl Store {
         self.inner.scale
     }
 
-    /// Frees the packed legs and the row cache.
+    /// Frees the packed legs and the caches of rows.
     pub(crate) fn evict_caches(&self) {
         self.inner.legs.evict();
         self.inner.cached_rows.evict();
+        self.buffer().evict_cache();
     }
 
     /// Returns the size of the packed legs, in bytes.

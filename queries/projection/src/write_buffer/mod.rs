@@ -19,6 +19,7 @@
 mod flush;
 mod key_filter;
 mod layers;
+mod rotation_cache;
 mod runs;
 mod stored;
 #[cfg(test)]
@@ -30,8 +31,10 @@ use std::thread::JoinHandle;
 use layers::Layers;
 use parking_lot::{Condvar, Mutex, RwLock};
 use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError};
+use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_engine::threshold::Threshold;
+use rotation_cache::RotationCache;
 use runs::Runs;
 use stored::Stored;
 
@@ -73,6 +76,7 @@ pub(super) struct WriteBuffer {
 struct Shared {
     db: Arc<Db>,
     family: Family,
+    scale: MemoryScale,
     state: Mutex<State>,
     flush_ended: Condvar,
 }
@@ -114,10 +118,12 @@ impl State {
 impl WriteBuffer {
     /// Creates an empty buffer for a column family. Nothing else may write to that family.
     pub(super) fn new(db: Arc<Db>, family: Family, options: &DbOptions) -> Self {
-        let stored = Stored::Snapshot(db.snapshot(), family);
+        let scale = options.scale;
+        let stored = Stored::snapshot(&db, family, scale);
         let latest = View::new(Layers::of(stored));
         let state = State { latest, flushing: Vec::new(), is_full: false, failure: None };
-        let shared = Shared { db, family, state: Mutex::new(state), flush_ended: Condvar::new() };
+        let shared =
+            Shared { db, family, scale, state: Mutex::new(state), flush_ended: Condvar::new() };
         Self {
             shared: Arc::new(shared),
             is_simulated: options.memory.is_some(),
@@ -150,6 +156,18 @@ impl WriteBuffer {
     /// Returns the memory use of the active and the frozen runs, in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.latest().buffered_bytes()
+    }
+
+    /// Returns the size of the [copied rotations](rotation_cache), in bytes.
+    pub(super) fn cache_bytes(&self) -> usize {
+        self.view().layers().stored.cache().map_or(0, RotationCache::bytes)
+    }
+
+    /// Frees the copied rotations.
+    pub(super) fn evict_cache(&self) {
+        if let Some(cache) = self.view().layers().stored.cache() {
+            cache.evict();
+        }
     }
 
     /// Returns whether a write would have to wait for a flush.
@@ -266,7 +284,7 @@ impl Drop for WriteBuffer {
 
 impl Shared {
     fn snapshot(&self) -> Stored {
-        Stored::Snapshot(self.db.snapshot(), self.family)
+        Stored::snapshot(&self.db, self.family, self.scale)
     }
 
     /// Flushes the frozen runs. Continues with the active runs whenever they have filled up in the meantime.

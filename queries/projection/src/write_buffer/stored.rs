@@ -6,19 +6,33 @@ use std::sync::Arc;
 use rotabase_engine::db::{
     self, Db, DbSnapshot, Family, KeyRange, PrefixVisitor, ScanVisitor, WalkVisitor,
 };
+use rotabase_engine::memory_scale::MemoryScale;
 
 use super::super::rows::{Direction, Range, Result};
+use super::rotation_cache::RotationCache;
 
 /// Read access to a column family.
 #[derive(Clone, Debug)]
 pub(super) enum Stored {
     /// The rows at one point in time.
-    Snapshot(DbSnapshot, Family),
+    Snapshot(DbSnapshot, Family, Arc<RotationCache>),
     /// The current rows of an in-memory database. Unlike a snapshot's, these reads are subject to injected faults.
     Current(Arc<Db>, Family),
 }
 
 impl Stored {
+    /// Takes a snapshot of a column family.
+    pub(super) fn snapshot(db: &Arc<Db>, family: Family, scale: MemoryScale) -> Self {
+        Self::Snapshot(db.snapshot(), family, Arc::new(RotationCache::new(scale)))
+    }
+
+    pub(super) fn cache(&self) -> Option<&RotationCache> {
+        match self {
+            Self::Snapshot(_, _, cache) => Some(cache),
+            Self::Current(..) => None,
+        }
+    }
+
     /// See [`Db::get_with`].
     pub(super) fn get_with<R>(
         &self,
@@ -26,7 +40,7 @@ impl Stored {
         read: impl FnOnce(&[u8]) -> R,
     ) -> Result<Option<R>> {
         match self {
-            Self::Snapshot(rows, family) => rows.get_with(*family, key, read),
+            Self::Snapshot(rows, family, _) => rows.get_with(*family, key, read),
             Self::Current(rows, family) => rows.get_with(*family, key, read),
         }
     }
@@ -37,7 +51,7 @@ impl Stored {
         keys: &[K],
     ) -> Result<Vec<Option<impl Deref<Target = [u8]> + use<K>>>> {
         match self {
-            Self::Snapshot(rows, family) => rows.multi_get(*family, keys),
+            Self::Snapshot(rows, family, _) => rows.multi_get(*family, keys),
             Self::Current(rows, family) => rows.multi_get(*family, keys),
         }
     }
@@ -49,7 +63,7 @@ impl Stored {
         visit: &mut WalkVisitor<'_>,
     ) -> Result<()> {
         match self {
-            Self::Snapshot(rows, family) => rows.walk(*family, keys, visit),
+            Self::Snapshot(rows, family, _) => rows.walk(*family, keys, visit),
             Self::Current(rows, family) => rows.walk(*family, keys, visit),
         }
     }
@@ -61,7 +75,7 @@ impl Stored {
         visit: &mut PrefixVisitor<'_>,
     ) -> Result<()> {
         match self {
-            Self::Snapshot(rows, family) => rows.walk_prefixes(*family, prefixes, visit),
+            Self::Snapshot(rows, family, _) => rows.walk_prefixes(*family, prefixes, visit),
             Self::Current(rows, family) => rows.walk_prefixes(*family, prefixes, visit),
         }
     }
@@ -73,7 +87,21 @@ impl Stored {
         direction: Direction,
         visit: &mut ScanVisitor<'_>,
     ) -> Result<()> {
-        let (Self::Snapshot(_, family) | Self::Current(_, family)) = self;
+        match self.cache() {
+            Some(cache) => cache.scan(range, direction, visit, |range, direction, visit| {
+                self.scan_database(range, direction, visit)
+            }),
+            None => self.scan_database(range, direction, visit),
+        }
+    }
+
+    fn scan_database(
+        &self,
+        range: &Range,
+        direction: Direction,
+        visit: &mut ScanVisitor<'_>,
+    ) -> Result<()> {
+        let (Self::Snapshot(_, family, _) | Self::Current(_, family)) = self;
         let upper = range.to.as_ref().map(|to| to.to_vec());
         let range = KeyRange { family: *family, lower: range.from.to_vec(), upper };
         let direction = match direction {
@@ -81,7 +109,7 @@ impl Stored {
             Direction::Backward => db::Direction::Backward,
         };
         match self {
-            Self::Snapshot(rows, _) => rows.scan(&range, direction, visit),
+            Self::Snapshot(rows, ..) => rows.scan(&range, direction, visit),
             Self::Current(rows, _) => rows.scan(&range, direction, visit),
         }
     }

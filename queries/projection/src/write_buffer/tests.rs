@@ -177,3 +177,62 @@ fn failed_flush_keeps_the_rows_readable_and_rejects_writes() {
     assert!(write(&buffer, &mut model.clone(), &vec![(2, Some(2))]).is_err());
     assert_eq!(read(&*buffer.view().layers(), &[1, 2], 9), read(&model, &[1, 2], 9));
 }
+
+#[test]
+fn searches_of_copied_rotations_see_the_rows_of_their_view() {
+    fn leg(rotation: u8, departure: u8) -> Key {
+        Key::table(table::ROTATION_LEGS).bytes(&[rotation; 16]).bytes(&[departure])
+    }
+    fn search(rows: &impl ReadRows) -> Rows {
+        let mut found = Vec::new();
+        for (rotation, from) in (0..4).flat_map(|it| (0..40).map(move |from| (it, from))) {
+            let range = Range { from: leg(rotation, from), to: Some(leg(rotation, 3 * from)) };
+            for direction in [Direction::Forward, Direction::Backward] {
+                let end = found.len() + 5;
+                rows.visit(&range, direction, &mut |key, value| {
+                    found.push((usize::from(from), key.to_vec(), value.to_vec()));
+                    Ok(if found.len() < end {
+                        ControlFlow::Continue(())
+                    } else {
+                        ControlFlow::Break(())
+                    })
+                })
+                .unwrap();
+            }
+        }
+        found
+    }
+
+    let directory = tempfile::tempdir().unwrap();
+    let (buffer, mut model) = (open(directory.path()), MemoryRows::new());
+    let mut views = Vec::new();
+    for round in 0..4_u8 {
+        // These rotations are copied at the first attempt, at the last one, and never.
+        let mut batch = Batch::default();
+        for (rotation, legs) in [(0, 8), (1, 60), (2, 120)] {
+            for departure in (0..legs).step_by(usize::from(round) + 1) {
+                let key = leg(rotation, departure);
+                if departure % 5 == round {
+                    batch.delete(key.clone());
+                    model.delete(key);
+                } else {
+                    batch.put(key.clone(), &[round]);
+                    model.put(key, &[round]);
+                }
+            }
+        }
+        buffer.write(batch.take_tables()).unwrap();
+        if round % 2 == 0 {
+            buffer.flush().unwrap();
+        }
+
+        views.push((buffer.view(), search(&model)));
+        for (view, expected) in &views {
+            assert_eq!(search(&*view.layers()), *expected);
+        }
+    }
+
+    assert!(buffer.cache_bytes() > 1000, "the rotation of 60 legs is copied");
+    buffer.evict_cache();
+    assert_eq!(buffer.cache_bytes(), 0);
+}
