@@ -37,13 +37,14 @@ const ROW_BYTES_MAX: Threshold = Threshold::new(208, 32);
 const INVALIDATED_ROWS_MAX: Threshold = Threshold::new(1 << 14, 4);
 
 /// The tables whose rows are cached.
-pub(super) const TABLES: [u8; 6] = [
+pub(super) const TABLES: [u8; 7] = [
     table::COUNTS,
     table::VERSIONS,
     table::AIRPORTS,
     table::AIRPLANES,
     table::ROTATIONS,
     table::LEGS,
+    table::EXTENTS,
 ];
 
 /// A set-associative cache of rows by key.

@@ -338,13 +338,20 @@ fn meta_key(what: u8) -> Key {
     Key::table(table::META).bytes(&[what])
 }
 
-/// Reads the latest rows, without adding any to the row cache. Only the writer uses this.
+/// Reads the latest rows. Only the writer uses this. It caches only extents, because it is about to change most other rows.
 impl ReadRows for Store {
     fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
         self.note(1);
         // The statement that changed a row has usually just read it. Between writes, every cached row is current.
         match self.inner.cached_rows.get(key, u64::MAX) {
             Some(row) => row.value().map(read).transpose(),
+            None if key.first() == Some(&table::EXTENTS) => {
+                let (rows, span) = self.inner.writes.snapshot(|| self.buffer().latest());
+                rows.get(key, |value| {
+                    self.inner.cached_rows.put(key, Some(value), span.shows, &self.inner.writes);
+                    read(value)
+                })
+            }
             None => self.buffer().latest().get(key, read),
         }
     }
