@@ -5,10 +5,12 @@
 //! Writes are [numbered](super::write_numbers), and each logs the keys that it changes before it
 //! starts. The cached view equals one snapshot. Any other snapshot, older or newer, differs from that one only in the
 //! keys that the writes between them logged. A reader rereads those rows from its own snapshot. If that snapshot is the
-//! newer one, the result replaces the cached view.
+//! newer one, the result replaces the cached view. A key needs no read if the last of those writes deletes it, and the
+//! snapshot contains that write.
 //!
 //! Writes therefore only append to the log. If it overflows before a reader comes, the view is dropped.
 
+use std::cmp::Reverse;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,8 +92,8 @@ pub(super) struct PackedCache {
 
 #[derive(Debug, Default)]
 struct State {
-    /// The write number and key of recent changes, the oldest first.
-    log: VecDeque<(u64, u128)>,
+    /// The recent changes, the oldest first.
+    log: VecDeque<LoggedChange>,
     /// The log is complete for all writes with a higher number than this.
     complete_after: u64,
     /// Whether a load has ever started.
@@ -101,6 +103,15 @@ struct State {
     misses: usize,
     /// The row count at which the table last exceeded the memory limit.
     oversized: Option<usize>,
+}
+
+/// A change of one row.
+#[derive(Clone, Copy, Debug)]
+struct LoggedChange {
+    key: u128,
+    /// The number of the write.
+    write: u64,
+    is_deletion: bool,
 }
 
 /// The work that the view of a snapshot takes.
@@ -120,28 +131,35 @@ impl PackedCache {
         Self { bytes_max, log_max, state: Mutex::default(), updating: Mutex::new(()) }
     }
 
-    /// Logs the keys that write `number` is about to change.
-    pub(super) fn record(&self, number: u64, keys: impl Iterator<Item = u128>) {
+    /// Logs the keys that write `number` is about to change, each with whether it is deleted.
+    pub(super) fn record(&self, number: u64, keys: impl Iterator<Item = (u128, bool)>) {
         let mut state = self.state.lock();
         let limit = if state.is_used { self.log_max } else { self.log_max / UNUSED_LOG_DIVISOR };
-        for (count, key) in keys.enumerate() {
+        for (count, (key, is_deletion)) in keys.enumerate() {
             if count >= limit {
                 (state.log, state.complete_after) = (VecDeque::new(), number);
                 state.misses = 0;
                 break;
             }
             if state.log.len() >= limit
-                && let Some((forgotten, _)) = state.log.pop_front()
+                && let Some(forgotten) = state.log.pop_front()
             {
-                state.complete_after = forgotten;
+                state.complete_after = forgotten.write;
             }
-            state.log.push_back((number, key));
+            state.log.push_back(LoggedChange { key, write: number, is_deletion });
         }
         let complete_after = state.complete_after;
         let outdated = state.current.take_if(|(writes, _)| writes.shows < complete_after);
         // Free the memory of the view without blocking readers.
         drop(state);
         drop(outdated);
+    }
+
+    /// Makes readers look up all logged keys, because a write has failed and may have left its rows in place.
+    pub(super) fn forget_deletions(&self) {
+        for change in &mut self.state.lock().log {
+            change.is_deletion = false;
+        }
     }
 
     /// Returns the view of the loader's snapshot, or `None` if that takes more than `effort` row reads or is
@@ -176,14 +194,12 @@ impl PackedCache {
             }
 
             state.is_used = true;
-            let mut keys: Vec<u128> = state.log.range(log).map(|(_, key)| *key).collect();
+            let changes: Vec<LoggedChange> = state.log.range(log).copied().collect();
             drop(state);
 
-            keys.sort_unstable();
-            keys.dedup();
             let view = match base {
                 None => View::new(loader.all()?, self.bytes_max),
-                Some(base) => base.with_changes(&keys, loader.some(&keys)?),
+                Some(base) => updated(&base, changes, loader)?,
             };
             let is_fragmented = turn.is_some() && view.segments() >= SEGMENTS_MAX;
             let rows_max = if is_fragmented { u32::MAX } else { INLINE_MERGE_ROWS_MAX };
@@ -208,7 +224,7 @@ impl PackedCache {
                 && state.oversized.is_none_or(|oversized| rows < oversized - oversized / 8);
             return if fits { Work::Load } else { Work::Impossible };
         };
-        let after = |write: u64| state.log.partition_point(|(number, _)| *number <= write);
+        let after = |write: u64| state.log.partition_point(|it| it.write <= write);
         let log = after(writes.shows.min(cached.shows))..after(writes.until.max(cached.until));
         if log.is_empty() {
             return Work::Nothing(Arc::clone(view));
@@ -269,5 +285,74 @@ impl PackedCache {
     pub(super) fn bytes(&self) -> usize {
         let view = self.state.lock().current.clone();
         view.map_or(0, |(_, view)| view.bytes())
+    }
+}
+
+/// Returns `base` with the rows of the logged `changes` as the loader's snapshot has them.
+fn updated(base: &View, mut changes: Vec<LoggedChange>, loader: &dyn Loader) -> Result<View> {
+    changes.sort_unstable_by_key(|it| (it.key, Reverse(it.write), it.is_deletion));
+    changes.dedup_by_key(|it| it.key);
+
+    let shown = loader.writes().shows;
+    let keys: Vec<u128> = changes.iter().map(|it| it.key).collect();
+    let unknown = changes.iter().filter(|it| !it.is_deletion || it.write > shown);
+    let unknown: Vec<u128> = unknown.map(|it| it.key).collect();
+    Ok(base.with_changes(&keys, loader.some(&unknown)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    /// A snapshot with the keys below `end`, which counts its lookups.
+    struct CountingLoader {
+        write: u64,
+        end: u128,
+        lookups: Cell<usize>,
+    }
+
+    impl Loader for CountingLoader {
+        fn writes(&self) -> WriteSpan {
+            WriteSpan { shows: self.write, until: self.write }
+        }
+
+        fn estimate(&self) -> usize {
+            usize::try_from(self.end).unwrap()
+        }
+
+        fn all(&self) -> Result<Segment> {
+            Ok(Segment::new((0..self.end).collect(), &[]))
+        }
+
+        fn some(&self, keys: &[u128]) -> Result<Segment> {
+            self.lookups.set(self.lookups.get() + keys.len());
+            Ok(Segment::new(keys.iter().copied().filter(|key| *key < self.end).collect(), &[]))
+        }
+
+        fn check(&self) -> Result<()> {
+            Ok(())
+        }
+    }
+
+    #[test]
+    fn deleted_keys_are_looked_up_only_where_they_can_exist() {
+        let cache = PackedCache::new(PACKED_BYTES_DEFAULT, LOG_KEYS_MAX);
+        let lookups = |write, end| {
+            let loader = CountingLoader { write, end, lookups: Cell::new(0) };
+            cache.view(&loader, usize::MAX).unwrap().unwrap();
+            loader.lookups.get()
+        };
+        assert_eq!(lookups(0, 1000), 0);
+
+        cache.record(1, (100..1000).map(|key| (key, true)));
+        cache.record(2, (100..103).map(|key| (key, false)));
+        assert_eq!(lookups(2, 103), 3);
+        assert_eq!(lookups(0, 1000), 900, "an older snapshot still has the rows");
+
+        cache.record(3, (0..10).map(|key| (key, true)));
+        cache.forget_deletions();
+        assert_eq!(lookups(3, 103), 10);
     }
 }

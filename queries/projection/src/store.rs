@@ -179,9 +179,9 @@ impl Store {
     pub(crate) fn write_tables(&self, tables: Vec<SortedChanges>) -> Result<()> {
         let rows = tables.iter().map(SortedChanges::len).sum();
         let cached = tables.iter().filter(|it| row_cache::TABLES.contains(&it.table()));
-        let _writing = self.begin(rows, cached.flat_map(SortedChanges::iter).map(|(key, _)| key));
+        let _writing = self.begin(rows, cached.flat_map(SortedChanges::iter));
         self.note(rows);
-        self.buffer().write(tables)
+        self.buffer().write(tables).inspect_err(|_| self.inner.legs.forget_deletions())
     }
 
     /// Returns whether the next write would wait for a flush.
@@ -213,10 +213,17 @@ impl Store {
         }
     }
 
-    /// Announces a write of about `rows` rows to the caches, so that they invalidate `keys`.
-    fn begin<'a>(&self, rows: usize, keys: impl Iterator<Item = &'a [u8]> + Clone) -> Writing<'_> {
+    /// Announces a write of about `rows` rows to the caches, so that they invalidate the keys of `changes`.
+    fn begin<'a>(
+        &self,
+        rows: usize,
+        changes: impl Iterator<Item = Change<'a>> + Clone,
+    ) -> Writing<'_> {
         let writing = self.inner.writes.begin();
-        self.inner.legs.record(writing.number, keys.clone().filter_map(leg_number));
+        let legs = changes.clone().filter_map(|(key, row)| Some((leg_number(key)?, row.is_none())));
+        self.inner.legs.record(writing.number, legs);
+
+        let keys = changes.map(|(key, _)| key);
         if keys.clone().any(|key| key.first() == Some(&table::AIRPORTS)) {
             self.inner.time_zones.changed.record(&writing);
         }
