@@ -185,6 +185,8 @@ remedies! {
     ReadAsMessages = "file_is_messages",
     /// Export the rows again, or ignore their revisions.
     IgnoreRevisions = "file_revision",
+    /// Import the SSIM file with `OVERWRITE`, which withdraws ad hoc changes.
+    WithdrawAdHoc = "file_ad_hoc",
     /// Set the time zones of airports.
     SetTimeZones = "airport_time_zone",
     /// Undo a later change as well.

@@ -16,14 +16,15 @@ macro_rules! transcripts {
 
 transcripts! {
     airplane_rotations, changes, commands, consistency, csv_files, errors, events, explain,
-    findings, first_guesses, fixes_and_repairs, future_times, grants, history, idempotency,
-    idempotent_statements, known_airports, known_zones, leg_details, leg_moves, local_time,
-    locking_queries, maintenance, message_actions, message_merging, message_times, modes,
-    multi_leg_updates, no_effect, operating_carrier, own_deletion, planning_procedures,
-    planning_views, privileges, scenario_merges, scenarios, season, serializable_reads,
-    session_state, settings, system_columns, temporary_tables, time_travel, transaction_blocks,
-    transaction_conflicts, transactions, undo, undo_combinations, validated_reads, view_dependents,
-    view_feed, violations, whole_rows, write_privileges, written_rows,
+    findings, first_guesses, fixes_and_repairs, future_times, grants, history, house_rules,
+    idempotency, idempotent_statements, known_airports, known_zones, leg_details, leg_moves,
+    local_time, locking_queries, maintenance, message_actions, message_merging, message_times,
+    modes, multi_leg_updates, night_flights, no_effect, operating_carrier, own_deletion,
+    planning_procedures, planning_views, privileges, scenario_merges, scenarios, season,
+    serializable_reads, session_state, settings, system_columns, temporary_tables, time_travel,
+    transaction_blocks, transaction_conflicts, transactions, undo, undo_combinations,
+    validated_reads, view_dependents, view_feed, violations, whole_rows, write_privileges,
+    written_rows,
 }
 
 #[test]
