@@ -12,6 +12,7 @@ pub mod embedded;
 mod entry_points;
 pub(crate) mod explain;
 mod fetch;
+pub(crate) mod house_rules;
 #[doc(hidden)]
 pub mod inspection;
 pub(crate) mod listing;

@@ -8,6 +8,8 @@ use rotabase_executor::relation::{PUBLIC, RelationKind, RelationSchema};
 use rotabase_values::context::Settings;
 use rotabase_values::error::{SqlError, error};
 
+use crate::catalog::is_house_rule_relation;
+
 /// The start of the query with which `pg_dump` expands a table pattern, before it lists the relations.
 const LOOKUP: &str = "SELECT c.oid\nFROM pg_catalog.pg_class c\n";
 
@@ -44,7 +46,8 @@ pub(crate) fn is_history(relation: &RelationSchema) -> bool {
 
 /// Returns whether no wildcard selects a relation, because it is a large history or checks the whole schedule.
 fn is_selected_by_name(relation: &RelationSchema) -> bool {
-    let is_report = matches!(&*relation.name, "schedule_findings" | "fleet_requirements");
+    let is_report = matches!(&*relation.name, "schedule_findings" | "fleet_requirements")
+        || is_house_rule_relation(&relation.name);
     is_history(relation) || (relation.schema == PUBLIC && is_report)
 }
 

@@ -14,6 +14,7 @@ use rotabase_queries::catalog::{
 };
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Settings};
+use rotabase_queries::sql::RequiredPrivileges;
 use rotabase_queries::types::Interval;
 use rotabase_raft::ShardStatus;
 use rotabase_raft::cluster::voter_placement::Placement;
@@ -181,6 +182,10 @@ impl SystemState for RunningSystem {
 
     fn grants(&self) -> Vec<GrantRow> {
         self.objects().grant_rows()
+    }
+
+    fn check_privileges(&self, role: &str, required: &RequiredPrivileges) -> Result<()> {
+        self.objects().check_statement(role, required, false)
     }
 
     fn sessions(&self) -> Vec<SessionRow> {

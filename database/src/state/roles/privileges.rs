@@ -5,8 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_queries::catalog::{KNOWN_AIRPORTS, PUBLIC, View, is_read_with_legs};
+use rotabase_queries::catalog::{PUBLIC, View, is_read_with_legs, needs_no_grant};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::plan::rule_boundary::name_rule;
 use rotabase_queries::relation::RelationSchema;
 use rotabase_queries::sql::{self, RequiredPrivileges, Requirement};
 use rotabase_queries::tables::Target;
@@ -124,7 +125,7 @@ impl<'a> StatementCheck<'a> {
     ) -> Result<()> {
         let privilege =
             Privilege::from_sql(privilege).ok_or_else(|| denied("table", &schema.name))?;
-        if privilege == Privilege::Select && schema.name == KNOWN_AIRPORTS {
+        if privilege == Privilege::Select && needs_no_grant(&schema.name) {
             return Ok(());
         }
         let read_as = schema.read_as.filter(|_| privilege == Privilege::Select);
@@ -149,7 +150,11 @@ impl<'a> StatementCheck<'a> {
         if as_owner.is_err() && !requires_grant && self.query(role, view).is_ok() {
             return Ok(());
         }
-        as_owner
+
+        as_owner.map_err(|error| match view.house_rule() {
+            Some(rule) if self.required.reads_all_rules() => name_rule(error, rule),
+            _ => error,
+        })
     }
 
     /// Checks that `role` may run the query of a view.

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use columns::{COLUMNS, SeriesRow};
 use rotabase_engine::schedule::{FlightId, LegId};
+use rotabase_queries::catalog::house_rule_relations;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, ExecContext};
 use rotabase_queries::planning::needs_airplane;
@@ -42,6 +43,7 @@ pub(crate) fn all_relations(projections: &Projections) -> Vec<Arc<dyn Relation>>
     relations.push(Arc::new(KnownAirportsRelation::new()));
     relations.push(Arc::new(LegDetailsRelation::new(projections.estimates())));
     relations.extend([schedule_findings(), fleet_requirements()]);
+    relations.extend(house_rule_relations());
     relations
 }
 

@@ -17,7 +17,7 @@ use super::scope::{Clause, Level, Scopes};
 use super::slots::Slots;
 use super::text::StatementText;
 use super::view_literals::ViewLiterals;
-use crate::catalog::{Catalog, PlanningView};
+use crate::catalog::{Catalog, PlanningView, View};
 use crate::parse::limits::{DEPTH_MAX, too_complex};
 
 /// The maximum nesting depth of views.
@@ -64,6 +64,11 @@ pub(crate) struct ViewContext {
     pub(crate) built_in: Option<&'static PlanningView>,
     /// Records the relations that the view, or the statement outside any view, reads.
     pub(crate) privileges: PrivilegeRecorder,
+    /// The house rules that are being expanded, outermost first.
+    pub(crate) rules: Vec<Arc<View>>,
+    /// Whether only the columns are needed. House rules are then not expanded, so that the definition of a view does
+    /// not depend on which rules exist or work.
+    pub(crate) only_describes: bool,
 }
 
 /// Details about a query's output columns that its plan does not record.

@@ -12,7 +12,6 @@ use sqlparser::ast;
 use super::binder::{Binder, unsupported};
 use super::copy_schedule::ScheduleFormat;
 use super::parameters::Parameters;
-use super::query::from::scan;
 use super::query::with_queries::WithContext;
 use super::scope::{Clause, Level, NamedRelation, Namespace};
 use super::temporary_table::bind_temporary_copy;
@@ -277,8 +276,7 @@ impl Binder<'_> {
             }
         };
         let schema = Arc::clone(relation.schema());
-        self.view.privileges.read(&relation);
-        let (plan, _) = scan(&relation);
+        let (plan, _) = self.bind_relation(&relation, None, name)?;
         let places: Vec<usize> = if columns.is_empty() {
             (0..schema.declared_columns().len()).collect()
         } else {

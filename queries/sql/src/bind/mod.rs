@@ -352,6 +352,7 @@ fn bind_create_view(mut binder: Binder<'_>, node: &ViewNode, source: &Source) ->
         stored_view_name(&binder, node)?
     };
     binder.with.expect(WithContext::View);
+    binder.view.only_describes = true;
     let plan = binder.bind_query(&node.query, true)?;
     let mut columns = plan.columns.to_vec();
     if node.columns.len() > columns.len() {

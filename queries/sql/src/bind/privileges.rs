@@ -45,6 +45,7 @@ impl Requirement {
 pub struct RequiredPrivileges {
     of_caller: Vec<Requirement>,
     of_views: BTreeMap<String, Vec<Requirement>>,
+    reads_all_rules: bool,
 }
 
 impl RequiredPrivileges {
@@ -62,6 +63,11 @@ impl RequiredPrivileges {
     /// Whether the owner of any view must meet a requirement.
     pub fn involves_owners(&self) -> bool {
         !self.of_views.is_empty()
+    }
+
+    /// Whether the statement reads `rule_breaches`, whose errors must name the failed house rule.
+    pub fn reads_all_rules(&self) -> bool {
+        self.reads_all_rules
     }
 
     /// Adds the privileges on the tables that a statement changes.
@@ -148,6 +154,11 @@ impl PrivilegeRecorder {
     /// the caller even inside a view.
     pub(crate) fn call(&self, function: Cow<'static, str>) {
         add(&mut self.required.borrow_mut().of_caller, Requirement::Function(function));
+    }
+
+    /// Records an expansion of `rule_breaches`.
+    pub(crate) fn note_rules_read(&self) {
+        self.required.borrow_mut().reads_all_rules = true;
     }
 
     fn record(&self, requirement: Requirement) {

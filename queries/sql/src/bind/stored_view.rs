@@ -36,6 +36,7 @@ pub fn resolve_view_query(
         let budget = PlanningBudget::default();
         let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
         binder.view_literals = Some(literals);
+        binder.view.only_describes = true;
         binder.bind_query(&text.query, true).map(drop)
     };
     let mut literals = ViewLiterals::new(settings);
@@ -75,5 +76,6 @@ pub fn view_columns(
 ) -> Result<Arc<[OutputColumn]>> {
     let budget = PlanningBudget::default();
     let mut binder = Binder::new(catalog, settings, &budget, StatementText::default());
+    binder.view.only_describes = true;
     Ok(Arc::clone(&binder.bind_view(view, None)?.columns))
 }

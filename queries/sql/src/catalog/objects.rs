@@ -63,7 +63,7 @@ pub(crate) enum ClassOrIndex<'a> {
 /// The objects of one catalog.
 #[derive(Debug)]
 pub(crate) struct Objects {
-    catalog: Arc<Catalog>,
+    pub(super) catalog: Arc<Catalog>,
     pub(crate) namespaces: Vec<Namespace>,
     pub(crate) classes: Vec<Class>,
     /// Maps an OID to a position in `classes` and, for an index, its position among that class's indexes.

@@ -3,7 +3,7 @@
 
 use super::objects::{Class, Objects};
 use super::state::{RoleRow, SessionRow, SystemState};
-use super::{Entry, PUBLIC, is_read_with_legs};
+use super::{Entry, PUBLIC, is_house_rule_relation, is_read_with_legs};
 
 /// The privileges that can be granted on a table.
 pub(crate) const TABLE_PRIVILEGES: [&str; 5] = ["INSERT", "SELECT", "UPDATE", "DELETE", "TRUNCATE"];
@@ -18,8 +18,13 @@ pub(crate) fn is_superuser(state: &dyn SystemState, name: &str) -> bool {
     role(state, name).is_some_and(|role| role.superuser)
 }
 
-/// The built-in relation of schema `public` that every role can read without a grant.
+/// The name of the bundled list of airports.
 pub const KNOWN_AIRPORTS: &str = "known_airports";
+
+/// Whether every role can read this built-in relation of schema `public`.
+pub fn needs_no_grant(relation: &str) -> bool {
+    relation == KNOWN_AIRPORTS || is_house_rule_relation(relation)
+}
 
 /// Returns the role `name` and the roles whose privileges it inherits. With `all`, also includes the roles that it can
 /// reach only through `SET ROLE`.
@@ -64,7 +69,7 @@ impl VisibleSessions {
 
 /// Whether `user` has `privilege` on a relation: as a superuser, or because `user` or a role that it inherits from owns
 /// the relation or has a grant. SELECT on `legs` also covers some built-in relations, and DELETE covers TRUNCATE. Every role may select from
-/// relations outside `public`, and from [`KNOWN_AIRPORTS`].
+/// relations outside `public`, and from those that [need no grant](needs_no_grant).
 pub(crate) fn allows(
     state: &dyn SystemState,
     objects: &Objects,
@@ -75,7 +80,7 @@ pub(crate) fn allows(
     if is_superuser(state, user) || class.entry.is_temporary() {
         return true;
     }
-    if class.schema != PUBLIC || (class.name == KNOWN_AIRPORTS && class.entry.is_built_in()) {
+    if class.schema != PUBLIC || (needs_no_grant(&class.name) && class.entry.is_built_in()) {
         return privilege == "SELECT";
     }
     let follows_legs = match &class.entry {

@@ -9,6 +9,7 @@ use rotabase_values::{Interval, PgType};
 
 use super::advisory::{AdvisoryLock, AdvisoryRow};
 use super::setting_unit::SettingUnit;
+use crate::RequiredPrivileges;
 
 /// The name and OID of the superuser role that every database has.
 pub const BOOTSTRAP_ROLE: (&str, u32) = ("rotabase", 10);
@@ -392,6 +393,10 @@ pub trait SystemState: Debug + Send + Sync {
     /// Returns all granted privileges, including the default ones of PUBLIC.
     fn grants(&self) -> Vec<GrantRow> {
         Vec::new()
+    }
+    /// Returns 42501 unless a role may run a query with these requirements.
+    fn check_privileges(&self, _role: &str, _required: &RequiredPrivileges) -> Result<()> {
+        Ok(())
     }
     /// All sessions.
     fn sessions(&self) -> Vec<SessionRow> {

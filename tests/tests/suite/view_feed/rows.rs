@@ -142,3 +142,17 @@ async fn a_replica_follows_the_findings_of_open_legs() {
     assert_eq!(findings.changes().await, ["insert,through_stop"]);
     assert_eq!(fleets.changes().await, ["delete,RB,,2,1,1", "insert,RB,,2,2,2"]);
 }
+
+#[tokio::test]
+async fn a_replica_follows_the_breaches_of_a_new_house_rule() {
+    let primary = start_with_view("SELECT NULL::uuid AS leg_id, code AS message FROM airports");
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    let strong = "SET rotabase.consistency = strong";
+    let mut breaches = Feed::open_after(&replica, strong, "rule_breaches WITH SNAPSHOT").await;
+    assert!(breaches.changes().await.is_empty());
+
+    primary.run("CREATE VIEW house_rule_hub AS SELECT * FROM v WHERE message <> 'FRA';");
+    assert_eq!(breaches.changes().await, ["insert,hub,,MUC"]);
+    primary.run("DELETE FROM airports;");
+    assert_eq!(breaches.changes().await, ["delete,hub,,MUC"]);
+}

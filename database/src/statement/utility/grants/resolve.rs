@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::catalog::{Entry, KNOWN_AIRPORTS, PUBLIC};
+use rotabase_queries::catalog::{Entry, PUBLIC, is_house_rule_relation, needs_no_grant};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
 use rotabase_raft::Feature;
@@ -28,7 +28,12 @@ pub(super) fn resolve(
     }
     let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
     let built_in = context.database.shared().catalog_of(&Objects::empty());
-    let is_built_in = |target: &&AclObject| matches!(target, AclObject::Relation(name) if built_in.find(Some(PUBLIC), name, &[]).is_some());
+    let is_built_in = |target: &&AclObject| match target {
+        AclObject::Relation(name) => {
+            built_in.find(Some(PUBLIC), name, &[]).is_some() && !is_house_rule_relation(name)
+        }
+        _ => false,
+    };
     let change = GrantChange {
         action: resolver.action(&grantees),
         user: context.names.user().to_owned(),
@@ -173,8 +178,7 @@ impl Resolver<'_> {
         let (target, part) = (restricted(entry), format!("on \"{name}\""));
         if target.is_none() {
             self.warn(&part, "The privileges on relations outside schema public are fixed.");
-        } else if !self.grant.grant && name == KNOWN_AIRPORTS && matches!(entry, Entry::Relation(_))
-        {
+        } else if !self.grant.grant && needs_no_grant(name) && matches!(entry, Entry::Relation(_)) {
             self.warn(&part, "Every role can read this relation.");
         } else if self.grants_writes() && is_read_only(entry) {
             let warning = error!(WARNING, "relation \"{name}\" is read-only");

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View};
+use rotabase_queries::budget::PlanningBudget;
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View, is_house_rule_relation};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::sql;
@@ -64,6 +65,7 @@ impl<'a> ViewEditor<'a> {
 
         let cycle = dependents.cycle_warning(self.objects);
         self.warn(cycle);
+        self.warn(self.unusable_rule(name));
         Ok(())
     }
 
@@ -159,6 +161,7 @@ impl<'a> ViewEditor<'a> {
         self.objects.rename_grants(old, new);
         let cycle = self.dependents(new).cycle_warning(self.objects);
         self.warn(cycle);
+        self.warn(self.unusable_rule(new));
         self.adapt(&waiting, None)
     }
 
@@ -200,6 +203,23 @@ impl<'a> ViewEditor<'a> {
             (Some(column), Some(text)) => _ = view.column_comments.insert(column.clone(), text),
         }
         Ok(())
+    }
+
+    /// Returns a warning if the view `name` is a house rule that even its owner cannot check.
+    fn unusable_rule(&self, name: &str) -> Option<SqlError> {
+        let view = Arc::new(self.objects.views.get(name)?.to_view());
+        let rule = view.house_rule()?;
+
+        let views = self.objects.views.values().map(|it| Arc::new(it.to_view()));
+        let catalog = self.built_in.clone().with_views(views);
+        let SqlError { message, hint, .. } =
+            sql::check_house_rule(&catalog, self.settings, &view, &PlanningBudget::default())
+                .and_then(|required| self.objects.check_statement(&view.owner, &required, false))
+                .err()?;
+
+        let warning = error!(WARNING, "house rule \"{rule}\" cannot be checked: {message}")
+            .with_detail("Queries of rule_breaches fail until the rule is corrected or dropped.");
+        Some(SqlError { hint, ..warning })
     }
 
     fn dependents(&self, name: &str) -> Dependents<'a> {
@@ -258,9 +278,12 @@ impl<'a> ViewEditor<'a> {
     }
 
     /// Only a superuser may own a view that shadows a built-in relation. The view replaces it for every role, and
-    /// shares its grants, which are stored by name.
+    /// shares its grants, which are stored by name. The relations of house rules use no grants, and are exempt.
     fn check_may_own(&self, name: &str, role: &str) -> Result<()> {
-        if self.objects.is_superuser(role) || !self.is_built_in(name) {
+        if self.objects.is_superuser(role)
+            || !self.is_built_in(name)
+            || is_house_rule_relation(name)
+        {
             return Ok(());
         }
         Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to hide built-in relation {name}")

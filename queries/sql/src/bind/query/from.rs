@@ -23,6 +23,7 @@ use crate::bind::hints::relation_hint;
 use crate::bind::parameters::Parameters;
 use crate::bind::scope::{Clause, Level, NamedColumn, NamedRelation, Namespace, TableName};
 use crate::bind::text::StatementText;
+use crate::catalog::house_rules::is_rule_breaches;
 use crate::catalog::{Entry, PUBLIC, View};
 use crate::parse::limits::too_complex;
 use crate::parse::rewrite::{MARK, ROWS_FROM};
@@ -288,9 +289,7 @@ impl Binder<'_> {
         }
         match self.find_entry(name)? {
             Entry::Relation(relation) => {
-                self.view.privileges.read(&relation);
-                let relation = self.as_of(&relation, instant, name)?;
-                let (plan, named) = scan(&relation);
+                let (plan, named) = self.bind_relation(&relation, instant, name)?;
                 self.finish(plan, named, alias)
             }
             Entry::View(view) => {
@@ -306,6 +305,20 @@ impl Binder<'_> {
                 self.finish(plan, named, alias)
             }
         }
+    }
+
+    /// Binds a read of all rows and columns of a relation.
+    pub(crate) fn bind_relation(
+        &mut self,
+        relation: &Arc<dyn Relation>,
+        instant: Option<&Arc<Instant>>,
+        name: &ast::ObjectName,
+    ) -> Result<(Plan, NamedRelation)> {
+        self.view.privileges.read(relation);
+        if is_rule_breaches(relation.schema()) {
+            return self.bind_rule_breaches(relation, instant);
+        }
+        Ok(scan(&self.as_of(relation, instant, name)?))
     }
 
     /// Looks up a table or a view.
@@ -369,6 +382,8 @@ impl Binder<'_> {
             instant: instant.or(self.view.instant.as_ref()).cloned(),
             built_in: view.built_in,
             privileges: self.view.privileges.enter_view(view),
+            rules: self.view.rules.clone(),
+            only_describes: self.view.only_describes,
         };
         let mut plan = inner.bind_query(&query, true).map_err(|error| in_view(error, view))?;
         self.with.resume_numbering(&inner.with);

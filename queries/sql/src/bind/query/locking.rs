@@ -16,6 +16,7 @@ impl Binder<'_> {
     /// Checks the locking clauses of a query that is bound to `plan`, and marks the plan if it locks rows.
     pub(crate) fn bind_locks(&mut self, query: &ast::Query, mut plan: Plan) -> Result<Plan> {
         let Some(first) = query.locks.first() else { return Ok(plan) };
+        self.refuse_in_rule("a locking clause")?;
         self.check_locks(query, &plan)?;
         let visible = plan.columns.len();
         let items = LockedItems::of(&query.body, &query.locks);

@@ -4,6 +4,7 @@
 mod cte;
 pub(crate) mod from;
 mod group;
+pub(crate) mod house_rules;
 mod join_columns;
 pub(crate) mod lock_marker;
 mod locking;

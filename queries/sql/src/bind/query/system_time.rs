@@ -22,6 +22,7 @@ impl Binder<'_> {
         let TableVersion::ForSystemTimeAsOf(instant) = version else {
             return Err(unsupported("this table version clause").at(self.text.at_name(name)));
         };
+        self.refuse_in_rule("FOR SYSTEM_TIME AS OF")?;
         let instant = with_time_zone(instant);
         let position = self.text.at_expr(&instant).or_else(|| self.text.at_name(name));
         let level = Level::new(Namespace::default(), Clause::SystemTime);

@@ -46,6 +46,13 @@ impl Binder<'_> {
         ordinality: bool,
         alias: Option<&TableAlias>,
     ) -> Result<FromItem> {
+        if self.is_breaches_of(name) {
+            if ordinality {
+                return Err(unsupported("WITH ORDINALITY of this function"));
+            }
+            return self.bind_breaches_of(name, arguments, alias);
+        }
+
         let mut items = Vec::new();
         let mut default_name = None;
         if is_rows_from(name) {

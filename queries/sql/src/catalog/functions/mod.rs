@@ -34,6 +34,7 @@ static TABLES: &[&FunctionTable] = &[
     &acl::TABLE,
     &comments::TABLE,
     &definitions::TABLE,
+    &super::house_rules::FUNCTIONS,
     &locks::TABLE,
     &log::TABLE,
     &rotabase_executor::tables::FUNCTIONS,
