@@ -23,7 +23,7 @@ export class Card {
         this.board = board;
         this.history = new History(board);
         board.addEventListener('pick', () => this.show());
-        for (const name of ['legs', 'lines']) board.addEventListener(name, () => this.show());
+        for (const name of ['legs', 'lines', 'breaches']) board.addEventListener(name, () => this.show());
     }
 
     show() {

@@ -3,7 +3,7 @@
 import { coloursOf, contentsOf, drawBar, font, saysAirports, widthOf } from './bar.js';
 import { drawLabel, drawTimes, outerStart, outerLabel, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
-import { drawMark, isMismatch } from './marks.js';
+import { drawMark, hasWarning } from './marks.js';
 import { drawPeriod, periodsIn } from './periods.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
 import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
@@ -135,7 +135,7 @@ export function drawLegs(context, part, content, y, height, look) {
             written = Math.max(written, violationEnd(violation, at, before, row, look));
             onTop.push(() => drawViolation(context, violation, at, before, y, row, look));
         }
-        if (leg.isShared || isMismatch(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
+        if (leg.isShared || hasWarning(leg, content.type)) onTop.push(() => drawCorners(context, leg, content.type, x, y + row.top, width, look));
     }
     for (const draw of onTop) draw();
 }
@@ -330,13 +330,13 @@ export const isThrough = (leg, next) => leg.number === next.number && leg.carrie
     && leg.suffix === next.suffix && leg.day === next.day && leg.to === next.from;
 
 /**
- * Draws the markers in the corners of a bar, clear of its text: a type mismatch on the left, and a duplicate flight
+ * Draws the markers in the corners of a bar, clear of its text: a warning on the left, and a duplicate flight
  * number on the right.
  * @param {CanvasRenderingContext2D} context @param {Leg} leg @param {string|null|undefined} type the aircraft's type
  * @param {number} x @param {number} y @param {number} width @param {Look} look
  */
 export function drawCorners(context, leg, type, x, y, width, look) {
-    if (isMismatch(leg, type)) drawMark(context, 'type', x + 1, y + 2 * look.em, (width < 12 ? 7 : 10) * look.em, look);
+    if (hasWarning(leg, type)) drawMark(context, 'type', x + 1, y + 2 * look.em, (width < 12 ? 7 : 10) * look.em, look);
     if (!leg.isShared) return;
     const size = 6 * look.em;
     context.fillStyle = look.theme.ground;

@@ -4,7 +4,7 @@ import { minutesPerDay } from './block-hours.js';
 import { rowOf } from './draw.js';
 import { outerLabel, outerWidth } from './labels.js';
 import { rotationsIn, trackOf, tracksOn } from './lines.js';
-import { isMismatch, worst } from './marks.js';
+import { breaches, isMismatch, worst } from './marks.js';
 import { poolOf } from './pool.js';
 import { counted } from './rows.js';
 import { OPEN } from './store.js';
@@ -285,6 +285,7 @@ export class BoardLayout {
             }
             if (leg.isShared) marks.push({ kind: 'designator', leg: leg.id, x: x + place.width, y });
             if (isMismatch(leg, board.lineOf(leg)?.type)) warnings.push({ kind: 'type', leg: leg.id });
+            if (breaches.has(leg.id)) warnings.push({ kind: 'breach', leg: leg.id });
             return [{ id: leg.id, x, y, width: place.width, height: place.height }];
         });
         return { from, to, lines: lines.map(({ line, y }) => ({ id: line.id, y: frame.y + y })), legs, marks, warnings };

@@ -1,6 +1,6 @@
 // The legend, which a button in the status bar opens: the colours of bars, and the markers of violations and warnings.
 
-import { KINDS, MISMATCH, WORST_FIRST, drawMark } from './marks.js';
+import { KINDS, WORST_FIRST, drawMark } from './marks.js';
 import { menu } from './menu.js';
 import { make } from './page.js';
 import { look } from './theme.js';
@@ -25,13 +25,8 @@ export function legendOf(board) {
         name: KINDS[kind].title,
         title: 'Violation',
     }));
-    return {
-        colours,
-        marks: [
-            ...marks,
-            { kind: 'type', name: 'Type mismatch', title: `${MISMATCH.title}: a warning, not a violation` },
-        ],
-    };
+    const name = board.schedule.hasHouseRules ? 'Type mismatch or house rule' : 'Type mismatch';
+    return { colours, marks: [...marks, { kind: 'type', name, title: 'A warning, not a violation' }] };
 }
 
 /** @param {string} kind */

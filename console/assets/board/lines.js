@@ -12,7 +12,7 @@ import { DAY } from './time.js';
  * @typedef {{ airports: Map<string, { minutes: number, zone: string|null, departures?: number }>, rules: Map<string, number>, periods: Map<string, Period[]>,
  *    airplanes: Map<string, { type: string|null, minutes: number }>, rotations: Map<string, Rotation>,
  *    flown: Map<string, string[]>, sums: Map<string, Sum>, condition: string|null, poolCondition: string|null,
- *    hasMore: boolean, hidesPeriods: boolean, season: [number, number]|null }} Schedule
+ *    hasMore: boolean, hidesPeriods: boolean, hasHouseRules: boolean, season: [number, number]|null }} Schedule
  *    rules: minimum ground times in minutes, by airport and aircraft type; periods: by registration;
  *    hidesPeriods: the role may not read them;
  *    condition: the filter in SQL; poolCondition: the part of it that applies to unassigned legs; season: the first
@@ -29,6 +29,7 @@ export function readSchedule(answer) {
     const schedule = {
         airports: new Map(), airplanes: new Map(), rotations: new Map(), flown: new Map(), sums: new Map(), rules: new Map(), periods: new Map(),
         condition: answer.condition, poolCondition: answer.unassigned_condition ?? null, hasMore: answer.has_more, hidesPeriods: answer.periods === null, season: null,
+        hasHouseRules: Boolean(answer.has_house_rules),
     };
     for (const [code, minutes, zone, departures] of answer.airports) schedule.airports.set(code, { minutes, zone, departures });
     for (const [registration, type, minutes] of answer.airplanes) schedule.airplanes.set(registration, { type, minutes });

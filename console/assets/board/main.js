@@ -2,6 +2,7 @@
 
 import { attachAddress, takePlace, takeSettings } from './address.js';
 import { Board } from './board.js';
+import { BreachLoader } from './breaches.js';
 import { Card } from './card.js';
 import { asked } from './early.js';
 import { attachEmpty } from './empty.js';
@@ -30,6 +31,7 @@ if (element) {
     attachWheel(board);
     attachScrollbars(board);
     attachLegend(board);
+    new BreachLoader(board);
     new Season(board);
     const card = new Card(board);
     attachHover(board);

@@ -26,6 +26,18 @@ export const isSurface = leg => SURFACE_SERVICES.includes(leg.service);
  */
 export const isMismatch = (leg, type) => Boolean(leg.type && type) && leg.type !== type && !isSurface(leg);
 
+/**
+ * The rule and the message of each breach of a house rule, by the id of its leg.
+ * @type {Map<string, [rule: string, message: string][]>}
+ */
+export const breaches = new Map();
+
+/**
+ * Returns whether a leg has the marker of a warning, for a type mismatch or a breach.
+ * @param {{ id: string, type: string, service: string }} leg @param {string|null|undefined} type the aircraft's type
+ */
+export const hasWarning = (leg, type) => isMismatch(leg, type) || breaches.has(leg.id);
+
 /** @typedef {keyof typeof KINDS} Kind */
 
 /** @type {Kind[]} */
@@ -41,7 +53,7 @@ export function worst(kinds) {
 }
 
 /**
- * Draws a marker centred on a point. `kind` is a kind of violation, or `type` for a type mismatch.
+ * Draws a marker centred on a point. `kind` is a kind of violation, or `type` for a warning.
  * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
  * @param {number} size @param {Look} look
  */

@@ -4,7 +4,7 @@
 import { coloursOf, flightOf, font, widthOf } from './bar.js';
 import { shortened } from './heads.js';
 import { offsetsOf } from './labels.js';
-import { drawMark, isMismatch, isSurface, worst } from './marks.js';
+import { drawMark, hasWarning, isSurface, worst } from './marks.js';
 import { LIGHT, look } from './theme.js';
 import { clock, dayName, dayOf, weekday, zoneAt } from './time.js';
 
@@ -46,7 +46,7 @@ function styleOf(board, line, leg) {
         ...[...board.store.before(leg), ...board.store.after(leg)].map(it => it.kind),
         ...(leg.isShared ? ['designator'] : []),
     ]);
-    return { colours: coloursOf(leg, onPaper()), mark: worst(kinds) ?? (isMismatch(leg, line?.type) ? 'type' : null) };
+    return { colours: coloursOf(leg, onPaper()), mark: worst(kinds) ?? (hasWarning(leg, line?.type) ? 'type' : null) };
 }
 
 /**

@@ -2,7 +2,7 @@
 
 import { flightOf } from './bar.js';
 import { airportMinimum, followers, rotationsBeside } from './lines.js';
-import { KINDS, MISMATCH, isMismatch, isSurface } from './marks.js';
+import { KINDS, MISMATCH, breaches, isMismatch, isSurface } from './marks.js';
 import { periodTimes, periodTitle } from './periods.js';
 import { DAY, MINUTE, clock, dayName, dayOf, duration } from './time.js';
 
@@ -109,8 +109,10 @@ export function problemsOf(board, leg) {
     }
     if (leg.isShared) found.push(['designator', `Duplicate flight number: ${flightOf(leg)} ex ${leg.from}`]);
     const violations = found.map(([kind, text]) => ({ kind, sign: KINDS[kind].sign, text }));
-    if (!isMismatch(leg, line?.type)) return violations;
-    return [...violations, { kind: 'type', sign: MISMATCH.sign, text: `${MISMATCH.title}: planned ${leg.type}, ${line?.registration} is ${line?.type}` }];
+
+    const warnings = (breaches.get(leg.id) ?? []).map(([rule, message]) => `House rule ${rule}: ${message}`);
+    if (isMismatch(leg, line?.type)) warnings.unshift(`${MISMATCH.title}: planned ${leg.type}, ${line?.registration} is ${line?.type}`);
+    return [...violations, ...warnings.map(text => ({ kind: 'type', sign: MISMATCH.sign, text }))];
 }
 
 /**

@@ -21,7 +21,8 @@ import { counted, now, violationText } from './words.js';
  * The response of `/api/change`. `outdated` is the index of a statement that matched other rows than expected, or the
  * number of statements if the effects differ from the preview. `effects` is null if an earlier request saved the change.
  * @typedef {{ results: { tag: string, rows?: (string|null)[][] }[], effects: import('./effects.js').Effects|null, change: string|null,
- *    outdated: number|null, position?: string|null, notices: import('./outcomes.js').Notice[] }} Answer
+ *    outdated: number|null, position?: string|null, notices: import('./outcomes.js').Notice[],
+ *    breaches?: import('./breaches.js').BreachChanges|null }} Answer
  */
 /**
  * The current state of a moved leg, or undefined if it was deleted.
@@ -77,13 +78,14 @@ export class Changes {
      * Runs a change without committing it and returns its effects.
      * @param {Change} change
      * @param {AbortSignal} [signal]
-     * @param {boolean} [isDrawn] whether the effects include the legs for `layer`
+     * @param {boolean} [isDrawn] whether the effects include the legs for `layer`. A drag needs neither those nor
+     *    the house rules.
      * @returns {Promise<Answer>}
      */
     preview({ statements }, signal, isDrawn = false) {
         const [from, to] = this.board.span;
         const drawn_around = isDrawn ? isoTime(Math.round((from + to) / 2)) : null;
-        return this.board.remote.json('change', { statements, effects: true, preview: true, drawn_around }, signal);
+        return this.board.remote.json('change', { statements, effects: true, preview: true, drawn_around, skips_house_rules: !isDrawn }, signal);
     }
 
     /**

@@ -6,6 +6,7 @@ import { KINDS } from '../board/marks.js';
 import { button, make } from '../board/page.js';
 import { staysOf } from '../board/words.js';
 import { pickedLegs } from './actions.js';
+import { breachLines } from './breaches.js';
 import { outcomeOf } from './effects.js';
 import { quoted } from './statements.js';
 
@@ -137,11 +138,12 @@ export class Fixes {
     async #preview(change, element, signal) {
         const { board } = this;
         try {
-            const { effects } = await this.changes.preview(change, signal, true);
+            const { effects, breaches } = await this.changes.preview(change, signal, true);
             if (signal.aborted || !effects) return;
             this.changes.layer.show(this, effects.drawn);
             element.classList.add('is-shown');
-            board.say(`Preview: ${outcomeOf(effects).join(' · ')}`, [], this);
+            const { warnings, ended } = breachLines(breaches);
+            board.say(`Preview: ${[...warnings, ...outcomeOf(effects), ...ended].join(' · ')}`, [], this);
         } catch (error) {
             if (signal.aborted) return;
             if (!(error instanceof ApiError)) throw error;

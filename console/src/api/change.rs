@@ -14,8 +14,8 @@ use serde_json::Value;
 use super::parameter::Parameter;
 use super::sql::{notice, result};
 use crate::changes::{
-    Applied, Counts, Detail, Effects, Ending, Transaction, describe_save, preview_or_save,
-    record_failure,
+    Applied, BreachChanges, Counts, Detail, Effects, Ending, Transaction, describe_save,
+    preview_or_save, record_failure,
 };
 use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
@@ -41,6 +41,9 @@ pub(crate) struct ChangeRequest {
     /// Whether to report everything that the statements change.
     #[serde(default)]
     effects: bool,
+    /// Whether a preview with effects omits the house rules, as that of a drag does.
+    #[serde(default)]
+    skips_house_rules: bool,
     /// A UTC timestamp. The effects include the changed legs nearest to it, for the board to draw.
     drawn_around: Option<String>,
     /// The counts and the digest of the preview. If the statements now have others, the transaction is rolled back.
@@ -82,6 +85,7 @@ pub(crate) struct ChangeResult {
     /// back. It equals the number of statements if the effects differ from the preview.
     outdated: Option<usize>,
     effects: Option<Effects>,
+    breaches: Option<BreachChanges>,
     notices: Vec<Value>,
 }
 
@@ -220,7 +224,7 @@ async fn apply(
             }
         }
         if made.outdated.is_some() {
-            return Ok(Applied { outcome: made, checksum: None, is_outdated: true });
+            return Ok(Applied { is_outdated: true, ..Applied::new(made, None) });
         }
     }
     if change.effects || change.previewed.is_some() {
@@ -232,7 +236,12 @@ async fn apply(
     }
     made.after = violations_of(session, &change).await?;
     let checksum = made.effects.as_ref().map(|it| checksum(&it.counts));
-    Ok(Applied::new(made, checksum))
+
+    let applied = Applied::new(made, checksum);
+    if change.preview && change.effects && !change.skips_house_rules {
+        return Ok(applied.with_breaches(|made, breaches| made.breaches = Some(breaches)));
+    }
+    Ok(applied)
 }
 
 /// Returns the violations of the rotations and legs that the request lists.

@@ -4,6 +4,7 @@
 use axum::Json;
 use futures::future::BoxFuture;
 use rotabase_database::session::{Reply, Session};
+use rotabase_database::unstable::HouseRule;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::datetime::calendar::UNIX_DAYS;
@@ -106,6 +107,7 @@ fn read(
             "has_more": rotations.has_more,
             "in_view": sums,
             "violations": rows(&ask(session, VIOLATIONS, &[]).await?),
+            "has_house_rules": !HouseRule::all(session).is_empty(),
             "condition": condition,
             "unassigned_condition": unassigned,
         }))

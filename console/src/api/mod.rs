@@ -1,5 +1,6 @@
 //! The routes that scripts call: those under `/api/`, and the assets.
 
+mod breaches;
 mod cancellation;
 mod change;
 mod legs;
@@ -36,6 +37,7 @@ pub(crate) fn router(log_in: MethodRouter<Arc<ConsoleState>>) -> Router<Arc<Cons
         .route("/api/lines", post(lines::answer))
         .route("/api/legs", post(legs::answer))
         .route("/api/days", post(legs::handle_days))
+        .route("/api/breaches", post(breaches::answer))
         .route("/api/series", post(series::answer))
         .route("/api/cancellation", get(cancellation::answer))
         .route("/api/live", get(live::answer))

@@ -5,6 +5,7 @@ use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::planning::scenario::replay::Replay;
 use serde::Deserialize;
 
+use super::breaches::BreachChanges;
 use super::effects::series::ViolationSeries;
 use super::effects::summary::{Departed, Fact};
 use super::effects::{Detail, Effects};
@@ -55,6 +56,7 @@ pub(crate) struct Preview {
     /// The rows of each probe before and after the change.
     pub(crate) probes: Vec<[Vec<TextRow>; 2]>,
     pub(crate) violations: ViolationSeries,
+    pub(crate) breaches: Box<BreachChanges>,
     /// Empty unless the action is summarised.
     pub(crate) facts: Vec<Fact>,
     pub(crate) departed: Departed,
@@ -148,10 +150,17 @@ impl Action {
         let checksum = checksum(&(&self.statements, rows, &probes, &violations, &effects.counts));
         let Effects { facts, departed, .. } = effects;
         let seen = Some(checksum.clone());
-        Ok(Applied::new(
-            Preview { rows, probes, violations, facts, departed, checksum, rejected: None },
-            seen,
-        ))
+        let preview = Preview {
+            rows,
+            probes,
+            violations,
+            breaches: Box::default(),
+            facts,
+            departed,
+            checksum,
+            rejected: None,
+        };
+        Ok(Applied::new(preview, seen).with_breaches(|it, breaches| *it.breaches = breaches))
     }
 }
 

@@ -60,7 +60,8 @@ impl SeriesFix {
         let summarised = Action { is_summarised: true, ..Action::default() };
         let preview = summarised.observe(session).await?.outcome;
         let checksum = preview.checksum.clone();
-        Ok(Applied::new((preview, days), Some(checksum)))
+        let applied = Applied::new((preview, days), Some(checksum));
+        Ok(applied.with_breaches(|(preview, _), breaches| *preview.breaches = breaches))
     }
 
     async fn fix(&self, session: &mut Session, leg: &str) -> SqlResult<DayFix> {

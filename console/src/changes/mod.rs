@@ -2,17 +2,20 @@
 
 mod action;
 mod aircraft;
+mod breaches;
 mod difference;
 mod disconnect;
 mod effects;
 mod fixes;
 pub(crate) mod history;
+pub(crate) mod house_rules;
 pub(crate) mod overruled;
 mod save;
 pub(crate) mod scenarios;
 pub(crate) mod search;
 
 pub(crate) use action::{Action, Confirmation, Outcome, Precondition, Preview, stale, stale_row};
+pub(crate) use breaches::{BreachChanges, BreachList, BreachSeries};
 pub(crate) use difference::{
     Difference, assigned_rotations, flight, given_name, leg_verbs, other_name, other_verbs,
     phrases, text,

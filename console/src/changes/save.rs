@@ -10,6 +10,7 @@ use rotabase_database::session::{Session, SessionApi as _};
 use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 
+use super::breaches::BreachChanges;
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{
@@ -40,11 +41,18 @@ pub(crate) struct Applied<T> {
     pub(crate) checksum: Option<String>,
     /// Whether a statement found other rows than the user has seen.
     pub(crate) is_outdated: bool,
+    /// Adds the changed breaches of house rules to the outcome. They are only computed if the change is rolled back.
+    pub(crate) add_breaches: Option<fn(&mut T, BreachChanges)>,
 }
 
 impl<T> Applied<T> {
     pub(crate) fn new(outcome: T, checksum: Option<String>) -> Self {
-        Self { outcome, checksum, is_outdated: false }
+        Self { outcome, checksum, is_outdated: false, add_breaches: None }
+    }
+
+    /// Requests the changed breaches for a preview.
+    pub(crate) fn with_breaches(self, add: fn(&mut T, BreachChanges)) -> Self {
+        Self { add_breaches: Some(add), ..self }
     }
 }
 
@@ -76,9 +84,15 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
             if let Some(begin) = begin {
                 session.run_text(begin, &[], 0).await?;
             }
-            let Applied { outcome, checksum, is_outdated } = apply(session).await?;
+            let Applied { mut outcome, checksum, is_outdated, add_breaches } =
+                apply(session).await?;
             let is_outdated = is_outdated || (seen.is_some() && seen != checksum);
             if is_preview || is_outdated {
+                if let Some(add) = add_breaches {
+                    let breaches = Box::pin(BreachChanges::of_transaction(session)).await;
+                    add(&mut outcome, breaches);
+                }
+
                 session.run_text("ROLLBACK", &[], 0).await?;
                 return Ok((
                     outcome,

@@ -62,6 +62,8 @@ pub(crate) struct Login {
     used: Mutex<Instant>,
     /// One permit for each session that may be in use.
     pub(crate) places: Arc<Semaphore>,
+    /// Limits the pages and boards that check house rules to half of the sessions, so that slow rules block no save.
+    pub(crate) rule_checks: Semaphore,
     /// Idle sessions, each with the time at which it became idle.
     idle: Mutex<Vec<(Instant, Session)>>,
     /// The failures that the user has not dismissed, oldest first.
@@ -93,6 +95,7 @@ impl Login {
             begun: now,
             used: Mutex::new(now),
             places: Arc::new(Semaphore::new(SESSIONS_MAX)),
+            rule_checks: Semaphore::new(SESSIONS_MAX / 2),
             idle: Mutex::default(),
             failed_saves: Mutex::default(),
             cancellable: CancellableChanges::default(),

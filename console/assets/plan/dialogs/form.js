@@ -9,7 +9,7 @@ import { isChange } from '../effects.js';
 import { asText, newId } from '../statements.js';
 import { worded } from '../words.js';
 import { showBeside } from './dialog.js';
-import { changesOf, factsOf, warningsOf } from './preview.js';
+import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../hand.js').Change} Change */
@@ -207,9 +207,11 @@ export class Form {
             const { drawn, counts } = effects;
             const limit = this.changes.layer.limitOf(effects);
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
-            this.#show('', factsOf(effects), [...warnings, ...warningsOf(effects), ...details], drawn);
-            // The user must see cancellations before confirming them.
-            if (this.#isWanted && !change.warning && !counts.legs.cancelled) this.#submit();
+            const content = [...warnings, ...warningsOf(effects), ...breachesOf(answer), ...details];
+            this.#show('', factsOf(effects), content, drawn);
+            // The user must see cancellations and new breaches before confirming them.
+            const needsReview = change.warning || counts.legs.cancelled || answer.breaches?.added.count;
+            if (this.#isWanted && !needsReview) this.#submit();
         } catch (error) {
             if (signal.aborted) return;
             if (!(error instanceof ApiError)) throw error;

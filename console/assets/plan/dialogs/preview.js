@@ -3,6 +3,7 @@
 import { make } from '../../board/page.js';
 import { look } from '../../board/theme.js';
 import { dayName, dayOf } from '../../board/time.js';
+import { breachLines } from '../breaches.js';
 import { mismatchOf, sumOf, timeOf } from '../effects.js';
 import { counted, violationText } from '../words.js';
 import { shownOffset, timeText } from './timing.js';
@@ -75,6 +76,18 @@ export function warningsOf({ counts, violations, mismatches }) {
             ? [make('p', { class: 'notice mismatch' }, `${warning}. This is a warning, not a violation.`)]
             : []),
     ];
+}
+
+/**
+ * Lists the new and ended breaches of house rules, and the rules that were not checked.
+ * @param {import('../changes.js').Answer} answer
+ */
+export function breachesOf({ breaches }) {
+    const { warnings, ended } = breachLines(breaches);
+    /** @type {(style: string, lines: string[]) => HTMLElement[]} */
+    const block = (style, lines) =>
+        lines.length ? [make('div', { class: style }, ...lines.map(text => make('div', {}, text)))] : [];
+    return [...block('notice', warnings), ...block('quiet', ended)];
 }
 
 /**

@@ -1,6 +1,7 @@
 //! The parts that several pages share. They import no page.
 
 pub(crate) mod alarm;
+pub(crate) mod breaches;
 pub(crate) mod fields;
 mod form;
 mod labels;

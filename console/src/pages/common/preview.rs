@@ -8,7 +8,7 @@ use maud::{Markup, html};
 
 use super::form::key_field;
 use super::labels::sign;
-use super::listing;
+use super::{breaches, listing};
 use crate::changes::{Confirmation, DaysBySeries, Preview, ViolationSeries};
 use crate::format::{Address, counted, grouped, time};
 use crate::sessions::AuthenticatedRequest;
@@ -50,6 +50,7 @@ impl Preview {
             @if !self.facts.is_empty() { ul.effects { @for it in &self.facts { li.loss[it.is_loss] { (it.text) } " " } } }
             @else if let Some(departed) = self.departed.phrase() { ul.effects { li.loss { (departed) } " " } }
             @if self.facts.is_empty() || !self.violations.is_empty() { (violations(&self.violations)) }
+            (breaches::changes(&self.breaches))
             div.fields {
                 input type="hidden" name="seen" value=(self.checksum);
                 label { span { "Reason" } input name="note" value=[Some(note).filter(|it| !it.is_empty())] size="36" maxlength="200" placeholder="optional"; }

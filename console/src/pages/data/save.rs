@@ -99,6 +99,7 @@ async fn save(
     if let Outcome::Previewed(preview) = &outcome
         && preview.rejected.is_none()
         && preview.violations.is_empty()
+        && preview.breaches.added.count == 0
     {
         outcome = action.run(request, Some(confirmed(preview.checksum.clone()))).await?;
     }

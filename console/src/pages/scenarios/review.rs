@@ -9,9 +9,12 @@ use serde::Deserialize;
 
 use super::groups::Heading;
 use super::{entries, groups};
+use crate::changes::BreachChanges;
 use crate::error::{HttpError, Result};
 use crate::format::{counted, grouped, time};
-use crate::pages::common::{COUNT_UNASSIGNED, KINDS, Times, key_field, layout, listing, saved};
+use crate::pages::common::{
+    COUNT_UNASSIGNED, KINDS, Times, breaches, key_field, layout, listing, saved,
+};
 use crate::sessions::{AuthenticatedRequest, array, values};
 
 /// The query parameters of the page.
@@ -70,6 +73,7 @@ async fn body(
         .skip(view.page.saturating_mul(listing::ROWS))
         .take(listing::ROWS + 1)
         .collect();
+    let breach_changes = Box::pin(BreachChanges::of_scenario(request)).await?;
     Ok(html! {
         main.page {
             (layout::title("Changes in this scenario", &counted(all, "changed row"), &buttons))
@@ -79,6 +83,7 @@ async fn body(
             }
             @if overruled > 0 { p.notice { "The scenario overrules planners' edits of " b { (counted(overruled, "leg")) } "." } }
             (comparison(request).await?)
+            (breaches::changes(&breach_changes))
             @if all == 0 { p.empty.box { "The scenario equals the plan." @if rights.update { " Edit it on the " a href=(request.link("/")) { "board" } " or on any other page." } } }
             form method="post" action=(request.link("/scenario/decide").with("page", view.page)) {
                 (key_field(request))

@@ -3,6 +3,7 @@
 mod findings;
 mod fixes;
 mod further;
+mod house_rules;
 mod page;
 mod series_fix;
 mod unchecked;
@@ -20,5 +21,6 @@ pub(super) fn router() -> Router<Arc<ConsoleState>> {
         .route("/violations/cause", get(page::cause))
         .route("/violations/fixes", get(fixes::page).post(fixes::apply))
         .route(further::PATH, get(further::page))
+        .route(house_rules::PATH, get(house_rules::page))
         .route(series_fix::PATH, get(series_fix::page).post(series_fix::page))
 }

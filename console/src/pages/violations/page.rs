@@ -9,7 +9,7 @@ use serde::Deserialize;
 
 use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
 use super::fixes::FIXABLE;
-use super::{findings, further, series_fix, unchecked};
+use super::{findings, further, house_rules, series_fix, unchecked};
 use crate::changes::given_name;
 use crate::error::Result;
 use crate::format::{Address, counted, grouped, time};
@@ -45,6 +45,7 @@ async fn body(
     saved: &Markup,
 ) -> Result<Markup> {
     let [total] = request.row("SELECT count(*) FROM schedule_violations", &[]).await?;
+    let rules = Box::pin(house_rules::first(request)).await;
     if total == "0" {
         return Ok(html! {
             main.page {
@@ -53,7 +54,8 @@ async fn body(
                 @if request.has_no_legs().await? { p.empty.box { (layout::empty_schedule(request).await) } }
                 @else {
                     @let further = further::first(request).await;
-                    (unchecked::status(request, further.has_violations).await)
+                    (unchecked::status(request, further.has_violations, rules.warning.as_ref()).await)
+                    (rules.section)
                     (further.section)
                 }
             }
@@ -62,7 +64,7 @@ async fn body(
     let (tallies, series, status, further) = tokio::join!(
         findings::tallies(request, filter),
         findings::series(request, filter, times, !filter.series.is_empty()),
-        unchecked::status(request, Some(true)),
+        unchecked::status(request, Some(true), rules.warning.as_ref()),
         further::first(request),
     );
     let (tallies, series) = (tallies?, series?);
@@ -87,6 +89,7 @@ async fn body(
                 @if series.is_empty() { p.empty.box { "No violations match the filter." } }
                 @else { (listing::frame("Violations by series", &rows(request, &series, filter, rights))) }
                 (listing::pages(&filter.address(request), filter.page, series.len()))
+                (rules.section)
                 (further.section)
             }
         }

@@ -72,7 +72,12 @@ async fn count(request: &AuthenticatedRequest, sql: &'static str) -> Result<u64,
 
 /// Renders the status of a schedule that has legs. Only a fully checked schedule without violations is a success.
 /// `has_violations` is `None` if `schedule_violations` is empty and the further findings have not been read.
-pub(super) async fn status(request: &AuthenticatedRequest, has_violations: Option<bool>) -> Markup {
+/// `rule_warning` reports the house rules that have breaches or were not checked.
+pub(super) async fn status(
+    request: &AuthenticatedRequest,
+    has_violations: Option<bool>,
+    rule_warning: Option<&Markup>,
+) -> Markup {
     let mut items = Vec::new();
     for Gap { sql, subject: (noun, rest), consequence, remedy: (url, label, table) } in GAPS {
         match count(request, sql).await {
@@ -106,11 +111,14 @@ pub(super) async fn status(request: &AuthenticatedRequest, has_violations: Optio
                 p { b { @if !is_clean || !reported.is_empty() { "Parts" } @else { "No violations found, but parts" } " of the schedule have not been checked." } }
                 ul { @for item in &items { li { (item) } } }
             }
+        } @else if rule_warning.is_some() {
+            @if has_violations != Some(true) { p { "The rotations meet the built-in rules, and every leg that needs an aircraft has one." } }
         } @else if has_violations.is_none() {
             p.success { b { "No violations in the rotations." } " Every leg that needs an aircraft has one." }
         } @else if is_clean {
             p.success { b { "No violations." } " Every leg that needs an aircraft has one, and all rules have been checked." }
         }
+        @if let Some(warning) = rule_warning { (warning) }
         @if mismatches > 0 {
             p.notice {
                 b { "Type mismatch on " (counted(mismatches, "leg")) } ": the assigned aircraft is not of the planned type. "

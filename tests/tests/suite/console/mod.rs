@@ -10,6 +10,7 @@ mod figures;
 mod files;
 mod flights_page;
 mod forms;
+mod house_rules;
 mod import_choices;
 mod import_page;
 mod live;

@@ -11,8 +11,8 @@ use super::forms::{Page, shuttle};
 use super::{Client, FORM, asked, post};
 
 /// The routes that accept other methods than GET, but change nothing in the database.
-const READING: &str = "/api/change/cancel /api/days /api/legs /api/lines /api/login /api/series \
-    /data/airports/zones /login /logout /times /unsaved/{id}";
+const READING: &str = "/api/breaches /api/change/cancel /api/days /api/legs /api/lines /api/login \
+    /api/series /data/airports/zones /login /logout /times /unsaved/{id}";
 
 const STATE: &str = "SELECT count(*) FROM events; TABLE pg_authid; TABLE pg_auth_members;
     SELECT name, version FROM scenarios";

@@ -23,7 +23,7 @@ use serde::Deserialize;
 use self::flights::Flights;
 use self::unassigned::Unassigned;
 use crate::changes::{
-    Applied, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
+    Applied, BreachChanges, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
     ViolationSeries, describe_save, overruled_by_transaction, preview_or_save, record_failure,
     scenarios,
 };
@@ -31,7 +31,7 @@ use crate::error::{HttpError, Result, SqlResult};
 use crate::exchange::import_options::ImportOptions;
 use crate::exchange::upload::{Upload, with_location};
 use crate::format::{Address, checksum, counted, grouped};
-use crate::pages::common::{Reader, layout, preview, wording};
+use crate::pages::common::{Reader, breaches, layout, preview, wording};
 use crate::pages::data::missing_airports;
 use crate::pages::data::missing_airports::{MissingAirport, Offer};
 use crate::pages::data::next_step::next_step;
@@ -58,6 +58,7 @@ pub(super) struct FormParams {
 struct Preview {
     departed: Departed,
     violations: ViolationSeries,
+    breaches: BreachChanges,
     /// The flights before and after the import, unless there are too many.
     flights: Option<(Flights, Flights)>,
     missing_airports: Vec<MissingAirport>,
@@ -166,6 +167,10 @@ fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
         Some(Remedy::SetSentOn) => "Enter the date of the messages under \"Sent on\".",
         Some(Remedy::ReadAsSsim) => "Select the file type \"Schedule (SSIM)\".",
         Some(Remedy::ReadAsMessages) => "Select the file type \"SSM or ASM messages\".",
+        Some(Remedy::WithdrawAdHoc) => {
+            "To accept the change of one date, import it as an SSM with NEW XASM or CNL XASM. \
+             To accept all, select \"Revert edits and ASMs\", which applies to all flights."
+        }
         Some(Remedy::SetTimeZones) => "Set the time zones below.",
         _ => return error,
     };
@@ -213,6 +218,11 @@ async fn load(
             .await?;
     let (mut imported, ending) = result.value;
     imported.notices.extend(result.notices);
+    for TypedNotice { notice, .. } in &mut imported.notices {
+        if notice.error.remedy() == Some(Remedy::WithdrawAdHoc) {
+            notice.error = with_form_hint(notice.error.clone(), None);
+        }
+    }
 
     let mut board = None;
     let mut advice = html! {};
@@ -264,13 +274,19 @@ async fn apply(
     let preview = Preview {
         departed: effects.departed,
         violations,
+        breaches: BreachChanges::default(),
         flights,
         missing_airports,
         overruled,
         unassigned,
         checksum: checksum.clone(),
     };
-    Ok(Applied::new(Imported { rows, notices, preview: Some(preview) }, Some(checksum)))
+    let imported = Imported { rows, notices, preview: Some(preview) };
+    Ok(Applied::new(imported, Some(checksum)).with_breaches(|imported, breaches| {
+        if let Some(preview) = &mut imported.preview {
+            preview.breaches = breaches;
+        }
+    }))
 }
 
 /// Renders the result. `board` is the page that the script opens next.
@@ -313,12 +329,13 @@ fn render(
                 (None, sheets) => (sheet_table(sheets)),
             }
             (render_notices(notices, report, offers_airports))
-            @if let Some(Preview { violations, flights, missing_airports, overruled, checksum, .. }) = preview {
+            @if let Some(Preview { violations, breaches, flights, missing_airports, overruled, checksum, .. }) = preview {
                 input type="hidden" name="seen" value=(checksum);
                 (overruled::render(overruled))
                 (columns::render(report, false))
                 // Omit "no violations" if the summary already reports that.
                 @if summary.is_none() || !violations.is_empty() { (preview::violations(violations)) }
+                (breaches::changes(breaches))
                 (missing_airports::form(missing_airports))
                 @match flights {
                     Some((before, after)) => (flights::render(before, after)),

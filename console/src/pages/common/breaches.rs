@@ -1,0 +1,72 @@
+//! Renders the breaches of house rules.
+
+use maud::{Markup, html};
+use rotabase_queries::types::wording::counted;
+
+use super::listing;
+use crate::changes::house_rules::UncheckedRule;
+use crate::changes::{BreachChanges, BreachList, BreachSeries};
+use crate::format::{grouped, time};
+use crate::sessions::AuthenticatedRequest;
+
+/// Renders the new and the ended breaches, or nothing if the database has no rules.
+pub(crate) fn changes(changes: &BreachChanges) -> Markup {
+    let is_unchanged = changes.added.count + changes.ended.count == 0;
+    html! {
+        (list("new", "warned", &changes.added))
+        (list("ended", "good", &changes.ended))
+        @if is_unchanged && !changes.checked.is_empty() {
+            p { "No new or ended breaches of these house rules: " (changes.checked.join(", ")) "." }
+        }
+        @for rule in &changes.unchecked { (unchecked(rule)) }
+    }
+}
+
+/// Renders the notice about a rule that was not checked.
+pub(crate) fn unchecked(UncheckedRule { rule, reason, .. }: &UncheckedRule) -> Markup {
+    html! { p.notice { b { "House rule " (rule) " not checked" } ": " (reason) "." } }
+}
+
+/// Renders one row per series. With a `request`, each links to its first leg on the board.
+pub(crate) fn table(
+    request: Option<&AuthenticatedRequest>,
+    label: &str,
+    series: &[BreachSeries],
+) -> Markup {
+    let table = html! {
+        table.rows {
+            thead { tr { th { "House rule" } th { "Flight" } th { "Breach" } th { "Period" } th.number { "Count" } } }
+            tbody { @for it in series { (row(request, it)) } }
+        }
+    };
+    listing::frame(label, &table)
+}
+
+fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Markup {
+    let has_leg = !series.flight.is_empty();
+    html! {
+        tr {
+            td { (series.rule) }
+            td.tight {
+                @if let (Some(request), true) = (request, has_leg) { a href=(request.link_to_leg(&series.leg)) { (series.flight) } }
+                @else { (series.flight) }
+            }
+            td { (series.message) @if series.has_other_messages { div.quiet { "and other messages" } } }
+            td.tight { @if has_leg { (time::period(&series.first_day, &series.last_day)) } }
+            td.number { (grouped(series.count)) }
+        }
+    }
+}
+
+fn list(adjective: &str, tone: &str, list: &BreachList) -> Markup {
+    let one = format!("{adjective} breach");
+    let title = counted(list.count, &one, &format!("{one}es")) + " of house rules";
+    let omitted = list.count - list.series.iter().map(|it| it.count).sum::<usize>();
+    html! {
+        @if list.count > 0 {
+            p { b class=(tone) { (title) } }
+            (table(None, &title, &list.series))
+            @if omitted > 0 { p.quiet { "and " (grouped(omitted)) " more" } }
+        }
+    }
+}
