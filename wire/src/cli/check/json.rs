@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::Check;
 use super::input::InputFile;
 use super::messages::{flag, hint, notices, warnings};
-use super::text::{FileNames, Style};
+use super::text::{FileNames, Style, breach};
 use crate::cli::error::CliError;
 use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 
@@ -22,6 +22,11 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
     let findings = check.findings.as_ref();
     let series = findings.iter().flat_map(|it| &it.report.findings);
     all_warnings.extend(series.filter(|it| !it.kind.is_violation()).map(warning_json));
+    for rule in &check.rules {
+        let lines = rule.breaches.iter().map(|series| breach(rule, series));
+        all_warnings.extend(lines.map(|it| json!({"file": null, "message": it})));
+    }
+
     let result = json!({
         "error": error.map(ToString::to_string),
         "files": check.files.iter().map(|file| file_json(file, &check.files)).collect::<Value>(),
@@ -34,6 +39,7 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
         "airplanes": findings.map(|it| it.airplanes),
         "violations": findings.map(|it| &it.violations),
         "findings": findings.map(|it| it.report.findings.iter().map(finding_json).collect::<Value>()),
+        "house_rules": findings.is_some().then_some(&check.rules),
         "summary": findings.map(|it| it.report.fleets.iter().map(fleet_json).collect::<Value>()),
         "unchecked": findings.map(|it| &it.unchecked),
     });

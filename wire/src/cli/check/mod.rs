@@ -1,6 +1,7 @@
 //! `rotabase check`: loads files into a private database, and reports the findings and the unchecked parts.
 
 mod findings;
+mod house_rules;
 mod input;
 mod json;
 mod load;
@@ -16,6 +17,7 @@ use clap::Args;
 use rotabase_queries::error::{SqlError, SqlState};
 
 use self::findings::Findings;
+use self::house_rules::{CheckedRule, RulesFile};
 use self::input::{InputFile, ReadArguments};
 use super::directory::{self, TemporaryDirectory};
 use super::error::CliError;
@@ -42,6 +44,9 @@ pub(super) struct CheckArguments {
     /// The minimum ground time of the airports that have none.
     #[arg(long, value_name = "MINUTES", value_parser = clap::value_parser!(u16).range(1..))]
     min_ground_time: Option<u16>,
+    /// Create the views of this SQL file, and report the breaches of its house rules as warnings.
+    #[arg(long, value_name = "FILE")]
+    rules: Option<PathBuf>,
     /// Print the result as one JSON object, with all violations.
     #[arg(long)]
     json: bool,
@@ -80,6 +85,9 @@ struct Check {
     warnings: Vec<String>,
     /// Present only if all files are loaded.
     findings: Option<Findings>,
+    rules_file: Option<RulesFile>,
+    /// The house rules of `rules_file`, once all are checked.
+    rules: Vec<CheckedRule>,
     /// Whether the result is on standard output, which must not get a second one.
     is_printed: bool,
 }
@@ -114,6 +122,7 @@ impl Check {
         // This can block on a pipe, so it runs while signals still end the process and nothing needs removal.
         self.files = input::open_all(&arguments.files, &arguments.read)?;
         self.warnings = arguments.read.unused_flags(&self.files);
+        self.rules_file = arguments.rules.as_deref().map(RulesFile::read).transpose()?;
         let runtime = runtime::new()?;
         let stop = runtime.block_on(async { stop_signal_or_hangup() })?;
         let random = Arc::new(SystemRandom::new());
@@ -159,8 +168,16 @@ impl Check {
                 files.map(|it| (it.path.display().to_string(), std::mem::take(&mut it.traces)));
             let report =
                 session.check_schedule(traces.collect()).await.map_err(with_memory_hint)?;
-            let findings = Findings::query(&mut session, report, &self.files, arguments.json);
-            Ok::<_, CliError>(findings.await?)
+            let findings =
+                Findings::query(&mut session, report, &self.files, arguments.json).await?;
+
+            if let Some(file) = &self.rules_file {
+                self.rules = file.check(&mut session).await.map_err(with_memory_hint)?;
+                if self.rules.is_empty() {
+                    self.warnings.push(file.without_rules());
+                }
+            }
+            Ok::<_, CliError>(findings)
         };
         self.findings = Some(tokio::select! {
             findings = checked => findings?,

@@ -33,6 +33,7 @@ use crate::session::Session;
 const SUGGESTIONS: &str = "\
 Open the console's address in a browser, or try these statements in psql:
   SELECT * FROM schedule_violations LIMIT 10;
+  SELECT * FROM rule_breaches;
   SELECT registration, flight_number, departure_airport, local_departure, ground_time_before
     FROM airplane_legs WHERE registration = 'D-RBAA' ORDER BY departure_time;
   SELECT f.rank, f.description FROM (SELECT * FROM maintenance_violations LIMIT 1) v,

@@ -51,6 +51,7 @@ pub(crate) fn steps(today: i64) -> Vec<DemoStep> {
         run("rotabase", SPARE_POSITIONS.to_owned()),
         run("rotabase", "COMMIT".to_owned()),
         run("rotabase", changes::ROLES.to_owned()),
+        run("rotabase", include_str!("curfew.sql").to_owned()),
     ];
     steps.extend(changes::steps(&schedule));
     steps
