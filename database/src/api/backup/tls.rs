@@ -53,7 +53,7 @@ impl Certificates {
             (Some(certificate), Some(key)) => {
                 let pair = KeyPair::load(certificate, key)?;
                 // This is no error, because a node without peer certificates requests none from its clients.
-                if let Err(error) = pair.check_client_usage() {
+                if let Err(error) = pair.check_client_usage().and(pair.check_dates()) {
                     static WARNING: Once = Once::new();
                     WARNING.call_once(|| tracing::warn!("{error}"));
                 }

@@ -80,6 +80,10 @@ impl Security for PeerTls {
                     OUTGOING.record(peer, &error, authority);
                     explained(error, authority)
                 })?;
+            // This follows the handshake, so that the other node logs the rejected certificate too.
+            let dates = credentials.pair.check_dates();
+            dates.map_err(|error| io::Error::new(io::ErrorKind::InvalidInput, error))?;
+
             let connection: Connection = Box::new(stream);
             Ok(connection)
         })

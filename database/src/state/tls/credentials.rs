@@ -9,7 +9,7 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 
-use super::fields::Fields;
+use super::fields::{Fields, utc};
 use super::files::{Authority, KeyPair, NO_CLIENT_USAGE, TlsError, unusable};
 use super::handshakes::explain;
 use super::verifier::{PinnedName, ServerVerifier, client_builder};
@@ -17,9 +17,6 @@ use super::{NODE_PROTOCOL, host_of, provider};
 
 /// The remaining validity from which the log announces the expiry.
 const EXPIRY_WARNING_SECONDS: u64 = 14 * 24 * 3600;
-
-/// The seconds between 1970 and 2000.
-const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
 
 /// The PEM files of a certificate.
 #[derive(Clone, Debug)]
@@ -123,16 +120,7 @@ impl Credentials {
     }
 
     fn date_problem(&self) -> Option<String> {
-        let now = UnixTime::now().as_secs();
-        // Clients ignore a further certificate that they do not need, such as an expired cross-signed root.
-        let leaf = Fields::of(self.pair.chain().first()?);
-        let invalid = leaf.filter(|it| !(it.not_before..=it.not_after).contains(&now))?;
-
-        Some(if now > invalid.not_after {
-            format!("the certificate expired at {}: renew it", utc(invalid.not_after))
-        } else {
-            format!("the certificate is not valid before {}", utc(invalid.not_before))
-        })
+        self.pair.date_problem()
     }
 
     /// Verifies the certificate as another node with the same certificate authority would.
@@ -151,9 +139,4 @@ impl Credentials {
         let as_client = self.client_verifier.verify_client_cert(own, intermediates, now).err();
         Some(explain(&as_client.or_else(as_server)?, Some(&authority.path)))
     }
-}
-
-/// Formats a time of a certificate, whose year is at most 9999.
-fn utc(unix_seconds: u64) -> String {
-    crate::state::sqlstate::utc((unix_seconds.cast_signed() - UNIX_TO_2000_SECONDS) * 1_000_000)
 }

@@ -13,6 +13,9 @@ const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 const VERSION_TAG: u8 = 0xa0;
 const EXTENSIONS_TAG: u8 = 0xa3;
 
+/// The seconds between 1970 and 2000.
+const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
+
 /// The fields of one certificate. Times are in seconds since 1970.
 pub(super) struct Fields<'c> {
     pub(super) not_before: u64,
@@ -88,4 +91,9 @@ fn seconds(time: AnyRef<'_>) -> Option<u64> {
     let short = time.decode_as::<UtcTime>().map(|it| it.to_unix_duration());
     let long = |_| time.decode_as::<GeneralizedTime>().map(|it| it.to_unix_duration());
     Some(short.or_else(long).ok()?.as_secs())
+}
+
+/// Formats a time of a certificate, whose year is at most 9999.
+pub(super) fn utc(unix_seconds: u64) -> String {
+    crate::state::sqlstate::utc((unix_seconds.cast_signed() - UNIX_TO_2000_SECONDS) * 1_000_000)
 }

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use rustls_pki_types::pem::PemObject as _;
-use rustls_pki_types::{CertificateDer, PrivateKeyDer};
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use tokio_rustls::rustls::{Error, InconsistentKeys, RootCertStore};
 
-use super::fields::Fields;
+use super::fields::{Fields, utc};
 use super::handshakes::explain;
 use super::provider;
 
@@ -106,6 +106,25 @@ impl KeyPair {
 
     pub(crate) fn resolver(&self) -> Arc<SingleCertAndKey> {
         Arc::new(SingleCertAndKey::from(CertifiedKey::clone(&self.certified)))
+    }
+
+    /// Describes why the certificate is not valid now.
+    pub(super) fn date_problem(&self) -> Option<String> {
+        let now = UnixTime::now().as_secs();
+        // Clients ignore a further certificate that they do not need, such as an expired cross-signed root.
+        let leaf = Fields::of(self.chain().first()?);
+        let invalid = leaf.filter(|it| !(it.not_before..=it.not_after).contains(&now))?;
+
+        Some(if now > invalid.not_after {
+            format!("the certificate expired at {}: renew it", utc(invalid.not_after))
+        } else {
+            format!("the certificate is not valid before {}", utc(invalid.not_before))
+        })
+    }
+
+    /// Fails if the certificate has expired or is not valid yet.
+    pub(crate) fn check_dates(&self) -> Result<(), TlsError> {
+        self.date_problem().map_or(Ok(()), |reason| Err(unusable(&self.path, reason)))
     }
 
     /// Fails if every server that verifies clients would reject the certificate for its usage.

@@ -95,8 +95,9 @@ fn explain_certificate(problem: &CertificateError, authority: Option<&Path>) -> 
              SHA-256 or SHA-384, and have an RSA, P-256 or P-384 key (not P-521)"
         ),
         Other(cause) => format!(
-            "the certificate cannot identify a host ({cause}): use one with a subjectAltName and \
-             CA:FALSE, whose issuer is in {trusted}"
+            "the certificate is not trusted for a host ({cause}): add a server's self-signed \
+             certificate to {trusted}, or use one with a subjectAltName and CA:FALSE, whose issuer \
+             is there"
         ),
         _ => format!("invalid certificate: {problem}"),
     }

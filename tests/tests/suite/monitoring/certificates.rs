@@ -137,6 +137,7 @@ fn backups_and_replicas_accept_exactly_the_trusted_self_signed_certificate() {
     wait_for_expiry(&server, "tls_certificate", 30.0);
     let refused = site.back_up(&server, "verify-ca", "pinned.crt");
     assert!(!refused.success && refused.err.contains("pinned.crt"), "{refused:?}");
+    assert!(refused.err.contains("add a server's self-signed certificate"), "{refused:?}");
     server.wait_for_log("could not negotiate TLS with a client");
 
     sign_itself("elsewhere", 40);
@@ -164,5 +165,26 @@ fn errors_name_the_file_and_the_remedy() {
     site.openssl("x509 -req -in node.csr -CA ca.crt -CAkey ca.key -out node.crt");
     if let Err(error) = site.start("data", &[]) {
         assert!(error.contains("node.crt") && error.contains("no extensions"), "{error}");
+    }
+}
+
+#[test]
+fn commands_name_their_expired_certificate() {
+    let (site, peer) = (Site::new(), format!("127.0.0.1:{}", free_port()));
+    let server = site.start_member("data", &["--peer", &peer]);
+    // The server keeps its valid certificate.
+    site.issue("ca", -1, LOOPBACK);
+
+    let (certificate, key) = (site.path("node.crt"), site.path("node.key"));
+    let from =
+        format!("{} sslcert={} sslkey={}", server.conninfo(), text(&certificate), text(&key));
+    let backup = rotabase(&["backup", "--from", &from, "--to", text(&site.path("backup"))]);
+
+    let settings = "peer_certificate = 'node.crt'\npeer_key = 'node.key'\npeer_ca = 'ca.crt'";
+    fs::write(site.path("rotabase.toml"), settings).unwrap();
+    let status = rotabase(&["cluster", "status", "--data", text(site.0.path()), "--peer", &peer]);
+
+    for output in [backup, status] {
+        assert!(output.err.contains("node.crt\": the certificate expired at"), "{output:?}");
     }
 }
