@@ -74,3 +74,14 @@ fn rare_statements_make_room_for_new_ones() {
         FROM pg_stat_statements;";
     assert_eq!(server.run(kept), "t|3|t\n");
 }
+
+#[test]
+fn any_role_can_turn_its_tracking_off() {
+    let server = Server::start();
+    server.run(
+        "CREATE ROLE anna; SET ROLE anna; VALUES (1);
+         SET pg_stat_statements.track = 'none'; VALUES (2);",
+    );
+    let calls = "SELECT calls FROM pg_stat_statements WHERE query = 'VALUES ($1)';";
+    assert_eq!(server.run(calls), "1\n");
+}

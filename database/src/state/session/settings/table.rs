@@ -61,7 +61,7 @@ pub(super) struct Setting {
 }
 
 /// The settings that only a superuser may change, because other roles could use them to evade logging.
-const FOR_SUPERUSERS: [&str; 8] = [
+const FOR_SUPERUSERS: [&str; 7] = [
     "log_connections",
     "log_disconnections",
     "log_duration",
@@ -69,7 +69,6 @@ const FOR_SUPERUSERS: [&str; 8] = [
     "log_min_error_statement",
     "log_parameter_max_length_on_error",
     "log_statement",
-    "pg_stat_statements.track",
 ];
 
 /// Returns whether only a superuser may change the setting `name`.
