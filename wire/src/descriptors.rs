@@ -5,7 +5,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::config::Config;
 use crate::http_connections::{HTTP_CONNECTIONS_MAX, HTTP_CONNECTIONS_MIN};
-use crate::protocol::{CONNECTIONS_WITHOUT_SESSION_MAX, REPLICATION_SESSIONS_MAX};
+use crate::protocol::EXTRA_CONNECTIONS_MAX;
 
 /// The minimum number of open files allowed to the log and to the projections, each.
 const STORAGE_FILES_MIN: u64 = 32;
@@ -56,8 +56,7 @@ impl DescriptorBudget {
 
     /// Returns the number of sessions that the remaining descriptors allow.
     fn sessions(self) -> usize {
-        let connections =
-            CONNECTIONS_WITHOUT_SESSION_MAX + REPLICATION_SESSIONS_MAX + self.http_connections();
+        let connections = EXTRA_CONNECTIONS_MAX + self.http_connections();
         let taken = u64::from(self.storage_files().unsigned_abs()) * 2
             + OTHER_STORAGE_FILES
             + OTHER_FILES

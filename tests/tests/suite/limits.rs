@@ -71,7 +71,8 @@ fn server_raises_its_soft_descriptor_limit() {
 fn connections_max_is_lowered_to_the_descriptor_limit() {
     let (_directory, server) = limited("-n 1024", &["--set", "connections_max=1000"]);
     let most: usize = server.run("SHOW max_connections").trim().parse().unwrap();
-    assert!((200..1000).contains(&most), "{most}");
+    // Existing installations rely on 256 sessions with this limit.
+    assert!((256..1000).contains(&most), "{most}");
     let log = server.wait_for_log("connections_max is lowered");
     assert!(log.contains(&format!("from 1000 to {most}")) && log.contains("1024"), "{log}");
     among(server.port, most - 3, "in", || {

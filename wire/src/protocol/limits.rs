@@ -38,12 +38,13 @@ pub(crate) const REPLICATION_SESSIONS_MAX: usize = 48;
 pub(crate) const CONNECTIONS_STARTING_MAX: usize = 64;
 
 /// The number of further connections that are rejected properly, after TLS negotiation and the startup packet. Any more
-/// get the error immediately, which some clients cannot parse.
-pub(crate) const CONNECTIONS_REFUSED_MAX: usize = 128;
+/// get the error immediately, which some clients cannot parse. Each occupied slot for replication lowers this number, so
+/// that those slots take no file descriptors from `connections_max`.
+const CONNECTIONS_REFUSED_MAX: usize = 128;
+const _: () = assert!(REPLICATION_SESSIONS_MAX < CONNECTIONS_REFUSED_MAX);
 
-/// The maximum number of connections without a session.
-pub(crate) const CONNECTIONS_WITHOUT_SESSION_MAX: usize =
-    CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX;
+/// The maximum number of connections beyond `connections_max`.
+pub(crate) const EXTRA_CONNECTIONS_MAX: usize = CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX;
 
 /// The time that a connection being rejected has to negotiate TLS and send its startup packet.
 pub(crate) const REJECTION_TIMEOUT: Duration = Duration::from_secs(5);

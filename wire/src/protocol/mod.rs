@@ -41,7 +41,7 @@ mod tls;
 mod values;
 
 pub use auth::{AuthMethod, AuthPolicy};
-pub(crate) use limits::{CONNECTIONS_WITHOUT_SESSION_MAX, REPLICATION_SESSIONS_MAX};
+pub(crate) use limits::EXTRA_CONNECTIONS_MAX;
 pub use local::LocalListener;
 pub use registry::Registry;
 pub use server::{Listeners, Server, ServerConfig, ServerControl};

@@ -12,7 +12,8 @@ use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use tokio::sync::{Notify, oneshot};
 
 use super::limits::{
-    CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX, REPLICATION_SESSIONS_MAX,
+    CANCEL_KEY_BYTES, CANCEL_TIMEOUT, CANCELS_WAITING_MAX, EXTRA_CONNECTIONS_MAX,
+    REPLICATION_SESSIONS_MAX,
 };
 use crate::session::{CancelHandle, Wakeup};
 
@@ -98,6 +99,12 @@ impl Registry {
         let connections_max = self.places.read().0;
         let known = self.known.lock();
         known.by_pid.len() - known.replication_sessions >= connections_max + starting_max
+    }
+
+    /// Returns whether the connections, including those for replication, use all file descriptors reserved for them.
+    pub(crate) fn is_out_of_descriptors(&self) -> bool {
+        let connections_max = self.places.read().0;
+        self.connections() >= connections_max + EXTRA_CONNECTIONS_MAX
     }
 
     /// Handles a cancel request: if the key is correct, cancels the running or already sent statement of session `pid`.

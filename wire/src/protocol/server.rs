@@ -20,7 +20,7 @@ use tracing::Instrument;
 use super::auth::{AuthMethod, AuthPolicy, AuthRequest, authenticate};
 use super::connection::Connection;
 use super::failure::{Failure, Outcome};
-use super::limits::{CONNECTIONS_REFUSED_MAX, CONNECTIONS_STARTING_MAX, REJECTION_TIMEOUT};
+use super::limits::{CONNECTIONS_STARTING_MAX, REJECTION_TIMEOUT};
 use super::link::Link;
 use super::local::LocalListener;
 use super::metrics::ProtocolMetrics;
@@ -258,7 +258,7 @@ async fn connect<B: Backend>(
 /// Rejects a connection because the server is full. A cancel request is still processed.
 async fn reject_when_full<B>(shared: &ServerState<B>, config: &ServerConfig, stream: Stream) {
     let full = error!(TOO_MANY_CONNECTIONS, "sorry, too many clients already");
-    if shared.registry.is_full(CONNECTIONS_STARTING_MAX + CONNECTIONS_REFUSED_MAX) {
+    if shared.registry.is_out_of_descriptors() {
         return refuse(shared, stream, &full).await;
     }
     let mut refused = None;
