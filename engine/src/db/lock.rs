@@ -30,6 +30,11 @@ impl Db {
     pub fn is_open_in_this_process(path: &Path) -> bool {
         matches!(FileId::at(path), Ok(Some(id)) if LOCKED.lock().contains(&id))
     }
+
+    /// Locks a directory and releases it again.
+    pub(crate) fn check_can_lock(path: &Path) -> Result<(), StoreError> {
+        DirectoryLock::new(path).map(drop)
+    }
 }
 
 /// This process's exclusive lock on a directory, released on drop.
@@ -61,7 +66,8 @@ impl DirectoryLock {
         }
 
         let lock_path = lock.stable_path().join(LOCK_FILE);
-        let file = OpenOptions::new().append(true).create(true).open(&lock_path).map_err(failed)?;
+        let file = OpenOptions::new().append(true).create(true).open(&lock_path);
+        let file = file.map_err(|error| StoreError::of_file(&path.join(LOCK_FILE), &error))?;
         fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| locked())?;
         lock.lock_file = FileId::at(&lock_path).map_err(failed)?;
         Ok(lock)

@@ -41,6 +41,13 @@ impl LogStore {
         Ok(Arc::new(store))
     }
 
+    /// Fails if the files in the existing directory `path` would prevent the creation of a store, or if it cannot be
+    /// locked.
+    pub fn check_can_create(path: &Path) -> Result<(), StoreError> {
+        refuse_foreign_files(path)?;
+        Db::check_can_lock(path)
+    }
+
     /// Fails if the index covers entries that the log lacks. Raft trusts the applied index and would purge the log up
     /// to it.
     fn refuse_index_ahead_of_log(&self, shard: ShardId) -> Result<(), StoreError> {
@@ -113,7 +120,11 @@ fn refuse_foreign_directory(path: &Path, options: &LogOptions) -> Result<(), Sto
             "there is no database in the directory \"{shown}\""
         )));
     }
+    refuse_foreign_files(path)
+}
 
+fn refuse_foreign_files(path: &Path) -> Result<(), StoreError> {
+    let shown = path.display();
     let entries = match std::fs::read_dir(path) {
         Ok(entries) => entries,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(()),

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use rotabase_engine::db::OpenDirectory;
-use rotabase_engine::log::write_meta;
+use rotabase_engine::log::{LogStore, write_meta};
 use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
@@ -111,6 +111,15 @@ pub(super) fn check_can_join(data: &Path) -> Result<()> {
             SqlError::from_file_error(&message, &error)
                 .with_detail(DETAIL)
                 .with_hint("Check the directory's owner, permissions, mount and free space.")
+        })?;
+    }
+
+    let logs = [LOG_DIRECTORY, CLUSTER_DIRECTORY].map(|it| data.join(it));
+    for directory in logs.iter().filter(|it| it.exists()) {
+        LogStore::check_can_create(directory).map_err(|error| {
+            SqlError::from(error)
+                .with_detail(DETAIL)
+                .with_hint("Join with an empty directory that no other process uses.")
         })?;
     }
     Ok(())

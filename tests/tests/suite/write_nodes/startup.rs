@@ -1,12 +1,30 @@
 //! The conditions under which a node starts as a write node.
 
+use std::process::Command;
+
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
-use rotabase_tests::server::Server;
+use rotabase_tests::interruption::{Interrupter, KILL};
+use rotabase_tests::server::{Server, binary};
 
 use super::{AS_WRITE_NODE, run, wait_for_rows};
 
 fn new_peer() -> String {
     format!("127.0.0.1:{}", free_port())
+}
+
+/// Kills a joining node at its first storage operation after the admission.
+fn admit_silent_member(cluster: &Cluster) {
+    let interrupter = Interrupter::build();
+    let joining = ["--peer", &new_peer(), "--join", cluster.peer(1)];
+
+    let mut operation = 0;
+    while cluster.node(1).run("SELECT count(*) FROM rotabase.nodes;") == "1\n" {
+        let (data, mut program) = (tempfile::tempdir().unwrap(), Command::new(binary()));
+        interrupter.arm(&mut program, operation, KILL);
+        let error = Server::try_launch(program, "127.0.0.1", 0, data.path(), &joining).unwrap_err();
+        assert!(interrupter.has_fired(), "{error}");
+        operation += 1;
+    }
 }
 
 #[test]
@@ -28,15 +46,8 @@ fn a_write_node_starts_only_by_joining_a_cluster() {
         assert!(error.contains(reason), "{error}");
     }
 
-    // A member that has never connected does not lower the protocol version. This one is admitted, and then fails
-    // to lock its store in `cluster`.
-    let silent = data.with_file_name("silent");
-    std::fs::create_dir(&silent).unwrap();
-    std::fs::write(silent.join("rotabase.toml"), "").unwrap();
-    std::fs::create_dir_all(silent.join("cluster/LOCK")).unwrap();
-    let failure =
-        Server::try_start_on(&silent, &["--peer", &new_peer(), "--join", &seed]).unwrap_err();
-    assert!(failure.contains("admitted to the cluster"), "{failure}");
+    // A member that has never connected does not lower the protocol version.
+    admit_silent_member(&cluster);
     let (_, metrics) = cluster.node(1).http("/metrics");
     let version = metrics.lines().find_map(|it| it.strip_prefix("rotabase_protocol_version "));
     assert!(version.unwrap().parse::<u16>().unwrap() >= 7, "{metrics}");
