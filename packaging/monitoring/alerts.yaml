@@ -39,7 +39,9 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is cut off from the leaders of {{ $value }} shards"
-          description: Other nodes can reach the leaders. This node rejects writes and strong reads (57P03).
+          description: >-
+            Other nodes can reach the leaders. This node rejects writes and strong reads (57P03). Check its network, and
+            search its log for "certificate" and "clone".
       - alert: RotabaseTooFewVoters
         # A member that is catching up knows outdated voters, so the highest count applies.
         expr: max by (job) (rotabase_shard_voters_min) < min by (job) (rotabase_shard_voters_configured)
@@ -49,8 +51,9 @@ groups:
           summary: "A shard has only {{ $value }} voters"
           description: The cluster tolerates fewer failures than configured. Add a node, or run `rotabase cluster voters`.
       - alert: RotabaseVoterUnreachable
-        # The best-connected member counts. A dead voter need not be a scrape target, so RotabaseDown can miss it.
-        expr: count by (job) (min by (job, shard) (rotabase_shard_voters - rotabase_shard_voters_reachable) > 0)
+        # A dead voter need not be a scrape target, so RotabaseDown can miss it. Most members must agree, because one can
+        # know outdated voters, or reach all others while none reaches it.
+        expr: count by (job) (avg by (job, shard) (rotabase_shard_voters > bool rotabase_shard_voters_reachable) > 0.5)
         for: 2m
         labels: { severity: critical }
         annotations:

@@ -137,6 +137,18 @@ tests:
       - { expr: *firing, eval_time: 11m, exp_samples: [] }
       - { expr: *firing, eval_time: 13m, exp_samples: [{ labels: '{alertname="RotabaseVoterUnreachable"}', value: 1 }] }
 
+  - name: A member reaches all others, which have the address of its stopped clone
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_shard_voters{job="rotabase", instance="a", shard="system"}', values: "3x5" }
+      - { series: 'rotabase_shard_voters{job="rotabase", instance="b", shard="system"}', values: "3x5" }
+      - { series: 'rotabase_shard_voters{job="rotabase", instance="c", shard="system"}', values: "3x5" }
+      - { series: 'rotabase_shard_voters_reachable{job="rotabase", instance="a", shard="system"}', values: "2x5" }
+      - { series: 'rotabase_shard_voters_reachable{job="rotabase", instance="b", shard="system"}', values: "2x5" }
+      - { series: 'rotabase_shard_voters_reachable{job="rotabase", instance="c", shard="system"}', values: "3x5" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 3m, exp_samples: [{ labels: '{alertname="RotabaseVoterUnreachable"}', value: 1 }] }
+
   - name: A certificate expires and is renewed
     interval: 1m
     input_series:

@@ -82,6 +82,7 @@ impl Inner {
             async {
                 match response.await.map(|it| unpack::<Result<AdminResponse, String>>(&it)) {
                     Some(Ok(Ok(AdminResponse::Members(known)))) => {
+                        self.warn_of_clone(&known);
                         self.learn_members(known).is_ok()
                     }
                     _ => false,
@@ -89,6 +90,24 @@ impl Inner {
             }
         });
         join_all(exchanges).await.contains(&true)
+    }
+
+    /// Warns once if a peer is connected to this node's number at another address. That is no proof of a clone, because
+    /// a connection can outlast a move, and two addresses can lead to one process.
+    fn warn_of_clone(&self, known: &KnownMembers) {
+        let node = self.node_address.id;
+        let Some(other) = known.reachable.get(&node) else { return };
+        if known.cluster != self.network.identity().0 || *other == self.node_address.address {
+            return;
+        }
+
+        self.clone_warning.call_once(|| {
+            tracing::warn!(
+                "the cluster reaches node {node} at {other}, which is not this node's address. If \
+                 a clone runs there, this directory is outdated: stop this node, and keep the \
+                 clone or replace it with a node that has an empty directory"
+            );
+        });
     }
 
     pub(super) fn known_members(&self) -> KnownMembers {

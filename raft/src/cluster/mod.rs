@@ -43,7 +43,7 @@ pub(crate) mod transfer_backoff;
 mod view;
 pub mod voter_placement;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Once, OnceLock};
 use std::time::Duration;
 
 use futures::FutureExt as _;
@@ -128,6 +128,7 @@ struct Inner {
     addresses: Mutex<AddressBook>,
     /// The address of a node that knows the members, even if all those in `addresses` have changed.
     seed: OnceLock<String>,
+    clone_warning: Once,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
@@ -175,6 +176,7 @@ impl Cluster {
             view: View::open(&control).await?,
             addresses: Mutex::new(addresses),
             seed: OnceLock::new(),
+            clone_warning: Once::new(),
             node_address,
             network,
             control,
