@@ -261,8 +261,7 @@ fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), Cli
     else {
         return Ok(());
     };
-    let remedy =
-        format!("Restart node {absent}, or add a replacement and then remove node {absent}.");
+    let remedy = format!("Restart node {absent}. {}", how_to_remove(status, *absent));
 
     let still_voting = match request {
         AdminRequest::Drain(node) => {
@@ -284,6 +283,21 @@ fn check_moves(request: &AdminRequest, status: &ClusterStatus) -> Result<(), Cli
         "WARNING: node {absent} is unreachable, so shards keep other voters in its place. {remedy}"
     );
     Ok(())
+}
+
+/// Returns the steps that remove an unreachable node and keep the configured number of voters.
+fn how_to_remove(status: &ClusterStatus, lost: NodeId) -> String {
+    let (drained, eligible): (Vec<_>, Vec<_>) =
+        status.members.iter().filter(|it| it.connected).partition(|it| it.draining);
+
+    let first_step = if eligible.len() >= usize::from(status.voters) {
+        String::new()
+    } else if let Some(member) = drained.first() {
+        format!("add a node or run `rotabase cluster undrain {}`, and then ", member.node_id)
+    } else {
+        "add a node, and then ".to_owned()
+    };
+    format!("If it is lost, {first_step}run `rotabase cluster remove {lost}`.")
 }
 
 fn how_to_add(peer: &str) -> String {
@@ -324,17 +338,12 @@ fn describe_system_shard(status: &ClusterStatus) -> String {
 /// Warns of unreachable voters of the system shard, which the column `votes` does not count.
 #[expect(clippy::print_stderr, reason = "scripts read the result from standard output")]
 fn warn_of_system_voters(status: &ClusterStatus) {
-    let drained = status.members.iter().find(|it| it.draining && it.connected);
-    let first_step = drained.map_or("add a node".to_owned(), |member| {
-        format!("run `rotabase cluster undrain {}`", member.node_id)
-    });
-
     let absent = status.members.iter().filter(|it| !it.connected && !status.removed);
     for node in absent.map(|it| it.node_id) {
         if status.system.iter().any(|shard| shard.voters.contains(&node)) {
             eprintln!(
-                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. \
-                 If it is lost, {first_step}, and then run `rotabase cluster remove {node}`."
+                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. {}",
+                how_to_remove(status, node)
             );
         }
     }

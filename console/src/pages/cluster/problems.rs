@@ -134,15 +134,27 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
         );
         problems.push(Problem { is_bad: true, text, commands: vec![command("status".to_owned())] });
     }
+    let voters = shards.iter().map(|shard| shard.voter_ids().count()).max().unwrap_or(0);
+    let eligible = nodes.iter().filter(|node| node.is_connected && !node.is_draining).count();
+    let drained = nodes.iter().find(|node| node.is_connected && node.is_draining);
+    let (remedy, first_step) = match drained {
+        _ if eligible >= voters => ("remove it", None),
+        Some(node) => (
+            "first undrain or add a node, and then remove this one",
+            Some(format!("undrain {}", node.id)),
+        ),
+        None => ("first add a new node, and then remove this one", Some("add".to_owned())),
+    };
     for node in nodes.iter().filter(|node| !node.is_connected) {
         let text = format!(
-            "Node {} at {} is unreachable. {} Restart the node with the same options and it will catch up. If its disk \
-             is lost, first add a new node, and then remove this one.",
+            "Node {} at {} is unreachable. {} Restart the node with the same options and it will \
+             catch up. If its disk is lost, {remedy}.",
             node.id,
             node.address,
             state_of_writes(nodes, shards)
         );
-        let commands = vec![command("add".to_owned()), command(format!("remove {}", node.id))];
+        let steps = first_step.clone().into_iter().chain([format!("remove {}", node.id)]);
+        let commands = steps.map(command).collect();
         problems.push(Problem { is_bad: true, text, commands });
     }
     let lag = shards.iter().map(|shard| shard.lag).fold(0.0, f64::max);
@@ -277,6 +289,16 @@ mod tests {
         assert!(first(5, ["1, 2, 3", "1, 3, 4"]).text.contains("Writes fail in 1 shard"));
         let two = first(2, ["1, 2", "1, 2"]);
         assert!(two.is_bad && two.text.starts_with("Shards have only 2 voters"), "{two:?}");
+    }
+
+    #[test]
+    fn spare_node_takes_the_place_of_a_lost_one() {
+        let mut nodes = ["1", "2", "3", "4"].map(|id| node(id, id != "4"));
+        for (is_draining, first_step) in [(true, "undrain 3"), (false, "remove 4")] {
+            nodes[2].is_draining = is_draining;
+            let found = problems(&nodes, &[shard_of("1, 2, 3")], None);
+            assert!(found[0].commands[0].contains(first_step), "{found:?}");
+        }
     }
 
     #[test]

@@ -35,9 +35,52 @@ fn a_clone_does_not_start_until_the_operator_clears_it() {
 }
 
 #[test]
+fn an_original_warns_of_the_clone_that_has_taken_its_place() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    let (original, address) = (cluster.directory().join("original"), cluster.peer(3).to_owned());
+    cluster.stop(3);
+    copy_directory(&cluster.data(3), &original);
+    cluster.change_peer_address(3);
+    cluster.restart(3);
+    let reached = "SELECT address FROM rotabase.nodes WHERE node = 3 AND connected;";
+    cluster.node(1).wait_for_output(reached, &format!("{}\n", cluster.peer(3)));
+
+    let original = Server::start_on(&original, &["--peer", &address]);
+    original.wait_for_log(&format!("the cluster reaches node 3 at {}", cluster.peer(3)));
+}
+
+#[test]
+fn the_remedy_for_a_lost_voter_uses_a_spare_node() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    cluster.add();
+    cluster.command(1, &["drain", "4"]).expect_success();
+    cluster.stop(3);
+    let wait_for_remedy = |remedy: &str| {
+        eventually("the status names the remedy", || {
+            let warning = cluster.command(1, &["status"]).err;
+            if warning.contains(remedy) { Ok(()) } else { Err(warning) }
+        });
+    };
+
+    wait_for_remedy("`rotabase cluster undrain 4`, and then run `rotabase cluster remove 3`");
+    cluster.command(1, &["undrain", "4", "--no-wait"]).expect_success();
+    wait_for_remedy("If it is lost, run `rotabase cluster remove 3`");
+}
+
+#[test]
 fn an_unusable_directory_adds_no_member() {
     let cluster = Cluster::start_with_shards(1, 1);
-    for obstacle in ["log", "cluster", "projections", "log/000004.log", "cluster/CURRENT"] {
+    for obstacle in [
+        "log",
+        "cluster",
+        "projections",
+        "log/000004.log",
+        "cluster/CURRENT",
+        "log/LOCK/file",
+        "cluster/LOCK/file",
+        "log/notes.txt",
+        "cluster/notes.txt",
+    ] {
         let data = tempfile::tempdir().unwrap();
         let file = data.path().join(obstacle);
         fs::create_dir_all(file.parent().unwrap()).unwrap();
