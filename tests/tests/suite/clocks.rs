@@ -142,7 +142,7 @@ fn as_of_fails_for_a_time_that_a_replica_has_missed() {
         ))
     };
     let missed = as_of("0");
-    assert!(missed.err.contains("no upstream is reachable"), "{missed:?}");
+    assert!(missed.err.contains("no upstream with its history has confirmed"), "{missed:?}");
     assert_eq!(as_of("1 hour").expect_success(), "SET\n0\n", "earlier times need no upstream");
 }
 

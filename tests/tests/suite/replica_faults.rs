@@ -67,6 +67,20 @@ async fn waiting_reads_share_a_barrier_and_cancelled_ones_keep_its_connection() 
     assert_eq!(streams, streams_before, "a new connection would have checked the cluster ID");
 }
 
+#[test]
+fn a_strong_query_requests_both_barriers_before_it_is_bound() {
+    let primary = Server::start_with(&["--set", "session_defaults={ log_statement = \"all\" }"]);
+    primary.run("CREATE ROLE anna");
+    let replica = replica_of(&primary);
+
+    assert!(replica.psql("SELECT * FROM missing").err.contains("does not exist"));
+    assert_eq!(replica.run(COUNT), "0\n");
+
+    primary.run("SELECT 'end mark'");
+    let log = primary.wait_for_log("end mark");
+    assert_eq!(log.matches("SHOW rotabase.barrier").count(), 2, "one for each query: {log}");
+}
+
 #[tokio::test]
 async fn concurrent_strong_reads_see_the_writes_before_them() {
     let primary = Server::start_sharded();
@@ -166,6 +180,18 @@ fn a_silent_upstream_is_left_if_another_responds() {
     primary.run(INSERT);
     assert_eq!(replica.run(COUNT), "1\n");
     replica.wait_for_log("has sent nothing for 3 seconds");
+}
+
+#[test]
+fn a_restarted_replica_tries_a_silent_upstream_last() {
+    let (primary, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    let start = |upstreams: &str| Server::start_on(directory.path(), &["--replica-of", upstreams]);
+    assert!(start(&primary.address()).terminate().success());
+
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let replica = start(&format!("{},{}", silent.local_addr().unwrap(), primary.address()));
+    let log = replica.wait_for_log("replicating from the upstream");
+    assert!(!log.contains("could not replicate"), "{log}");
 }
 
 #[test]

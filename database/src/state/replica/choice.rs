@@ -11,9 +11,6 @@ use super::status::Replica;
 use super::upstream::{CONNECT_TIMEOUT, Hello, Upstream};
 use crate::state::node::Database;
 
-/// How long a starting replica waits for the greetings that show which upstreams are members.
-const SURVEY_TIMEOUT: Duration = Duration::from_secs(2);
-
 /// The time without bytes after which a replica looks for another upstream.
 pub(super) const SILENCE_MAX: Duration = Duration::from_secs(3);
 
@@ -24,7 +21,7 @@ pub(super) async fn probe(database: &Database, replica: &Replica, node: &str) ->
 }
 
 /// Returns the upstreams in the order in which to try them. The members of the cluster are shuffled, so that replicas
-/// with the same list spread over them. Other upstreams keep their positions.
+/// with the same list spread over them. Silent upstreams come last, and the others keep their order.
 pub(super) async fn order(database: &Database, replica: &Replica) -> Vec<String> {
     let mut nodes = replica.options.nodes.clone();
     if nodes.len() < 2 {
@@ -33,7 +30,7 @@ pub(super) async fn order(database: &Database, replica: &Replica) -> Vec<String>
 
     let mut probes = Vec::new();
     for node in &replica.options.nodes {
-        probes.push(timeout(SURVEY_TIMEOUT, probe(database, replica, node)));
+        probes.push(timeout(SILENCE_MAX, probe(database, replica, node)));
     }
     let greetings = join_all(probes).await;
     let is_member = |at: &usize| matches!(&greetings[*at], Ok(Some(hello)) if hello.writable);
@@ -43,7 +40,10 @@ pub(super) async fn order(database: &Database, replica: &Replica) -> Vec<String>
         let other = database.shared().config.random.next_u64() % count;
         nodes.swap(*member, members[usize::try_from(other).unwrap_or(0)]);
     }
-    nodes
+
+    let (responsive, silent): (Vec<_>, Vec<_>) =
+        nodes.into_iter().zip(&greetings).partition(|(_, greeting)| greeting.is_ok());
+    responsive.into_iter().chain(silent).map(|(node, _)| node).collect()
 }
 
 /// Completes when the upstream `node` is silent and another one responds. Returns that one.

@@ -3,6 +3,9 @@
 //! The task works in rounds. A round takes all waiters, and only then sends one request for each kind of barrier. A
 //! response therefore covers every write that was acknowledged before any of its waiters arrived. A cancelled waiter
 //! affects neither the others nor the connection.
+//!
+//! A `strong` query waits for the catalog's and the rows' barrier in one round. The round begins after the query has noted
+//! the installed catalog, so the rows are at least as new as that catalog, as on a member.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

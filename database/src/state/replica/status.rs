@@ -229,7 +229,7 @@ impl Replica {
         let error = error!(
             CANNOT_CONNECT_NOW,
             "read replica cannot determine the latest position: \
-             no upstream is reachable that has its history"
+             no upstream with its history has confirmed one"
         )
         .with_hint("Read with rotabase.consistency = session, or from another node.");
         match self.refused() {

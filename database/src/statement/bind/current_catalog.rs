@@ -75,7 +75,7 @@ pub(crate) async fn wait_for_catalog(
     context.refresh_definitions()
 }
 
-/// Like [`wait_for_catalog`], for a statement that is about to run. A member's `strong` SELECT passes its read barrier in
+/// Like [`wait_for_catalog`], for a statement that is about to run. A `strong` SELECT passes its read barrier in
 /// the same round trip.
 pub(crate) async fn wait_for_catalog_and_rows(
     context: &mut StatementContext,
@@ -85,7 +85,6 @@ pub(crate) async fn wait_for_catalog_and_rows(
     let database = &context.database;
     let needs_rows = context.settings.consistency() == Consistency::Strong
         && statement.tag() == "SELECT"
-        && database.replica().is_none()
         && !database.is_write_node();
     if !needs_rows {
         return wait_for_catalog(context, running).await.map(|()| None);
