@@ -5,7 +5,7 @@ use std::process::Command;
 
 use rotabase_tests::cluster::{Cluster, eventually, free_port};
 use rotabase_tests::server::{Server, binary};
-use rotabase_tests::tool;
+use rotabase_tests::{command, tool};
 
 const HISTORY: &str = "SELECT * FROM events;";
 const UPDATE_ARCHIVED: &str = "UPDATE rotations SET name = name || '.';";
@@ -116,4 +116,37 @@ fn lost_projections_are_rebuilt_once_the_archive_is_back() {
     assert!(server.http("/healthz").0.contains("200"));
     std::fs::rename(&hidden, &archive).unwrap();
     server.wait_for_output("SELECT count(*) FROM airports;", "3\n");
+}
+
+/// Runs a server until it has archived all events so far.
+fn archive_all(data: &Path, setting: &str) {
+    let mut server = Server::start_on(data, &["--set", setting, "--set", "log_keep=0 days"]);
+    server.wait_for_log("moved log entries to the archive");
+    assert!(server.terminate().success());
+}
+
+#[test]
+fn replicas_and_backups_resume_an_idle_shard_without_the_archive() {
+    let directory = tempfile::tempdir().unwrap();
+    let [data, replica, backup, archive] =
+        ["data", "replica", "backup", "archive"].map(|name| directory.path().join(name));
+    let follow =
+        |primary: &Server| Server::start_on(&replica, &["--replica-of", &primary.address()]);
+
+    let mut primary = Server::start_on(&data, &[]);
+    insert_airport(&primary, "FRA");
+    insert_airport(&primary, "MUC");
+    command::back_up(&primary, &backup).expect_success();
+    assert!(follow(&primary).terminate().success());
+    assert!(primary.terminate().success());
+
+    let setting = format!("log_archive={}", archive.display());
+    archive_all(&data, &setting);
+    std::fs::remove_dir_all(&archive).unwrap();
+
+    let primary = Server::start_on(&data, &["--set", &setting]);
+    assert!(primary.psql(HISTORY).err.contains("log archive is unavailable"));
+    insert_airport(&primary, "HAM");
+    assert_eq!(follow(&primary).run("SELECT count(*) FROM airports;"), "3\n");
+    command::back_up(&primary, &backup).expect_success();
 }

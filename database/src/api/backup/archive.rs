@@ -2,6 +2,9 @@
 //!
 //! In a cluster, the connected full node with the lowest number writes the archive. Every full node deletes its local
 //! entries once it has read them back from the archive. Write nodes keep their whole shards.
+//!
+//! Each shard's last old entry with events is archived, but also stays local. Replicas and backups compare histories from
+//! their last entry with events, so they resume without the archive unless they are more than `log_keep` behind.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -229,8 +232,8 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     crate::state::blocking::blocking(move || Ok(work())).await
 }
 
-/// Returns the first entry to keep in each shard. Earlier entries are old enough, have been applied to the projections,
-/// and precede every unresolved prepare.
+/// Returns the first entry to keep in each shard, which is its last old entry with events. Earlier entries have been
+/// applied to the projections, and precede every unresolved prepare.
 fn old_rows(
     log: &LogStore,
     until: Timestamp,
@@ -240,8 +243,10 @@ fn old_rows(
     for shard in log.shards() {
         let applied = log.index().applied(shard).map_or(LogIndex(0), |applied| applied.index);
         let open = log.index().prepared(shard)?.into_iter().map(|prepared| prepared.index).min();
-        let mut end = applied.min(folded.get(shard).index()).min(open.unwrap_or(applied));
-        let mut first = log.first(shard);
+        let last = applied.min(folded.get(shard).index()).min(open.unwrap_or(applied));
+        let mut kept = log.first(shard);
+        let (mut first, mut end) = (kept, LogIndex(last.0 + 1));
+
         // Binary search works because timestamps ascend, except for a few outcomes, which were written at about the
         // same time as their neighbours.
         while first < end {
@@ -249,10 +254,10 @@ fn old_rows(
             if time_from(log, shard, middle, end)?.is_none_or(|time| time > until) {
                 end = middle;
             } else {
-                first = LogIndex(middle.0 + 1);
+                (kept, first) = (middle, LogIndex(middle.0 + 1));
             }
         }
-        old.push((shard, first));
+        old.push((shard, kept));
     }
     Ok(old)
 }
@@ -300,8 +305,7 @@ async fn write(
     let is_unfinished = writer.is_unfinished();
     let mut complete = until.microseconds();
     for (shard, first) in old.iter().copied() {
-        // Also archive the first kept entry if it is applied. The newest entry never leaves the local log, but a
-        // restore from the archive needs it too.
+        // Also archive the first kept entry if it is applied, because a restore from the archive needs it.
         let applied_end = log.index().applied(shard).map_or(0, |applied| applied.index.0 + 1);
         let wanted = if is_unfinished { applied_end } else { first.0 + 1 };
         let end = LogIndex(wanted.max(writer.repair_end(shard).0).min(applied_end));

@@ -429,9 +429,5 @@ async fn warn_of_damaged_aggregates(node: &Upstream) {
 /// Connects to the node and returns its `Hello` message.
 async fn read_hello(source: &Source) -> std::result::Result<Hello, UpstreamError> {
     let upstream = source.connect().await?;
-    let mut messages = upstream.entries(&Positions::default()).await?;
-    match messages.next(IDLE_TIMEOUT).await?.into_iter().next() {
-        Some(Message::Hello(hello)) => Ok(hello),
-        _ => Err(UpstreamError::Malformed("hello")),
-    }
+    upstream.entries(&Positions::default()).await?.hello().await
 }

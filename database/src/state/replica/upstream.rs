@@ -161,7 +161,7 @@ pub(crate) enum UpstreamError {
     Secure(io::Error),
     #[error("{}", reason_of(.0))]
     Protocol(#[from] tokio_postgres::Error),
-    #[error("upstream did not respond in time")]
+    #[error("server did not respond in time")]
     Late,
     #[error("upstream sent an invalid {0} message")]
     Malformed(&'static str),
@@ -260,11 +260,7 @@ impl Upstream {
         positions: &Positions,
     ) -> Result<Hello, UpstreamError> {
         let upstream = Self::connect(node, options).await?;
-        let mut entries = upstream.entries(positions).await?;
-        match entries.next(CATALOG_TIMEOUT).await?.into_iter().next() {
-            Some(Message::Hello(hello)) => Ok(hello),
-            _ => Err(UpstreamError::Malformed("hello")),
-        }
+        upstream.entries(positions).await?.hello().await
     }
 
     /// Wraps an established client, and spawns the task that drives its connection.
@@ -339,6 +335,18 @@ pub(crate) struct Entries {
 }
 
 impl Entries {
+    /// Returns the greeting of a new stream. Ignores a later error, such as that of an unavailable archive.
+    pub(crate) async fn hello(mut self) -> Result<Hello, UpstreamError> {
+        let rows = tokio::time::timeout(CATALOG_TIMEOUT, self.rows.next()).await;
+        let rows = rows.map_err(|_| UpstreamError::Late)?.unwrap_or_default();
+        let first = rows.into_iter().next().ok_or(UpstreamError::Ended)??;
+
+        match message(&first, &mut self.clock, &mut self.chain)? {
+            Message::Hello(hello) => Ok(hello),
+            _ => Err(UpstreamError::Malformed("hello")),
+        }
+    }
+
     /// Returns the next batch of messages. Fails if none arrives within `timeout`.
     pub(crate) async fn next(&mut self, timeout: Duration) -> Result<Vec<Message>, UpstreamError> {
         debug_assert!(

@@ -1,9 +1,9 @@
 //! The location of the log archive, and recovery of a node that has archived entries.
 
-use rotabase_tests::cluster::free_port;
+use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::faulty_s3::LOCATION;
 
-use super::{Site, WITH_ARCHIVE, assert_fails, insert, rotations};
+use super::{Site, WITH_ARCHIVE, assert_fails, insert, rotations, stop};
 
 #[test]
 fn recover_reads_a_relative_archive_in_the_data_directory() {
@@ -38,6 +38,22 @@ fn promote_reads_archived_entries_from_a_backup() {
     let promoted = site.start("replica", &WITH_ARCHIVE);
     assert_eq!(rotations(&promoted), 4);
     insert(&promoted, 5);
+}
+
+#[test]
+fn the_archive_gets_a_last_write_that_follows_an_election() {
+    // On a slow host, the archiver's first run can precede the write.
+    eventually("the archive has both rotations", || {
+        let site = Site::new();
+        stop(site.create("plan", &[]));
+        let server = site.start("plan", &[WITH_ARCHIVE, ["--set", "log_keep=0 days"]].concat());
+        insert(&server, 2);
+        server.wait_for_log("moved log entries to the archive");
+        stop(server);
+
+        let restored = site.restored_rotations(&[]);
+        (restored == 2).then_some(()).ok_or_else(|| format!("it has {restored}"))
+    });
 }
 
 #[test]
