@@ -548,7 +548,7 @@ const UNSUPERVISED_SPAWNS: &[(&str, usize, &str)] = &[
     ("wire/src/cli/check/supervisor.rs", 1, "starts a process, and waits for it"),
     ("wire/src/cli/demo/child.rs", 1, "starts a process, which the demo polls"),
     ("wire/src/cli/signals.rs", 1, "reads standard input before a database is open"),
-    ("wire/src/cli/workload/scale/run.rs", 1, "a client of a load test, whose panic ends it"),
+    ("wire/src/cli/workload/scale/run.rs", 3, "the clients and the pacer of a load test"),
     ("wire/src/protocol/server.rs", 1, "a client connection"),
 ];
 

@@ -1,7 +1,8 @@
 //! Tests of `rotabase workload init`, its pgbench scripts, and `workload scale`.
 
+use std::io::Read as _;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
 use rotabase_tests::server::{Server, binary};
 use rotabase_tests::tool::{self, ProgramOutput};
@@ -75,7 +76,7 @@ fn transactions_neither_conflict_nor_prevent_another_init() {
     init(scripts, &["--legs", "1000", &conninfo]).expect_success();
 }
 
-fn scale(primary: &Server, replicas: &[&Server], arguments: &str) -> ProgramOutput {
+fn scale_command(primary: &Server, replicas: &[&Server], arguments: &str) -> Command {
     let replicas: Vec<String> = replicas.iter().map(|it| it.address()).collect();
     let mut command = Command::new(binary());
     command.env_clear().args([
@@ -85,7 +86,56 @@ fn scale(primary: &Server, replicas: &[&Server], arguments: &str) -> ProgramOutp
         "--replicas",
         &replicas.join(","),
     ]);
-    tool::run(command.args(["--seconds=1", "--clients=2"]).args(arguments.split_whitespace()), "")
+    command.arg("--clients=2").args(arguments.split_whitespace());
+    command
+}
+
+fn scale(primary: &Server, replicas: &[&Server], arguments: &str) -> ProgramOutput {
+    tool::run(scale_command(primary, replicas, arguments).arg("--seconds=1"), "")
+}
+
+/// Starts `workload scale`, and waits until it has verified the replicas and begins to print its table.
+fn start_scale(primary: &Server, replicas: &[&Server], arguments: &str) -> Child {
+    let mut command = scale_command(primary, replicas, arguments);
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+    child
+}
+
+#[test]
+#[ignore = "slow"]
+fn scale_counts_the_requests_of_a_dead_replica_as_failed() {
+    let primary = Server::start();
+    let mut replicas = [(); 2].map(|()| Server::start_with(&["--replica-of", &primary.address()]));
+    let child = start_scale(&primary, &replicas.each_ref(), "--seconds=1");
+    replicas[1].kill();
+
+    let output = child.wait_with_output().unwrap();
+    let table = String::from_utf8_lossy(&output.stdout);
+    let failed = table.lines().nth(2).and_then(|line| line.split_whitespace().nth(8));
+    assert!(failed.is_some_and(|it| it.parse::<u32>().unwrap() > 2), "{output:?}");
+    assert!(!output.status.success(), "the final comparison fails");
+}
+
+#[test]
+fn an_interrupted_scale_restores_the_legs() {
+    let (primary, directory) = (Server::start(), tempfile::tempdir().unwrap());
+    init(directory.path(), &["--legs=1000", &primary.conninfo()]).expect_success();
+    let replica = Server::start_with(&["--replica-of", &primary.address()]);
+    let arrivals = "sum(extract(epoch FROM arrival_time))";
+    let before = primary.rows(&format!("SELECT {arrivals} FROM legs"));
+    let is_unchanged = format!("SELECT {arrivals} = {before} FROM legs");
+
+    let child = start_scale(&primary, &[&replica], "--seconds=60 --writes=1");
+    primary.wait_for_output(&is_unchanged, "f\n");
+    tool::run(Command::new("kill").args(["-INT", &child.id().to_string()]), "").expect_success();
+
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(primary.run(&is_unchanged), "t\n");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("interrupted by SIGINT"),
+        "{output:?}"
+    );
 }
 
 #[test]

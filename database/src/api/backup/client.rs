@@ -33,7 +33,9 @@ impl Client {
         let upstream = Source::parse(text, environment)?.connect().await.map_err(|error| {
             error!(IO_ERROR, "connection to \"{conninfo}\" failed")
                 .with_detail(error.to_string())
-                .with_hint("Pass the connection string that the running server printed.")
+                .with_hint(
+                    "Check that the server is running, and pass the address that it printed.",
+                )
         })?;
         Ok(Self { upstream, conninfo })
     }

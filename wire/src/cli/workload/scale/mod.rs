@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use clap::{Args, value_parser};
 use rotabase_database::unstable::conninfo_at;
+use tokio::time::timeout;
 
 use self::checks::Expected;
 use self::report::{HEADER, Step};
@@ -21,11 +22,14 @@ use self::writer::Writer;
 use super::{connect, warn_if_development_build};
 use crate::address;
 use crate::cli::error::CliError;
-use crate::cli::print;
+use crate::cli::{print, signals};
 use crate::config::LISTEN_PORT;
 
 /// The share of one replica's capacity that each replica is offered.
 const OFFERED_SHARE: f64 = 0.75;
+
+/// How long an interrupted command waits for the write that moves an arrival back.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(Args, Debug)]
 pub(super) struct ScaleArguments {
@@ -130,7 +134,35 @@ pub(super) async fn run(arguments: &ScaleArguments) -> Result<(), CliError> {
         rows: expected.counts(),
         writer,
     };
-    if !arguments.json {
+
+    let signal = signals::stop_signal()?;
+    let interrupted = async {
+        let name = signal.await;
+        if let Some(writer) = &driver.writer
+            && timeout(STOP_TIMEOUT, writer.stop()).await.is_err()
+        {
+            warn("the primary does not respond, so one arrival may remain a minute early");
+        }
+        CliError::Cluster(format!("the measurement was interrupted by {name}"))
+    };
+    let measured = async {
+        measure(&driver, &replicas, counts, arguments.json).await?;
+        expected.verify(&replicas).await.map_err(CliError::from)
+    };
+    tokio::select! {
+        error = interrupted => Err(error),
+        result = measured => result,
+    }
+}
+
+/// Runs and prints one step for each number of replicas in `counts`.
+async fn measure(
+    driver: &Driver<'_>,
+    replicas: &[String],
+    counts: Vec<usize>,
+    is_json: bool,
+) -> Result<(), CliError> {
+    if !is_json {
         print(HEADER)?;
     }
 
@@ -148,11 +180,10 @@ pub(super) async fn run(arguments: &ScaleArguments) -> Result<(), CliError> {
         let paced = driver.run(&replicas[..count], Some(of_one * OFFERED_SHARE)).await?;
         let step =
             Step { replicas: count, speedup: capacity.reads_per_second / of_one, capacity, paced };
-        print(&if arguments.json { step.to_json() } else { step.to_string() })?;
+        print(&if is_json { step.to_json() } else { step.to_string() })?;
         for warning in step.warnings() {
             warn(&warning);
         }
     }
-
-    Ok(expected.verify(&replicas).await?)
+    Ok(())
 }

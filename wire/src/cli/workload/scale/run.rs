@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use parking_lot::Mutex;
 use rotabase_database::unstable::ClientStatement;
-use rotabase_queries::error::Result;
+use rotabase_queries::error::{Result, SqlError};
 use tokio::runtime::Handle;
-use tokio::sync::Semaphore;
-use tokio::task::{JoinSet, spawn_blocking};
+use tokio::sync::{Semaphore, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::checks::VIEWS;
@@ -53,8 +53,7 @@ pub(super) struct Driver<'a> {
 impl Driver<'_> {
     /// Offers each replica `rate` requests per second, or else as many as it completes.
     pub(super) async fn run(&self, replicas: &[String], rate: Option<f64>) -> Result<RunResult> {
-        let readers = try_join_all(replicas.iter().map(|it| self.open_readers(it))).await?;
-        let monitors = try_join_all(replicas.iter().map(|it| connect(it, "eventual"))).await?;
+        let connections = join_all(replicas.iter().map(|it| self.open(it))).await;
 
         let (start, busy_before) = (Instant::now(), busy_time());
         let warm_up = self.duration.mul_f64(WARM_UP_SHARE);
@@ -65,15 +64,26 @@ impl Driver<'_> {
             tally: Mutex::default(),
         });
 
-        let mut tasks = JoinSet::new();
-        for (replica, readers) in readers.into_iter().enumerate() {
-            for reader in readers {
-                tasks.spawn(reader.read(Arc::clone(&run), replica));
+        let (mut tasks, mut monitors) = (JoinSet::new(), Vec::new());
+        for (replica, opened) in connections.into_iter().enumerate() {
+            match opened {
+                Ok((readers, monitor)) => {
+                    monitors.push(monitor);
+                    for reader in readers {
+                        tasks.spawn(reader.read(Arc::clone(&run), replica));
+                    }
+                }
+                Err(error) => {
+                    tasks.spawn(fail_requests(Arc::clone(&run), replica, error));
+                }
             }
         }
+
+        // On one of the runtime's threads, the pacer would delay the exit after a signal.
         let (paced, clients) = (Arc::clone(&run), self.clients);
-        let pacer = spawn_blocking(move || {
-            Some(paced.schedule.as_ref()?.pace(paced.measured.end, clients))
+        let (finished, pacer) = oneshot::channel();
+        std::thread::spawn(move || {
+            finished.send(paced.schedule.as_ref().map(|it| it.pace(paced.measured.end, clients)))
         });
 
         let reading = async {
@@ -100,7 +110,8 @@ impl Driver<'_> {
         })
     }
 
-    async fn open_readers(&self, conninfo: &str) -> Result<Vec<Reader>> {
+    /// Opens a replica's readers, and the connection that samples its lag.
+    async fn open(&self, conninfo: &str) -> Result<(Vec<Reader>, Client)> {
         let mut readers = Vec::new();
         for _ in 0..self.clients {
             let client = connect(conninfo, self.consistency).await?;
@@ -111,7 +122,7 @@ impl Driver<'_> {
             }
             readers.push(Reader { client, queries });
         }
-        Ok(readers)
+        Ok((readers, connect(conninfo, "eventual").await?))
     }
 
     async fn write(&self, measured: &Range<Instant>) -> Result<u32> {
@@ -146,6 +157,20 @@ async fn highest_lag(monitor: &Client, end: Instant) -> Option<Duration> {
     highest
 }
 
+/// Records a failed connection to a replica, and a failure for each request that is scheduled for it.
+async fn fail_requests(run: Arc<Run>, replica: usize, error: SqlError) {
+    let describe = || match &error.detail {
+        Some(detail) => format!("{}: {detail}", error.message),
+        None => error.message.clone(),
+    };
+    run.tally.lock().add_failure(describe);
+
+    let Some(schedule) = &run.schedule else { return };
+    while schedule.next(replica).await < run.measured.end {
+        run.tally.lock().add_failure(describe);
+    }
+}
+
 /// The state that the readers of a run share.
 struct Run {
     measured: Range<Instant>,
@@ -163,6 +188,13 @@ struct Tally {
     first_error: Option<String>,
 }
 
+impl Tally {
+    fn add_failure(&mut self, describe: impl FnOnce() -> String) {
+        self.failures = self.failures.saturating_add(1);
+        self.first_error.get_or_insert_with(describe);
+    }
+}
+
 impl Run {
     fn record_success(&self, start: Instant) {
         let now = Instant::now();
@@ -174,9 +206,7 @@ impl Run {
     }
 
     fn record_failure(&self, client: &Client, error: &str) {
-        let mut tally = self.tally.lock();
-        tally.failures = tally.failures.saturating_add(1);
-        tally.first_error.get_or_insert_with(|| format!("{error} on \"{}\"", client.conninfo()));
+        self.tally.lock().add_failure(|| format!("{error} on \"{}\"", client.conninfo()));
     }
 }
 

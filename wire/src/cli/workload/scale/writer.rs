@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use rotabase_database::unstable::ClientStatement;
 use rotabase_queries::error::{Result, error};
+use tokio::sync::Semaphore;
 use tokio::time::{Instant, interval};
 
 use crate::backup::Client;
@@ -22,6 +23,8 @@ pub(super) struct Writer {
     update: ClientStatement,
     legs: Vec<String>,
     interval: Duration,
+    /// One permit, which is held while an arrival is moved.
+    pair: Semaphore,
 }
 
 impl Writer {
@@ -50,13 +53,21 @@ impl Writer {
         }
 
         let update = ClientStatement::prepare(&primary, UPDATE).await?;
-        Ok(Self { primary, update, legs, interval: Duration::from_secs(1) / u32::from(rate) })
+        let interval = Duration::from_secs(1) / u32::from(rate);
+        Ok(Self { primary, update, legs, interval, pair: Semaphore::new(1) })
+    }
+
+    /// Waits until the current pair of writes is complete, and prevents further ones.
+    pub(super) async fn stop(&self) {
+        let _permit = self.pair.acquire().await;
+        self.pair.close();
     }
 
     /// Writes until the end of `measured`, and returns the number of writes within it.
     pub(super) async fn run(&self, measured: &Range<Instant>) -> Result<u32> {
         let (mut ticks, mut written) = (interval(self.interval), 0);
         for leg in self.legs.iter().cycle().take_while(|_| Instant::now() < measured.end) {
+            let Ok(_permit) = self.pair.acquire().await else { break };
             for shift in ["-1 minute", "1 minute"] {
                 ticks.tick().await;
                 self.update.run(&self.primary, &[leg.as_str(), shift]).await?;
