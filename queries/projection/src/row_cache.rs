@@ -37,13 +37,14 @@ const ROW_BYTES_MAX: Threshold = Threshold::new(208, 32);
 const INVALIDATED_ROWS_MAX: Threshold = Threshold::new(1 << 14, 4);
 
 /// The tables whose rows are cached.
-pub(super) const TABLES: [u8; 7] = [
+pub(super) const TABLES: [u8; 8] = [
     table::COUNTS,
     table::VERSIONS,
     table::AIRPORTS,
     table::AIRPLANES,
     table::ROTATIONS,
     table::LEGS,
+    table::FILINGS,
     table::EXTENTS,
 ];
 
@@ -124,11 +125,10 @@ impl RowCache {
 
     /// Caches a row read from a snapshot that contains all writes up to `shows`, unless a later write has started.
     pub(super) fn put(&self, key: &[u8], value: Option<&[u8]>, shows: u64, writes: &WriteCounter) {
-        // A count of zero is an absent row. Other absent keys are mostly ids that are about to be written.
-        let tables: &[u8] = if value.is_some() { &TABLES } else { &[table::COUNTS] };
+        // Absent rows are cached too. A transaction looks a new id up at its statement, at COMMIT and in the fold.
         let exists = value.is_some();
         let value = value.unwrap_or_default();
-        let is_asked_for = key.first().is_some_and(|table| tables.contains(table));
+        let is_asked_for = key.first().is_some_and(|table| TABLES.contains(table));
         if !is_asked_for || key.len() + value.len() > ROW_BYTES_MAX.get() {
             return;
         }
@@ -248,13 +248,16 @@ mod tests {
     }
 
     #[test]
-    fn only_the_absence_of_a_count_is_cached() {
+    fn absence_is_cached_until_the_row_is_written() {
         let (rows, writes) = (RowCache::new(MemoryScale::default()), WriteCounter::default());
         for key in [key(1), [table::LEGS, 1]] {
             rows.put(&key, None, 0, &writes);
         }
         assert_eq!(rows.get(&key(1), 0).unwrap().value(), None);
-        assert!(rows.get(&[table::LEGS, 1], 0).is_none());
+        assert_eq!(rows.get(&[table::LEGS, 1], 0).unwrap().value(), None);
+
+        rows.begin(&writes.begin(), 1, [&[table::LEGS, 1][..]].into_iter());
+        assert!(rows.get(&[table::LEGS, 1], 1).is_none());
     }
 
     #[test]
