@@ -128,11 +128,15 @@ pub enum Bug {
     SerializableWritersUnordered,
     /// A pipelined statement bypasses transactions at every isolation level.
     PipelineIgnoresIsolation,
+    /// A commit takes no read guard, so one with an overflowed read set can miss it after a leader change.
+    ReadGuardSkipped,
+    /// A transaction reports that a leg does not match, or that its change is refused, without contacting the leaders.
+    LocalRejectionTrusted,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 59] = [
+    pub const ALL: [Self; 61] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -192,6 +196,8 @@ impl Bug {
         Self::AbsentIdsUnlocked,
         Self::SerializableWritersUnordered,
         Self::PipelineIgnoresIsolation,
+        Self::ReadGuardSkipped,
+        Self::LocalRejectionTrusted,
     ];
 }
 

@@ -326,6 +326,7 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::ShardsAwaitedAtOnce, 3),
     (Bug::ReadersIgnored, 3),
     (Bug::PipelineIgnoresIsolation, 7),
+    (Bug::ReadGuardSkipped, 1),
 ];
 
 /// Returns whether some seed detects a planted bug. That seed must pass without the bug.

@@ -65,8 +65,11 @@ fn aimed_fault(workload: Workload) -> Option<Fault> {
     match workload {
         // A computed write waits for the entries that its node has, so lagging projections only delay it.
         Workload::StaleRows => Some(Fault::LaggingLog),
+        Workload::KnownLegs => Some(Fault::LaggingProjections),
         Workload::LargeWrites => Some(Fault::StallAfterDecision),
-        Workload::AbsentIds | Workload::SnapshotOrder => Some(Fault::TransferBeforeDecision),
+        Workload::AbsentIds | Workload::SnapshotOrder | Workload::OverflowedReads => {
+            Some(Fault::TransferBeforeDecision)
+        }
         _ => None,
     }
 }

@@ -13,6 +13,9 @@ use crate::random::SplitMix;
 /// The length of a [`Step::LongName`]. Five of them fill a log entry.
 const LONG_NAME_BYTES: usize = 53_000;
 
+/// The number of absent legs that a transaction tracks individually.
+const TRACKED_IDS: usize = 10_000;
+
 /// A statement of the model, or a variant of one.
 #[derive(Clone, Debug)]
 pub(super) enum Step {
@@ -21,6 +24,10 @@ pub(super) enum Step {
     LockWithoutColumns(Key),
     /// A query that is joined with an airport, and locks only that airport.
     ReadBesideLock(Statement),
+    /// A query of one leg that also reads its revision, as `SELECT *` does.
+    ReadWithRevision(Statement),
+    /// Looks up so many absent legs that all rotations and flights count as read.
+    OverflowReads,
     /// `SET revision = revision + 1` for a leg.
     BumpRevision(i64),
     /// An upsert of an existing airplane's `rotation_id`.
@@ -102,6 +109,13 @@ impl Step {
                 Request::new(query, ids, false).text,
                 AIRPORTS[2]
             ),
+            Self::ReadWithRevision(query) => {
+                format!("{} AND revision > 0", Request::new(query, ids, false).text)
+            }
+            Self::OverflowReads => format!(
+                "SELECT 1 FROM legs WHERE id = ANY (ARRAY(\
+                 SELECT lpad(n::text, 32, 'f')::uuid FROM generate_series(0, {TRACKED_IDS}) n))"
+            ),
             Self::BumpRevision(leg) => format!(
                 "UPDATE legs SET revision = revision + 1 WHERE id = '{}' RETURNING revision",
                 ids.legs[leg]
@@ -171,6 +185,7 @@ impl Step {
                     Write::Update { table, filter, .. } | Write::Delete { table, filter },
                 ),
             )
+            | Self::ReadWithRevision(Statement::Select { table, filter, .. })
             | Self::ReadBesideLock(Statement::Select { table, filter, .. }) => keys(*table, filter),
             Self::BumpRevision(leg) => vec![(Table::Legs, vec![Value::from(*leg)])],
             _ => Vec::new(),
@@ -239,6 +254,7 @@ impl Script {
             (_, Some((_, table))) => kinds_of(table),
             (
                 Step::Plain(Statement::Select { table, .. })
+                | Step::ReadWithRevision(Statement::Select { table, .. })
                 | Step::ReadBesideLock(Statement::Select { table, .. }),
                 _,
             ) => kinds_of(*table),

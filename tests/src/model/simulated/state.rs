@@ -34,10 +34,13 @@ impl State {
     fn execute(&mut self, step: &Step, label: Label) -> Prediction {
         match step {
             Step::Plain(statement) if step.is_write() => self.write(statement, label),
-            Step::Plain(query) | Step::ReadBesideLock(query) => self.database.execute(query, label),
+            Step::Plain(query) | Step::ReadWithRevision(query) | Step::ReadBesideLock(query) => {
+                self.database.execute(query, label)
+            }
             Step::LockWithoutColumns(key) => {
                 Ok(Reply::Count(self.database.visible().rows.contains_key(key).into()))
             }
+            Step::OverflowReads => Ok(Reply::Count(0)),
             Step::BumpRevision(leg) => {
                 let revision = self.revisions.get_mut(&Value::from(*leg)).map(|revision| {
                     *revision += 1;

@@ -53,11 +53,15 @@ pub enum Workload {
     SnapshotOrder,
     /// Under SERIALIZABLE, one client lists the rotations and writes, while a pipeline inserts more of them.
     Pipelines,
+    /// One client reads an airport and changes a leg. Another does the reverse, with an overflowed read set.
+    OverflowedReads,
+    /// Each client reads or locks its own leg, and then writes it depending on the changes of the previous round.
+    KnownLegs,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 23] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -79,6 +83,8 @@ impl Workload {
         Self::AbsentIds,
         Self::SnapshotOrder,
         Self::Pipelines,
+        Self::OverflowedReads,
+        Self::KnownLegs,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -173,7 +179,10 @@ impl Workload {
         let rows = [(); 2].map(|()| rows.swap_remove(random.index(rows.len())));
         let common_level = match self {
             Self::SnapshotOrder | Self::Pipelines => Some(Isolation::Serializable),
-            Self::StaleRows | Self::AbsentIds => Some(*random.pick(&ISOLATION_LEVELS[..2])),
+            Self::KnownLegs => Some(Isolation::ReadCommitted),
+            Self::StaleRows | Self::AbsentIds | Self::OverflowedReads => {
+                Some(*random.pick(&ISOLATION_LEVELS[..2]))
+            }
             _ => random.chance(500).then(|| *random.pick(&ISOLATION_LEVELS)),
         };
 
@@ -189,7 +198,8 @@ impl Workload {
                 let is_single = script.steps.len() == 1 && random.chance(700);
                 script.framing = if is_single { Framing::Single } else { Framing::QueryString };
             }
-            script.validates_reads = self == Self::AbsentIds || random.chance(600);
+            script.validates_reads =
+                matches!(self, Self::AbsentIds | Self::OverflowedReads) || random.chance(600);
             script.idempotency_key = (self == Self::Retries).then_some(generator.step);
             script.is_protected = self == Self::OwnLegs || script.waits_for_writers();
             script
@@ -272,6 +282,10 @@ fn read(key: &Key) -> Step {
     Step::Plain(select(key, None))
 }
 
+fn read_whole_leg(key: &Key) -> Step {
+    Step::ReadWithRevision(select(key, None))
+}
+
 fn lock(key: &Key) -> Step {
     Step::Plain(select(key, Some(Lock::Update)))
 }
@@ -302,6 +316,8 @@ impl Client<'_> {
             (Workload::StaleRows, _) => vec![self.stale_row_step(number)],
             (Workload::AbsentIds, _) => self.insert_or_miss(number),
             (Workload::Pipelines, _) => self.list_or_pipeline(number),
+            (Workload::OverflowedReads, _) => self.skew_with_overflow(number),
+            (Workload::KnownLegs, _) => self.known_leg(number),
             (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
 
             (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
@@ -441,6 +457,48 @@ impl Client<'_> {
         vec![read(&airport), insert(Table::Legs, rows, OnConflict::Fail).into()]
     }
 
+    fn skew_with_overflow(&self, number: usize) -> Vec<Step> {
+        let leg = leg_key(LEGS[0]);
+        let airport = airport(usize::from(self.generator.step.is_multiple_of(2)));
+        match number {
+            0 => vec![read(&airport), self.change(&leg)],
+            1 => vec![Step::OverflowReads, read(&leg), self.change(&airport)],
+            _ => vec![read(&leg), read(&airport)],
+        }
+    }
+
+    fn known_leg(&self, number: usize) -> Vec<Step> {
+        let Generator { random, model, .. } = self.generator;
+        let Some(own) = LEGS.iter().rev().nth(number).map(|id| leg_key(*id)) else {
+            return vec![self.change(&airport(0))];
+        };
+
+        let mut steps = vec![if random.chance(200) { lock(&own) } else { read_whole_leg(&own) }];
+        steps.extend(self.generator.several(2, || match random.below(6) {
+            0..2 => self.retime(&own),
+            2 => self.repeat(&own),
+            _ => {
+                // An outdated leg fails this condition.
+                let mut filter = by_key(&own);
+                filter.push(match model.committed.rows.get(&own).map(|row| &row[&AircraftType]) {
+                    None | Some(Value::Null) => Condition::IsNull(AircraftType),
+                    Some(current) => Condition::In(AircraftType, vec![current.clone()]),
+                });
+                let (column, value) = Self::value(&own, 2 + i64::from(self.label));
+                let set = vec![(column, Expression::Constant(value))];
+                Write::Update { table: Table::Legs, filter, set }.into()
+            }
+        }));
+        steps
+    }
+
+    /// Moves a leg so far that two such moves can make it overlap a neighbour.
+    fn retime(&self, key: &Key) -> Step {
+        let minutes = *self.generator.random.pick(&[-40, 40]);
+        let set = [DepartureTime, ArrivalTime].map(|it| (it, Expression::Plus(minutes))).to_vec();
+        Write::Update { table: Table::Legs, filter: by_key(key), set }.into()
+    }
+
     fn list_or_pipeline(&self, number: usize) -> Vec<Step> {
         if number > 0 {
             return vec![Step::PipelinedRotation(GENERATED_ROTATIONS + i64::from(self.label))];
@@ -515,7 +573,8 @@ impl Client<'_> {
                 write,
             ],
             1 => vec![lock(&own), write],
-            2..4 => vec![read(&own), write],
+            2 => vec![read(&own), write],
+            3 => vec![read_whole_leg(&own), write],
             _ => vec![write],
         }
     }
