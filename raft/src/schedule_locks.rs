@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use crate::{KeyLocks, Node, Request};
 
-/// A shard's sentinel is the first of these ids that hashes to the shard.
+/// A shard's sentinel is the first of these ids that hashes to the shard, and its read guard is the second.
 const SENTINEL_IDS: Range<u128> =
     0x7fb1_c9a5_0d3e_4a62_9b57_0000_0000_0000..0x7fb1_c9a5_0d3e_4a62_9b58_0000_0000_0000;
 
@@ -26,8 +26,17 @@ pub struct Sentinel(AggregateId);
 impl Sentinel {
     /// Returns the sentinel of a shard.
     pub fn of(node: &Node<Schedule>, shard: ShardId) -> Self {
-        let found = SENTINEL_IDS.map(encode).find(|id| node.shard_of(id) == shard);
-        Self(found.expect("some id hashes to every shard"))
+        Self::nth(node, shard, 0)
+    }
+
+    /// Returns a shard's second sentinel, which only commits with an overflowed read set hold exclusively.
+    pub fn read_guard(node: &Node<Schedule>, shard: ShardId) -> Self {
+        Self::nth(node, shard, 1)
+    }
+
+    fn nth(node: &Node<Schedule>, shard: ShardId, index: usize) -> Self {
+        let mut ids = SENTINEL_IDS.map(encode).filter(|id| node.shard_of(id) == shard);
+        Self(ids.nth(index).expect("many ids hash to every shard"))
     }
 
     /// Returns the id under which leaders reserve the sentinel.

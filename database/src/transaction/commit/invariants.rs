@@ -41,11 +41,13 @@ impl Coverage {
         assert_eq!(self.events, request.events.len(), "each event has one command");
         assert_eq!(self.required, request.required.len(), "each required rotation has one command");
         assert!(
-            sentinels == Sentinels::All || !request.reads.has_coarse_reads(),
+            sentinels.are_all() || !request.reads.has_coarse_reads(),
             "coarse reads are validated under all sentinels"
         );
         assert!(
-            matches!(sentinels, Sentinels::Exclusive(_) | Sentinels::All) || !request.serializable,
+            sentinels.are_all()
+                || matches!(sentinels, Sentinels::Exclusive(_))
+                || !request.serializable,
             "a SERIALIZABLE writer excludes the validation of predicates"
         );
 

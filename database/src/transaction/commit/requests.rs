@@ -70,14 +70,33 @@ impl CommitRequest {
         } else if new_leg_ids::leaves_ids_absent(self) {
             // The holder of all sentinels validates its reads before it locks its keys. This commit must not come between.
             Sentinels::Shared(node.shard_of(written))
+        } else if self.may_lose_reads(node) && !planted::has(Bug::ReadGuardSkipped) {
+            Sentinels::ReadGuard(node.shard_of(written))
         } else {
             Sentinels::None
         }
     }
 
+    /// Returns whether the transaction has read in a shard that can forget its reservations while it still commits.
+    fn may_lose_reads(&self, node: &Node<Schedule>) -> bool {
+        if node.is_sole_voter() {
+            return false;
+        }
+        let storing: BTreeSet<_> = self.bases.keys().map(|id| node.shard_of(id)).collect();
+        self.seen_ids().any(|id| !storing.contains(&node.shard_of(&id)))
+    }
+
+    /// Returns each aggregate of [`Self::seen_versions`] at least once.
+    fn seen_ids(&self) -> impl Iterator<Item = AggregateId> {
+        let read = self.reads.aggregates().map(|(id, _)| *id);
+        read.chain(self.unchanged.rows().map(|(id, ..)| id))
+    }
+
     /// Returns the sentinels of the checked path.
     pub(super) fn checked_sentinels(&self, node: &Node<Schedule>) -> Sentinels {
-        if self.serializable || self.has_unprotected_reads() {
+        if self.reads.has_overflowed() {
+            Sentinels::AllWithReadGuards
+        } else if self.serializable || self.has_unprotected_reads() {
             Sentinels::All
         } else {
             self.fast_sentinels(node)
@@ -98,11 +117,9 @@ impl CommitRequest {
             ids.remove(&AggregateId::Rotation(*rotation));
         }
 
-        if let Sentinels::Shared(shard) = sentinels {
-            let sentinel = Sentinel::of(node, shard).id();
-            if !self.has_command_for(&sentinel) {
-                ids.insert(sentinel);
-            }
+        if let Sentinels::Shared(_) | Sentinels::ReadGuard(_) = sentinels {
+            let shared = sentinels.each(node).map(Sentinel::id);
+            ids.extend(shared.filter(|id| !self.has_command_for(id)));
         }
         ids
     }

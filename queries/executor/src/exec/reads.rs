@@ -371,6 +371,11 @@ impl ReadSet {
         self.whole[kind.place()]
     }
 
+    /// Whether [`READ_AGGREGATES_MAX`] was exceeded, so that the set does not name all aggregates that were read.
+    pub fn has_overflowed(&self) -> bool {
+        self.whole.contains(&true)
+    }
+
     /// Whether a SERIALIZABLE transaction has read aggregates of a kind without a condition.
     pub fn reads_unconditionally(&self, kind: AggregateKind) -> bool {
         self.unconditional[kind.place()]
