@@ -8,6 +8,7 @@
 mod airplane_rotations;
 mod existing_keys;
 mod insert;
+mod known_leg;
 mod pipeline;
 mod recompute;
 mod rows;
