@@ -17,7 +17,16 @@ static REFILTER: OnceLock<Refilter> = OnceLock::new();
 
 /// Installs the global log subscriber and a hook that logs panics. Only the first subscriber of a process takes effect.
 pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
-    let filter = filter_of(config)?;
+    start_with(config, filter_of(config)?);
+    Ok(())
+}
+
+/// Logs only errors. Unlike `log_level = error`, this omits the audit lines about changed roles and views.
+pub(super) fn start_for_errors(config: &Config) {
+    start_with(config, EnvFilter::new("error,sqlparser=off"));
+}
+
+fn start_with(config: &Config, filter: EnvFilter) {
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
     let (refilter, started): (Refilter, _) = match config.log_format {
         LogFormat::Text => {
@@ -41,7 +50,6 @@ pub(crate) fn start(config: &Config) -> Result<(), ConfigError> {
         let backtrace = std::backtrace::Backtrace::capture();
         tracing::error!(place, text, %backtrace, "panic");
     }));
-    Ok(())
 }
 
 /// Like [`start`], for a command that logs only its warnings and errors.

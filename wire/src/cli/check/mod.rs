@@ -133,7 +133,7 @@ impl Check {
             ("session_defaults".to_owned(), "{ log_min_error_statement = 'panic' }".to_owned()),
         ];
         let config = Source { data: directory.path().to_owned(), file: None, flags }.load()?;
-        logging::start(&config)?;
+        logging::start_for_errors(&config);
         directory::prepare(directory.path(), Some(&config))?;
         let result = runtime.block_on(async {
             let database = database_config(directory.path(), &config, &random);
