@@ -115,7 +115,7 @@ fn scenario_review_and_merge_report_new_and_ended_breaches() {
 fn planner_sees_the_breach_of_a_repair_in_its_preview_and_on_the_board() {
     const CURFEW: &str = "CREATE VIEW house_rule_curfew AS
             SELECT id AS leg_id, 'lands during the curfew' AS message FROM legs
-            WHERE arrival_airport = 'MUC' AND (arrival_time AT TIME ZONE 'UTC')::time > '10:00';
+            WHERE arrival_airport = 'HAM' AND (arrival_time AT TIME ZONE 'UTC')::time > '17:00';
         GRANT SELECT ON house_rule_curfew TO anna;
         CREATE VIEW house_rule_private AS TABLE house_rule_curfew;";
     let server = Server::start();
@@ -124,11 +124,12 @@ fn planner_sees_the_breach_of_a_repair_in_its_preview_and_on_the_board() {
     look(&server, &browser, "from=2026-11-02T00:00");
     browser.wait_for_text("House rules not checked: private");
 
-    let leg = select(&server, &browser, 1);
+    let leg = super::leg(&server, "flight_number = 3");
+    select(&server, &browser, 1);
     browser.press("More");
     browser.press("Take out of service");
     preview(&browser, "2 legs retimed");
-    browser.wait_for_text("New breach of house rule curfew: RB1 FRA–MUC");
+    browser.wait_for_text("New breach of house rule curfew: RB3 FRA–HAM");
     browser.wait_for_text("House rule private not checked: permission denied");
     super::keep_picture(&browser, "house-rule-preview");
 
@@ -144,5 +145,5 @@ fn planner_sees_the_breach_of_a_repair_in_its_preview_and_on_the_board() {
 fn demo_has_a_curfew_with_a_few_breaches() {
     let server = Server::demo(DAY, &[]);
     let guest = Client::with_key(&server, "guest");
-    open(&guest, "/violations").shows(&["curfew: 8 breaches", "lands during the curfew of FRA"]);
+    open(&guest, "/violations").shows(&["curfew: 9 breaches", "lands during the curfew of FRA"]);
 }

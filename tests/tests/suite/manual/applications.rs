@@ -47,9 +47,10 @@ fn the_subscriber_prints_a_new_breach() {
     let mut rows = lines.map(Result::unwrap).filter(|row| !row.starts_with("heartbeat,"));
     let mut printed = vec![rows.next().expect("the snapshot's commit")];
     server.run(&breach);
+    let leg = server.run("SELECT leg_id FROM rule_breaches;");
     printed.extend(rows.take(2));
     // psql exits when it loses its connection.
     drop(server);
     subscriber.wait().unwrap();
-    assert_eq!(printed.join("\n"), page.code("csv"));
+    assert_eq!(printed.join("\n").replace(leg.trim(), "…"), page.code("csv"));
 }
