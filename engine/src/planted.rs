@@ -130,13 +130,11 @@ pub enum Bug {
     PipelineIgnoresIsolation,
     /// A commit takes no read guard, so one with an overflowed read set can miss it after a leader change.
     ReadGuardSkipped,
-    /// A transaction reports that a leg does not match, or that its change is refused, without contacting the leaders.
-    LocalRejectionTrusted,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 61] = [
+    pub const ALL: [Self; 60] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -197,7 +195,6 @@ impl Bug {
         Self::SerializableWritersUnordered,
         Self::PipelineIgnoresIsolation,
         Self::ReadGuardSkipped,
-        Self::LocalRejectionTrusted,
     ];
 }
 

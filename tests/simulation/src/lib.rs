@@ -95,7 +95,7 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 18] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 17] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
@@ -113,7 +113,6 @@ const SQL_BUGS: [(Bug, SqlWorkload); 18] = [
     (Bug::SerializableWritersUnordered, SqlWorkload::SnapshotOrder),
     (Bug::PipelineIgnoresIsolation, SqlWorkload::Pipelines),
     (Bug::ReadGuardSkipped, SqlWorkload::OverflowedReads),
-    (Bug::LocalRejectionTrusted, SqlWorkload::KnownLegs),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.

@@ -37,51 +37,10 @@ async fn assert_takes_barrier(session: TestClient, sql: &str) {
 }
 
 #[tokio::test]
-async fn only_an_accepted_change_of_a_known_leg_skips_the_barrier() {
-    let (cluster, by_id) = cluster_that_missed("DELETE FROM legs WHERE flight_number = 3");
-    let read = format!("SELECT * FROM legs WHERE {by_id}");
-    let edit = shift(5, &by_id);
-
-    for first in [
-        format!("SELECT departure_time FROM legs WHERE {by_id}"),
-        "SELECT * FROM legs WHERE flight_number = 1".to_owned(),
-        format!("{read}; SAVEPOINT edit"),
-        format!("{read}; SET rotabase.consistency = strong"),
-    ] {
-        assert_takes_barrier(begin_with(&cluster, &first).await, &edit).await;
-    }
-    for write in [
-        shift(120, &by_id),
-        format!("{edit} AND revision = 2"),
-        format!("{edit} AND 1 / (revision - 1) = 1"),
-        format!("{edit} AND version = 4"),
-        format!("{edit} AND version < 5"),
-        format!("{edit} RETURNING version"),
-        format!("{edit} RETURNING (SELECT count(*) FROM legs)"),
-        format!("UPDATE legs SET leg_sequence = version WHERE {by_id}"),
-        format!("UPDATE legs SET rotation_id = NULL WHERE {by_id}"),
-    ] {
-        assert_takes_barrier(begin_with(&cluster, &read).await, &write).await;
-    }
-
-    begin_with(&cluster, &read).await.run_all(&[&edit, &edit, "COMMIT"]).await;
-    let revision = cluster.node(1).run(&format!("SELECT revision FROM legs WHERE {by_id}"));
-    assert_eq!(revision.trim(), "3");
-}
-
-#[tokio::test]
-async fn change_of_an_outdated_known_leg_does_not_commit() {
-    let missed = "UPDATE legs SET aircraft_type = '320' WHERE flight_number = 2";
-    let (cluster, by_id) = cluster_that_missed(missed);
-    let read = format!("SET rotabase.validate_reads = off; SELECT * FROM legs WHERE {by_id}");
-
-    for write in [shift(5, &by_id), shift(0, &by_id), format!("DELETE FROM legs WHERE {by_id}")] {
-        let session = begin_with(&cluster, &read).await;
-        session.run(&write).await;
-        assert_takes_barrier(session, "COMMIT").await;
-    }
-    let stored = format!("SELECT aircraft_type || revision FROM legs WHERE {by_id}");
-    assert_eq!(cluster.node(1).run(&stored).trim(), "3202");
+async fn update_of_a_read_leg_does_not_miss_an_acknowledged_overlap() {
+    let (cluster, by_id) = cluster_that_missed(&leg(Some(&uuid(1)), 4, 14, "FRA", "MUC"));
+    let session = begin_with(&cluster, &format!("SELECT * FROM legs WHERE {by_id}")).await;
+    assert_takes_barrier(session, &shift(240, &by_id)).await;
 }
 
 #[tokio::test]

@@ -8,7 +8,6 @@
 mod airplane_rotations;
 mod existing_keys;
 mod insert;
-mod known_leg;
 mod pipeline;
 mod recompute;
 mod rows;

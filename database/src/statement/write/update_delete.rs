@@ -17,7 +17,6 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
 use super::airplane_rotations::keep_existing_assignment;
-use super::known_leg::{KnownLegAttempt, reads_only_leg};
 use super::rows::{
     ChangedRow, StatementCommands, WantedVersion, read_version, reads_outside_plan, row_key,
     wanted_version,
@@ -31,7 +30,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{
     LockedRows, PastReads, WriteInput, collect, exec_context, leg_lookup_context,
-    load_past_snapshots, lock_written, locks_written, wait_until_current,
+    load_past_snapshots, lock_written, locks_written,
 };
 use crate::transaction::StatementContext;
 
@@ -83,17 +82,6 @@ impl UpdateOrDelete<'_> {
     fn returns_only_columns(&self) -> bool {
         let mut returned = self.returning().into_iter().flat_map(|it| &it.expressions);
         returned.all(|it| matches!(it, Expr::Column(..)))
-    }
-
-    /// Returns whether the statement changes legs, and computes each row from that leg alone.
-    fn reads_only_leg(&self, target: Target) -> bool {
-        let source = match self {
-            Self::Update(update) => &update.source,
-            Self::Delete(delete) => &delete.source,
-        };
-        target == Target::Legs
-            && self.expected_version().is_none()
-            && reads_only_leg(source, self.returning())
     }
 
     /// Builds the commands for one row of the statement's plan.
@@ -169,26 +157,14 @@ pub(crate) async fn update_or_delete(
         input = WriteInput::Insufficient;
     }
 
-    let mut known_leg = None;
-    if input == WriteInput::Insufficient && work.reads_only_leg(target) {
-        known_leg = KnownLegAttempt::begin(context, planned, statement, &parameters)?;
-    }
-
     let (changes, exec) = loop {
-        if known_leg.is_some() {
-            wait_until_current(context, statement).await?;
-        } else {
-            input.wait(context, planned, statement).await?;
-        }
+        input.wait(context, planned, statement).await?;
         let mut exec = match &planned.keys {
             Some(keys) if target == Target::Legs && work.returns_only_columns() => {
                 leg_lookup_context(context, keys, statement, parameters)?
             }
             _ => exec_context(context, statement, parameters)?,
         };
-        if let Some(attempt) = &known_leg {
-            attempt.record_reads(&mut exec);
-        }
         load_past_snapshots(
             context,
             PastReads::of_write(&bound.bound, planned),
@@ -201,12 +177,8 @@ pub(crate) async fn update_or_delete(
         let selected = collect(context, planned, exec, statement)
             .await
             .and_then(|(rows, exec)| Ok((changed_rows(context, work, target, rows, &exec)?, exec)));
-        let found = selected.as_ref().ok().map(|((changes, _), exec)| (changes, exec));
-        let must_repeat = match known_leg.take() {
-            Some(attempt) => !attempt.finish(context, found.map(|(changes, _)| changes))?,
-            None => input.must_repeat(planned, found.map(|(it, exec)| (it.rows.len(), exec)))?,
-        };
-        if must_repeat {
+        let found = selected.as_ref().ok().map(|((changes, _), it)| (changes.rows.len(), it));
+        if input.must_repeat(planned, found)? {
             parameters = given.to_vec();
             continue;
         }

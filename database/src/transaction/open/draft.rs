@@ -235,17 +235,6 @@ impl Draft {
         decided
     }
 
-    /// Returns whether an aggregate would accept a command. Buffers no event.
-    pub(super) fn accepts(
-        &mut self,
-        id: &AggregateId,
-        command: &Command,
-        base: &Snapshot,
-    ) -> Result<bool> {
-        self.load(id, command, Basis { base, is_source: false })?;
-        Ok(Schedule::decide(id, &self.held[id].state, command).is_ok())
-    }
-
     fn decide_all(
         &mut self,
         requests: &[Request<Schedule>],

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Command, LegId};
+use rotabase_engine::schedule::AggregateId;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::{Conflict, Part, ReadSet, Reads, RowKeys};
 use rotabase_queries::projection::Snapshot;
@@ -93,26 +93,6 @@ impl OpenTransaction {
     /// Returns the reads of a SERIALIZABLE transaction, or `None` at other levels.
     pub(crate) fn serializable_reads(&self) -> Option<Arc<Reads>> {
         if self.is_serializable() { self.reads() } else { None }
-    }
-
-    /// Returns whether the transaction has changed a leg, locked it or read its revision. It then cannot commit a write
-    /// of that leg after any concurrent change to it.
-    pub(crate) fn depends_on_leg(&mut self, leg: LegId) -> Result<bool> {
-        if self.draft.changes_leg(leg) {
-            return Ok(true);
-        }
-        let Some((base, reads)) = self.view.base().zip(self.reads.get()) else { return Ok(false) };
-        let Some(row) = base.leg(leg)? else { return Ok(false) };
-
-        let holder = row.owner.aggregate();
-        Ok([&reads.queried, &reads.checked].iter().any(|it| it.has_revision_of(&holder, leg)))
-    }
-
-    /// Returns whether [`Self::decide`] would accept a command. A refusal does not count as a read, so the caller must not
-    /// reveal it.
-    pub(crate) fn accepts(&mut self, id: &AggregateId, command: &Command) -> Result<bool> {
-        let Some(base) = self.view.base() else { return Ok(false) };
-        self.draft.accepts(id, command, base)
     }
 
     /// Records locked rows. COMMIT checks them in every kind of transaction, because a lock can be lost. A transaction with

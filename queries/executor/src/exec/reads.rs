@@ -23,7 +23,7 @@ use super::condition::Condition;
 use super::row_reads::{Part, RowKeys, RowRead, RowReads};
 use super::tracked::Tracked;
 use crate::tables::Target;
-use crate::tables::changed_columns::{ColumnSet, of_any_leg_change};
+use crate::tables::changed_columns::ColumnSet;
 
 /// The maximum number of aggregates that a transaction tracks individually. The same limit applies to lookups of
 /// missing legs.
@@ -252,14 +252,6 @@ impl Reads {
         if let Some(read) = set.aggregates.get_mut(id) {
             read.clamp(version);
         }
-    }
-
-    /// Returns whether a leg's revision was read in `holder`. Every later change of that leg is then a conflict.
-    pub fn has_revision_of(&self, holder: &AggregateId, leg: LegId) -> bool {
-        let mut set = self.set.lock();
-        set.sort_legs();
-        let reads = set.aggregates.get(holder).and_then(|read| read.legs.get(&leg));
-        reads.is_some_and(|it| it.each().any(|read| read.columns.contains(of_any_leg_change())))
     }
 
     /// Returns a copy of the current read set.

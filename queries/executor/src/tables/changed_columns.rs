@@ -42,11 +42,6 @@ impl ColumnSet {
     }
 }
 
-/// Returns the columns that every event of a leg changes.
-pub(crate) fn of_any_leg_change() -> ColumnSet {
-    ColumnSet::of([legs::REVISION])
-}
-
 /// Returns the columns of a leg that have changed after `version` of the aggregate that held it. A leg that has entered
 /// or left the aggregate has changed in all columns.
 pub(crate) fn of_leg(
@@ -57,7 +52,7 @@ pub(crate) fn of_leg(
 ) -> Result<ColumnSet> {
     let stored = snapshot.leg(id)?.filter(|row| row.owner.aggregate() == *holder);
     let Some(current) = stored.map(|row| row.leg) else { return Ok(ColumnSet::ALL) };
-    let (mut changed, mut was_held) = (of_any_leg_change(), false);
+    let (mut changed, mut was_held) = (ColumnSet::of([legs::REVISION]), false);
     snapshot.visit_events_backward(holder, Some(id), &mut |event_version, event| {
         let is_later = event_version > version;
         if let Some(earlier) = event.leg() {
