@@ -92,6 +92,25 @@ def test_frames_keep_their_times_durations_and_gaps(db, frame):
         assert minimums == [(datetime.timedelta(minutes=95),), (datetime.timedelta(0),)]
 
 
+def test_text_and_files_keep_their_letters_on_a_latin1_connection(db, checkout):
+    text = "Rotation\nZürich\n"
+    Path("rotations.csv").write_text(text, encoding="utf-8")
+    with db.connect() as connection:
+        connection.execute("SET client_encoding = 'LATIN1'")
+        for source, encoding in [
+            (io.StringIO(text), None),
+            (io.StringIO(text), "LATIN1"),
+            (pandas.DataFrame({"Rotation": ["Zürich"]}), None),
+            ("rotations.csv", None),
+            (io.BytesIO(text.encode("latin1")), None),
+        ]:
+            with connection.transaction(force_rollback=True):
+                db.load(source, connection=connection, encoding=encoding)
+                assert connection.execute("SELECT name FROM rotations").fetchall() == [("Zürich",)]
+        ssim = checkout / "tests/data/ssim/example_local.ssim"
+        assert db.load(ssim, connection=connection, format="ssim").rows == 17
+
+
 def test_load_uses_the_transaction_of_a_connection(db, checkout):
     with db.connect() as connection:
         with connection.transaction(force_rollback=True):

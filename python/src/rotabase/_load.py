@@ -7,7 +7,7 @@ from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ._connection import forward_warning, is_warning, text_of, warn
-from ._source import Source, chunks, open_source
+from ._source import Source, chunks, detect_utf8, open_source
 
 if TYPE_CHECKING:
     import psycopg
@@ -25,13 +25,18 @@ def as_text(value: object) -> str:
     return json.dumps(value) if isinstance(value, bool | dict | list) else str(value)
 
 
-def load(connection: psycopg.Connection[Any], source: Source, options: dict[str, object]) -> LoadResult:
+def copy_statement(options: dict[str, object]) -> psycopg.sql.Composed:
     from psycopg import sql
 
+    items = [sql.SQL(name + " {}").format(as_text(value)) for name, value in options.items()]
+    clause = sql.SQL("({})").format(sql.SQL(", ").join(items)) if items else sql.SQL("")
+    return sql.SQL("COPY schedule FROM STDIN {}").format(clause)
+
+
+def load(connection: psycopg.Connection[Any], source: Source, options: dict[str, object]) -> LoadResult:
     if not all(name.isidentifier() for name in options):
         raise TypeError(f"invalid name among the options {list(options)}")
-    items = [sql.SQL(name + " {}").format(as_text(value)) for name, value in options.items() if value is not None]
-    clause = sql.SQL("({})").format(sql.SQL(", ").join(items)) if items else sql.SQL("")
+    options = {name.lower(): value for name, value in options.items() if value is not None}
     warnings: list[str] = []
     notices: list[str] = []
 
@@ -39,13 +44,22 @@ def load(connection: psycopg.Connection[Any], source: Source, options: dict[str,
         (warnings if is_warning(notice) else notices).append(text_of(notice))
 
     source_name, contents = open_source(source)
-    with contents as file, connection.cursor() as cursor, ExitStack() as handlers:
+    with connection.cursor() as cursor, ExitStack() as stack:
+        file = stack.enter_context(contents)
+
+        # The server assumes the connection's encoding, but text is sent as UTF-8, and most files have it too.
+        is_utf8 = isinstance(file.read(0), str)
+        if not is_utf8 and "encoding" not in options and connection.info.encoding != "utf-8":
+            file, is_utf8 = stack.enter_context(detect_utf8(file))
+        if is_utf8:
+            options["encoding"] = "UTF8"
+
         with suppress(ValueError):  # A connection from elsewhere lacks this handler.
             connection.remove_notice_handler(forward_warning)
-            handlers.callback(connection.add_notice_handler, forward_warning)
+            stack.callback(connection.add_notice_handler, forward_warning)
         connection.add_notice_handler(collect)
-        handlers.callback(connection.remove_notice_handler, collect)
-        with cursor.copy(sql.SQL("COPY schedule FROM STDIN {}").format(clause)) as copy:
+        stack.callback(connection.remove_notice_handler, collect)
+        with cursor.copy(copy_statement(options)) as copy:
             for chunk in chunks(file):
                 copy.write(chunk)
         rows = cursor.rowcount
