@@ -31,6 +31,11 @@ impl List {
         }
     }
 
+    /// Adds a line even to a full list. Each column adds at most one, so the width of a sheet limits their number.
+    pub(crate) fn add_column(&mut self, line: String) {
+        self.lines.push(line);
+    }
+
     pub(crate) fn first(&self) -> Option<&str> {
         self.lines.first().map(String::as_str)
     }

@@ -9,13 +9,14 @@ use rotabase_engine::sort::SharedSort as _;
 
 use crate::field::{Field, Role, any_moment};
 use crate::fleet::Fleet;
-use crate::grid::Grid;
+use crate::grid::{CellKind, Grid};
 use crate::layout::{IGNORED, Layout};
 use crate::tables::{Column, ColumnId, Kind, TABLES, Table, TableId, Usage, WEEKDAY_COLUMNS};
-use crate::values::codes::is_national_registration;
+use crate::values::codes::{aircraft_type, is_national_registration};
 use crate::values::dates::Calendar;
 use crate::values::days::{LANGUAGES, day_named};
 use crate::values::times::TimeBase;
+use crate::values::whole_number;
 use crate::words::{Meaning, Stage, folded};
 
 /// The number of leading lines that are searched for the headings. The lines above the headings are a title.
@@ -144,7 +145,38 @@ impl Matcher<'_> {
         let is_doubtful = |at: &usize| ranks[*at].is_some_and(|it| it.tier == Tier::Doubtful);
         let doubtful = (0..roles.len()).filter(is_doubtful).collect();
         let fit = fit_of(table, &roles, &ranks);
+        if table.has_legs() {
+            self.assign_by_values(table, &mut roles);
+        }
         Assignment { table, roles, ties, doubtful, fit }
+    }
+
+    /// Uses a field whose heading only hints at a missing column, if it is the only one whose cells all confirm that.
+    fn assign_by_values(&self, table: &Table, roles: &mut [Role]) {
+        // Any other statement of a day could count from another date than the offsets do.
+        let has_no_day = |text: &str| match any_moment(text, self.calendar) {
+            Some(moment) => moment.date.is_none() && moment.days.is_none(),
+            None => !text.contains(['+', '-']),
+        };
+        let lacks_days = |roles: &[Role]| {
+            let ends = [ColumnId::DepartureTime, ColumnId::ArrivalTime];
+            let times = ends.into_iter().filter_map(|id| self.used(roles, id));
+            user_of(roles, ColumnId::ArrivalDayOffset).is_none()
+                && user_of(roles, ColumnId::ArrivalDate).is_none()
+                && times.flat_map(Field::texts).all(|it| has_no_day(it.text()))
+        };
+
+        for column in table.columns {
+            let mut fitting = self.fields.iter().enumerate().filter(|(at, field)| {
+                matches!(roles[*at], Role::Unused(None)) && is_confirmed_as(field, column.id)
+            });
+            let (Some((at, _)), None) = (fitting.next(), fitting.next()) else { continue };
+            if user_of(roles, column.id).is_none()
+                && (column.id != ColumnId::DepartureDayOffset || lacks_days(roles))
+            {
+                roles[at] = Role::Used(column);
+            }
+        }
     }
 
     /// Returns all matches of a field and a column, with the best first.
@@ -374,6 +406,30 @@ impl Matcher<'_> {
     fn used(&self, roles: &[Role], id: ColumnId) -> Option<&Field<'_>> {
         user_of(roles, id).map(|at| &self.fields[at])
     }
+}
+
+/// Returns whether a heading such as `ACtype` or `DC out` (day change) hints at a column, and every cell is valid there.
+fn is_confirmed_as(field: &Field<'_>, id: ColumnId) -> bool {
+    let meaning = &field.meaning;
+    let mut texts = field.texts().map(|it| whole_number(it.text()));
+    let fits = match id {
+        ColumnId::AircraftType => {
+            Meaning::of(&field.heading.to_lowercase()).words == ["aircraft", "type"]
+                && texts.all(|it| aircraft_type(it).is_some())
+        }
+        ColumnId::DepartureDayOffset => {
+            let names_change = meaning.has("dc")
+                || (meaning.has_any(&["day", "date"]) && meaning.has_any(&["offset", "variation"]));
+            names_change
+                && meaning.has_any(&["departure", "out"])
+                && meaning.stage < Stage::Estimated
+                && texts.all(|it| matches!(it, "0" | "1" | "2" | "+1" | "+2"))
+        }
+        _ => false,
+    };
+    fits && field.choices.column.is_none()
+        && !field.is_empty()
+        && field.values.iter().all(|it| it.cell.kind != CellKind::Fault)
 }
 
 /// Returns the position of the field that is used as a column.

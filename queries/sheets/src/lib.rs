@@ -8,6 +8,7 @@
 //! 2. **No default for a meaning.** A missing time mode, time zone, date or end of a period is a [`Question`].
 //! 3. **Unused data must agree.** Other times, block times and weekdays are checked against the legs (`legs::checks`), and
 //!    other columns of dates, times or statuses are questions (`unused`). So are rival columns that differ (`rivals`).
+//!    Unused aircraft types, code shares and day offsets are warnings (`lost_columns`, `legs::leg_order`).
 //! 4. **Only the set of rows matters.** No step depends on the order of rows or columns, and the result is sorted.
 //!
 //! # Stages
@@ -34,6 +35,7 @@ mod headings;
 mod ids;
 pub mod layout;
 mod legs;
+mod lost_columns;
 mod maintenance;
 mod notation;
 mod options;

@@ -212,32 +212,22 @@ impl Sheet<'_> {
             } else {
                 format!(" {}", quoted(field.heading))
             };
-            self.ignore(|| {
-                format!(
-                    "column {}{name} ({reason}): {}",
-                    column_letters(field.at),
-                    counted_plain(count, "value", "values")
-                )
-            });
+            self.findings.borrow_mut().ignored.add_column(format!(
+                "column {}{name} ({reason}): {}",
+                column_letters(field.at),
+                counted_plain(count, "value", "values")
+            ));
             let Some(example) = field.texts().next().map(|it| self.example(field, it.row)) else {
                 continue;
             };
+            self.warn_if_lost(field, &example);
             match field.role {
+                // The heading explains these values, so they raise no question.
                 Role::Unfit(column)
                     if matches!(
                         column.kind,
                         Kind::AircraftType | Kind::Registration | Kind::BlockTime | Kind::Offset
-                    ) && !field.meaning.words.iter().eq(["type"]) =>
-                {
-                    self.doubt(|| {
-                        format!(
-                            "{} is ignored, because values such as {example} are not of \
-                             the kind {}",
-                            field.name(),
-                            column.title()
-                        )
-                    });
-                }
+                    ) && field.meaning.words != ["type"] => {}
                 Role::Unused(_) | Role::Unfit(_)
                     if asked() < QUESTIONS_MAX
                         && field.choices.skip.is_empty()

@@ -12,12 +12,12 @@ use super::timing::{RowTimes, TimeColumns, Timing};
 use super::weekdays::Weekdays;
 use crate::field::{Field, Role};
 use crate::findings::{List, quoted};
-use crate::layout::{ColumnLayout, Layout};
+use crate::layout::{ColumnLayout, IGNORED, Layout};
 use crate::options::TimeMode;
-use crate::parsed::Parsed;
+use crate::parsed::{Parsed, names};
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
-use crate::tables::{ColumnId, Kind, TableId};
+use crate::tables::{ColumnId, Kind, TableId, WEEKDAY_COLUMNS};
 use crate::time_modes::{UTC, own_base};
 use crate::values::clock_text;
 use crate::values::dates::{date_text, weekday};
@@ -314,6 +314,7 @@ impl<'s> Checks<'s> {
                 continue;
             }
             let mut choices = vec![sheet.choice_to_ignore(field)];
+            choices.extend(choice_to_prefer(sheet, field));
             if let Some(arrival) = sheet.field(ColumnId::ArrivalTime).filter(|_| is_block_time) {
                 let other = sheet.options.time_mode.map_or(TimeMode::Local, |it| {
                     if it == TimeMode::Utc { TimeMode::Local } else { TimeMode::Utc }
@@ -337,6 +338,28 @@ impl<'s> Checks<'s> {
             );
         }
     }
+}
+
+/// Returns the choice to read a checked field instead of those that it contradicts, if it can replace them.
+fn choice_to_prefer(sheet: &Sheet<'_>, field: &Field<'_>) -> Option<Choice> {
+    let (column, replaced) = match field.role {
+        Role::Twin(column) => (column, vec![column.id]),
+        Role::Used(column) if column.id == ColumnId::Day => (column, vec![ColumnId::DayOfOrigin]),
+        Role::Used(column) if column.kind == Kind::Days => (column, WEEKDAY_COLUMNS.to_vec()),
+        _ => return None,
+    };
+    let replaced: Vec<&Field<'_>> = replaced.into_iter().filter_map(|id| sheet.field(id)).collect();
+    if replaced.is_empty() {
+        return None;
+    }
+
+    let mut choices = field.choices.clone();
+    choices.merge(&ColumnLayout::named(column.name));
+    let mut layout = Layout::of_column(&field.key, choices);
+    for other in &replaced {
+        layout.merge(&Layout::of_column(&other.key, ColumnLayout::named(IGNORED)));
+    }
+    Some(sheet.choice(format!("Read {}, and ignore {}", field.name(), names(&replaced)), layout))
 }
 
 /// Returns the test of a row's date beside a departure that has its own.

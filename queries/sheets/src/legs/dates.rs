@@ -93,14 +93,16 @@ impl<'s> Dates<'s> {
             horizon: horizon.or(calendar.period.map(|(_, last)| last)),
             is_given,
         };
-        dates.check_days();
+        dates.check_days(departures);
         dates.check_ends();
         Ok(dates)
     }
 
     /// Asks for the days or the year of a sheet without them, and reports given days that it does not need.
-    fn check_days(&self) {
+    fn check_days(&self, departures: &Parsed<'_, Moment>) {
         let sheet = self.sheet;
+        // Unreadable times may have dates, and cause errors of their own.
+        let has_times = departures.values.iter().any(Option::is_some);
         let any_year = Calendar { period: Some((0, 365)), ..sheet.calendar };
         let dated = [self.day.field, self.first.field, self.last.field].into_iter().flatten();
         let yearless = dated.filter(|field| {
@@ -125,7 +127,7 @@ impl<'s> Dates<'s> {
             );
         };
         match (sheet.calendar.period, yearless, sheet.field(ColumnId::DepartureTime)) {
-            (None, _, Some(field)) if self.is_given && !sheet.rows.is_empty() => {
+            (None, _, Some(field)) if self.is_given && has_times => {
                 ask(
                     format!("the times in {} have no date", field.name()),
                     "The flights operate on one day, or on their days within a period",

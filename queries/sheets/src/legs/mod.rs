@@ -4,6 +4,7 @@ mod cell_dates;
 mod checks;
 mod dates;
 mod fitting_mode;
+mod leg_order;
 mod timing;
 mod unnumbered;
 mod weekdays;
@@ -115,6 +116,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
     arrange(&mut legs, &rows, numbering(sheet));
+    leg_order::check(sheet, &legs, &rows);
     Ok(Rows { order: Order::Legs(legs), ..rows })
 }
 

@@ -1,7 +1,7 @@
 //! Gives flight numbers to the legs that have none.
 //!
 //! The first leg of each day on a route gets one number, the second another, and so on. A daily flight thus forms a
-//! series, and no two legs share a designator.
+//! series, and no two legs share a designator. A leg skips a number whose previous leg is still in the air.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -44,16 +44,23 @@ pub(super) fn number(
         .chain((1..first).map_while(FlightNumber::new));
     let mut free = candidates.filter(|number| taken.insert(*number));
     let mut numbers_of_routes: BTreeMap<_, Vec<FlightNumber>> = BTreeMap::new();
-    let mut legs_of_days: BTreeMap<_, usize> = BTreeMap::new();
+    // The day of origin and the arrival of the latest leg with each of those numbers.
+    let mut latest_legs: BTreeMap<_, Vec<(i32, i64)>> = BTreeMap::new();
     for leg in &mut legs {
+        let latest = latest_legs.entry((leg.flight.carrier, leg.airports)).or_default();
+        let is_over = |&(day, arrival): &(i32, i64)| day < leg.origin && arrival <= leg.times[0];
+        let at = latest.iter().position(is_over).unwrap_or(latest.len());
+        if at == latest.len() {
+            latest.push((leg.origin, leg.times[1]));
+        } else {
+            latest[at] = (leg.origin, leg.times[1]);
+        }
+
         let numbers = numbers_of_routes.entry(leg.airports).or_default();
-        let earlier =
-            legs_of_days.entry((leg.flight.carrier, leg.airports, leg.origin)).or_default();
-        if numbers.len() == *earlier {
+        if at == numbers.len() {
             numbers.push(free.next().ok_or_else(too_many)?);
         }
-        leg.flight.number = numbers[*earlier];
-        *earlier += 1;
+        leg.flight.number = numbers[at];
     }
     if let Some(leg) = legs.first() {
         sheet.warn(warning(sheet, legs.len(), leg, rows.lines[index(leg.row)]));

@@ -95,14 +95,10 @@ fn minutes(text: &str) -> Option<Reading<i64>> {
 /// would raise a question, except that a whole number always counts minutes.
 pub fn parse_ground_time(text: &str) -> Result<i64> {
     let (text, calendar) = (text.trim(), &Calendar::default());
-    // The last number of `1 hour 30` would count seconds.
-    let lacks_unit = !text.contains(':') && text.ends_with(|it: char| it.is_ascii_digit());
     let invalid = || error!(INVALID_DATETIME_FORMAT, "invalid ground time \"{text}\"");
     let hint = "Write hours and minutes as 1:30, or minutes as 90.";
-    match duration(text, calendar) {
-        Some(time) if lacks_unit && time % MINUTE != 0 => return Err(invalid().with_hint(hint)),
-        Some(time) => return Ok(time),
-        None => {}
+    if let Some(time) = duration(text, calendar) {
+        return Ok(time);
     }
 
     let shortlist = GROUND_TIMES.weigh(&[text], is_digits(text).then_some(Unit::Minutes), calendar);
@@ -120,7 +116,7 @@ pub fn parse_ground_time(text: &str) -> Result<i64> {
     Err(error.with_hint(hint))
 }
 
-/// Parses a duration with units or colons, such as `1h30`, `90 min`, `90'`, `1:30` or `PT1H30M`.
+/// Parses a duration with units or colons, such as `1h30`, `1 hour 30`, `90 min`, `90'`, `1:30` or `PT1H30M`.
 fn duration(text: &str, _: &Calendar) -> Option<i64> {
     if let Some((hours, minutes)) = text.split_once(['h', 'H', ':'])
         && let Some((hours, minutes)) = digits(hours.trim()).zip(digits(minutes.trim()))
@@ -135,6 +131,24 @@ fn duration(text: &str, _: &Calendar) -> Option<i64> {
     if !text.contains(|it: char| it == ':' || it.is_alphabetic()) {
         return None;
     }
+
+    // A last number without a unit has the next smaller one.
+    let head = text.trim_end_matches(|it: char| it.is_ascii_digit());
+    if head.len() == text.len() || text.contains(':') {
+        return interval(text);
+    }
+    let last_unit = head.trim_end().rsplit(|it: char| !it.is_alphabetic()).next()?;
+    let unit = match last_unit.to_ascii_lowercase().as_str() {
+        "h" | "hr" | "hrs" | "hour" | "hours" => MINUTE,
+        "m" | "min" | "mins" | "minute" | "minutes" => SECOND,
+        _ => return None,
+    };
+    let number = digits(&text[head.len()..]).filter(|it| *it < 60 && !head.contains('-'))?;
+    interval(head.trim_end())?.checked_add(number * unit)
+}
+
+/// Parses an interval of PostgreSQL that has no months.
+fn interval(text: &str) -> Option<i64> {
     match text::read(
         PgType::Interval,
         text,

@@ -1,5 +1,6 @@
 //! Parses the text of single cells. Times and durations are microseconds, and dates are days since 2000-01-01.
 
+pub(crate) mod aircraft_types;
 pub(crate) mod codes;
 pub(crate) mod dates;
 pub(crate) mod days;

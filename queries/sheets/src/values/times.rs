@@ -179,7 +179,14 @@ fn timestamp(text: &str, calendar: &Calendar) -> Option<Moment> {
             )),
             _ => None,
         };
-        let (time, rest) = clock(after).or_else(compact)?;
+        // `07.06.27 - 08.06.27` is a period. Scheduled times have no seconds.
+        let with_points = || {
+            dotted_clock(after).filter(|(time, _)| {
+                text[..at].trim_end_matches([',', ' ']).ends_with(char::is_numeric)
+                    && (time % MINUTE == 0 || calendar.dates(text).is_none())
+            })
+        };
+        let (time, rest) = clock(after).or_else(compact).or_else(with_points)?;
         Some((calendar.date(text[..at].trim_end_matches([',', ' ']))?, time, rest.trim()))
     })?;
     let base = match rest {
@@ -243,7 +250,7 @@ fn clock(text: &str) -> Option<(i64, &str)> {
             let exact = digits(hours).filter(|it| *it < CLOCK_MAX / HOUR)? * HOUR
                 + minutes * MINUTE
                 + seconds;
-            // Times that a spreadsheet has filled down drift by milliseconds.
+            // Times that a spreadsheet has filled down drift by milliseconds, so half a second is rounded away.
             if (rounded(exact) - exact).abs() <= SECOND / 2 { rounded(exact) } else { exact }
         }
         (number, None, _) if half.is_some() => dotted(number).or_else(|| hhmm(number))?,
@@ -252,6 +259,14 @@ fn clock(text: &str) -> Option<(i64, &str)> {
     let Some((half, name)) = half else { return Some((time, rest)) };
     let time = Some(time).filter(|it| (HOUR..13 * HOUR).contains(it))? % (12 * HOUR);
     Some((time + if half > 1 { 12 * HOUR } else { 0 }, &rest[name.len()..]))
+}
+
+/// Parses a time such as `08.05` or `08.05.00` at the start of `text`, and returns the rest.
+fn dotted_clock(text: &str) -> Option<(i64, &str)> {
+    let rest = text.trim_start_matches(|it: char| it.is_ascii_digit() || it == '.');
+    let with_colons = text[..text.len() - rest.len()].replacen('.', ":", 2) + rest;
+    let (time, rest) = clock(&with_colons)?;
+    Some((time, &text[text.len() - rest.len()..]))
 }
 
 /// Completes a time of day with the `rest` of its cell: a clock such as `Z`, and a number of days such as `+1`.
