@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 
 use rotabase_engine::schedule::{Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::Snapshot;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -14,7 +15,7 @@ use super::legs::airline;
 use super::report::{FindingKind, Fleet};
 use super::round_trips::RoundTrips;
 use super::unpaired::Schedule;
-use super::{fleets, links, returns};
+use super::{airplane_changes, fleets, links, returns};
 use crate::{ChainInput, chain_legs};
 
 /// The findings that also explain why a leg has no counterpart.
@@ -30,6 +31,7 @@ const EXPLANATIONS: [FindingKind; 4] = [
 /// Short turns concern only `open` legs, because a rotation can give the next leg another airplane. No rotation supplies
 /// a missing flight, except with the `substituted` legs of another type.
 pub(super) fn check(
+    snapshot: &Snapshot,
     all: &ChainInput<'_>,
     open: &FxHashSet<LegId>,
     substituted: &FxHashSet<LegId>,
@@ -40,6 +42,7 @@ pub(super) fn check(
     let chained = chain_legs(all);
     cancel.check()?;
     links::check(all, &chained, open, substituted, found)?;
+    airplane_changes::check(snapshot, all, &chained, open, found, cancel)?;
     let explained = found.legs_of(&EXPLANATIONS);
     let is_unexplained = |leg: &Leg| !substituted.contains(&leg.id) && !explained.contains(&leg.id);
 
@@ -63,7 +66,9 @@ pub(super) fn check(
         // Sister airlines can fly the two halves of a round trip under their own codes.
         let unshared: Vec<_> = imbalances
             .iter()
-            .filter(|it| surpluses[&(it.aircraft_type, it.airport)] != 0)
+            .filter(|it| {
+                it.arrivals == it.departures || surpluses[&(it.aircraft_type, it.airport)] != 0
+            })
             .collect();
         let schedule = Schedule { legs, trips: &trips, is_unexplained: &is_unexplained };
         if !unshared.is_empty() {

@@ -24,11 +24,12 @@ struct Tolerance {
     percent: i64,
 }
 
-/// For an exception among the days of one flight, or among many legs that agree.
+/// For an exception among the days of one flight, or among ten times as many legs of several flights that agree. It also
+/// applies if the days of one flight differ by whole hours.
 const EXCEPTION: Tolerance = Tolerance { minutes: 20, percent: 8 };
-/// Seasons and busy hours add to a block time.
+/// For the other block times of a direction. Seasons and busy hours add to a block time.
 const SAME_DIRECTION: Tolerance = Tolerance { minutes: 30, percent: 15 };
-/// The jet stream can add almost half.
+/// For a direction with only one block time. The jet stream can add almost half.
 const OPPOSITE_DIRECTION: Tolerance = Tolerance { minutes: 25, percent: 50 };
 /// A block time in the opposite direction must be this close to confirm one.
 const CONFIRMING: Tolerance = Tolerance { minutes: 10, percent: 0 };

@@ -6,6 +6,7 @@
 //! | `violations` | The rows of `schedule_violations` |
 //! | `links` | Through stops and onward flights that no airplane can fly as filed |
 //! | `impossible_stops` | Flights that continue on another airplane before they have arrived |
+//! | `airplane_changes` | Through stops at which the rotations change the airplane |
 //! | `onward` | Onward flights that have already left, or do not depart |
 //! | `returns` | Return flights that leave too early |
 //! | `offsets` | UTC offsets that contradict a time zone, and unknown airports |
@@ -16,10 +17,12 @@
 //! | `fleets` | The airplanes that each type needs, and its unbalanced airports |
 
 mod airlines;
+mod airplane_changes;
 mod airplane_types;
 mod balance;
 mod block_times;
 mod collector;
+mod edges;
 mod fleets;
 mod impossible_stops;
 mod legs;
@@ -115,7 +118,8 @@ pub fn check(
 
     let minimum = |leg: &Leg| minimums.after(leg);
     let input = ChainInput { legs: &legs, selected: legs.len(), minimum: &minimum, filed };
-    let fleets = airlines::check(&input, &open, &substituted, sources, &mut found, cancel)?;
+    let fleets =
+        airlines::check(snapshot, &input, &open, &substituted, sources, &mut found, cancel)?;
     impossible_stops::check(snapshot, legs, &mut found, cancel)?;
 
     Ok(ScheduleReport {

@@ -12,13 +12,20 @@ use rotabase_values::datetime::{DAY, MINUTE};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::collector::Collector;
+use super::edges::Edges;
 use super::legs::{ground_time, is_through_stop};
 use super::report::FindingKind;
 use super::wording::{minutes, route};
 use crate::{ChainInput, ChainedLegs};
 
 /// If an onward flight leaves at most this long before the arrival, the wait for the next one is no usual night stop.
+/// The turn is then short if the flight does not leave again within a day. Otherwise the wait causes a warning, unless
+/// another airplane has arrived for the earlier departure.
 const NEAR_MISS_MAX: i64 = 6 * 60 * MINUTE;
+
+/// Up to this time before the arrival, a departure is still the filed one if night stops would leave both an arrival
+/// and a departure of the series without a counterpart.
+const MISS_MAX: i64 = DAY / 2;
 
 /// The departures of one onward flight from one airport, and the times of the arrivals that name it.
 #[derive(Default)]
@@ -27,7 +34,7 @@ struct Movements<'i> {
     arrivals: BTreeSet<i64>,
 }
 
-/// An arrival, and a departure of its onward flight in the 12 hours before it.
+/// An arrival, and a departure of its onward flight up to [`MISS_MAX`] before it.
 struct Miss<'i> {
     leg: &'i Leg,
     onward: OnwardFlight,
@@ -48,8 +55,7 @@ pub(super) fn check(
 ) -> FxHashSet<LegId> {
     let unmatched = chained.broken.iter().filter(|link| link.next_leg.is_none());
     let unmatched: FxHashSet<LegId> = unmatched.map(|link| input.legs[link.leg].id).collect();
-    let times = || input.legs.iter().map(|leg| leg.block.departure().0);
-    let (start, end) = (times().min().unwrap_or(0), times().max().unwrap_or(0));
+    let edges = Edges::of(input.legs);
     let movements = movements(input);
     let suffixed = suffixed_departures(input.legs);
 
@@ -59,17 +65,19 @@ pub(super) fn check(
         let place = (onward.flight, leg.arrival_airport);
         let Movements { departures, arrivals } = &movements[&place];
         let arrival = leg.block.arrival().0;
-        let layover_end = arrival.saturating_add((i64::from(onward.layover) + 1) * DAY);
-        let may_follow_the_schedule = layover_end > end && !departures.is_empty();
+        let layover = (i64::from(onward.layover) + 1) * DAY;
+        let layover_end = arrival.saturating_add(layover);
+        let may_follow_the_schedule =
+            edges.end_during_stay(leg, layover).is_some() && !departures.is_empty();
         let lacks_departure = unmatched.contains(&leg.id)
             && !may_follow_the_schedule
             && suffixed.range((place, layover_end - DAY)..(place, layover_end)).next().is_none();
-        let missed = departures.range(arrival.saturating_sub(DAY / 2)..arrival).next_back();
+        let missed = departures.range(arrival.saturating_sub(MISS_MAX)..arrival).next_back();
         match missed.filter(|(_, it)| onward.layover == 0 && !is_through_stop(leg, it)) {
             Some((&time, &earlier)) => {
                 let day_before = time.saturating_sub(DAY);
-                let lacks_arrival =
-                    day_before >= start && arrivals.range(day_before..=time).next().is_none();
+                let lacks_arrival = edges.start_before(time, DAY).is_none()
+                    && arrivals.range(day_before..=time).next().is_none();
                 let key = (leg.designator.flight, place, open.contains(&leg.id), arrival - time);
                 let miss = Miss { leg, onward, earlier, lacks_departure, lacks_arrival };
                 series.entry(key).or_default().push(miss);

@@ -69,6 +69,8 @@ pub enum FindingKind {
     RepeatedDeparture,
     /// A flight departs before its previous leg has arrived on another airplane.
     ImpossibleStop,
+    /// Flights continue on another airplane, although [`Fleet::airplanes_needed`] keeps each on one.
+    AirplaneChange,
 }
 
 impl FindingKind {
@@ -94,6 +96,7 @@ impl FindingKind {
         Self::UnknownAirport,
         Self::RepeatedDeparture,
         Self::ImpossibleStop,
+        Self::AirplaneChange,
     ];
 
     /// Returns whether the schedule breaks a rule, as opposed to being suspicious.
@@ -133,6 +136,7 @@ impl FindingKind {
             Self::UnknownAirport => ("unknown_airport", "Unknown airport"),
             Self::RepeatedDeparture => ("repeated_departure", "Repeated departure"),
             Self::ImpossibleStop => ("impossible_stop", "Impossible through stop"),
+            Self::AirplaneChange => ("airplane_change", "Change of airplane"),
         }
     }
 }
@@ -202,7 +206,8 @@ impl Default for Fleet {
     }
 }
 
-/// An airport at which one aircraft type has unequal numbers of arrivals and departures.
+/// An airport at which one aircraft type has unequal numbers of arrivals and departures, in total or for a part of
+/// the schedule.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct UnbalancedAirport {

@@ -10,13 +10,11 @@ use rotabase_values::datetime::{DAY, MINUTE};
 use rustc_hash::FxHashSet;
 
 use super::collector::Collector;
+use super::edges::Edges;
 use super::legs::{flight_route, ground_time, is_through_stop};
 use super::report::FindingKind;
-use super::round_trips::RoundTrips;
+use super::round_trips::{NIGHT_STOP_MAX, RoundTrips, take_pairs};
 use crate::{ChainInput, ChainedLegs};
-
-/// An airplane that waits longer than this for a return flight counts as a spare.
-const NIGHT_STOP_MAX: i64 = DAY / 2;
 
 /// A return flight that leaves longer than this before the arrival crosses it by design, as on long routes.
 const EARLY_MAX: i64 = 180 * MINUTE;
@@ -29,16 +27,48 @@ pub(super) fn check(
     open: &FxHashSet<LegId>,
     found: &mut Collector<'_>,
 ) {
+    let after_night_stop = first_morning_departures(input.legs, chained);
     for link in &chained.short_turns {
         let leg = &input.legs[link.leg];
         let Some(next) = link.next_leg.map(|at| &input.legs[at]) else { continue };
         let onward = (input.filed)(leg).onward.map(|it| it.flight);
         let is_filed = leg.designator.flight == link.next || onward == Some(link.next);
-        if !is_filed && open.contains(&leg.id) && open.contains(&next.id) {
+        let is_open = open.contains(&leg.id) && open.contains(&next.id);
+        if !is_filed && is_open && !after_night_stop.contains(&next.id) {
             found.add_short_turn(FindingKind::ReturnTurn, (leg, next), (input.minimum)(leg));
         }
     }
-    check_partners(input, chained, trips, open, found);
+    check_partners(input, chained, trips, open, after_night_stop, found);
+}
+
+/// Returns the departures of a schedule's first day whose airplane has stayed overnight. The schedule lacks the evening
+/// before, so the airplanes that remain at an airport on its own evening take that place.
+fn first_morning_departures(legs: &[Leg], chained: &ChainedLegs) -> FxHashSet<LegId> {
+    let edges = Edges::of(legs);
+
+    // The time, whether the leg departs then, and its index.
+    let mut movements: Vec<(i64, bool, usize)> = Vec::new();
+    for rotation in &chained.rotations {
+        let (Some(&first), Some(&last)) = (rotation.first(), rotation.last()) else { continue };
+        let departure = legs[first].block.departure().0;
+        if edges.start_before(departure, DAY).is_some() {
+            movements.push((departure, true, first));
+        }
+        movements.push((legs[last].block.arrival().0.saturating_sub(DAY), false, last));
+    }
+
+    let stops = take_pairs(
+        &mut movements,
+        |&(time, departs, at)| {
+            let (_, from, to) = flight_route(&legs[at]);
+            ((legs[at].aircraft_type, if departs { from } else { to }), time)
+        },
+        &[NIGHT_STOP_MAX],
+        |&(time, departs, _), &(next_time, next_departs, _)| {
+            (!departs && next_departs).then(|| next_time.saturating_sub(time))
+        },
+    );
+    stops.into_iter().map(|(_, (.., at))| legs[at].id).collect()
 }
 
 /// Reports the partners whose return flight needs a spare airplane on most days.
@@ -47,9 +77,10 @@ fn check_partners(
     chained: &ChainedLegs,
     trips: &RoundTrips,
     open: &FxHashSet<LegId>,
+    after_night_stop: FxHashSet<LegId>,
     found: &mut Collector<'_>,
 ) {
-    let (mut continued, mut has_airplane) = (FxHashSet::default(), FxHashSet::default());
+    let (mut continued, mut has_airplane) = (FxHashSet::default(), after_night_stop);
     for pair in chained.rotations.iter().flat_map(|rotation| rotation.windows(2)) {
         let (leg, next) = (&input.legs[pair[0]], &input.legs[pair[1]]);
         if is_through_stop(leg, next) {

@@ -8,12 +8,19 @@ use std::collections::BTreeMap;
 use rotabase_engine::schedule::{AirportCode, Leg};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::datetime::{DAY, HOUR};
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::legs::{FlightRoute, airport_pair, flight_route, ground_time};
+use super::movements::MovementIndex;
 
 /// The longest ground time of an airplane that only turns around.
 pub(super) const TURN_MAX: i64 = 3 * HOUR;
+
+/// The longest ground time by which the clock times of partners on different days suggest a turn.
+const OTHER_DAY_TURN_MAX: i64 = TURN_MAX / 2;
+
+/// The longest ground time of an airplane that stays overnight. One that waits longer counts as a spare.
+pub(super) const NIGHT_STOP_MAX: i64 = DAY / 2;
 
 /// The growing distances within which legs pair, up to half a day.
 pub(super) const NEAR: [i64; 3] = [TURN_MAX, 6 * HOUR, 12 * HOUR];
@@ -29,6 +36,8 @@ pub(super) struct RoundTrips {
     pub(super) counterparts: Vec<Option<usize>>,
     /// The outbound and return legs of partners whose clock times make a turn, but whose dates do not.
     pub(super) days_apart: Vec<(usize, usize)>,
+    /// The legs whose only candidate for a counterpart belongs to a triangle.
+    pub(super) stranded: FxHashSet<usize>,
 }
 
 impl RoundTrips {
@@ -56,7 +65,40 @@ impl RoundTrips {
             trips.find_partners(legs, &flights.into_values().collect::<Vec<_>>(), outstation);
             trips.pair_legs(legs, on_route, outstation);
         }
+        trips.release_triangles(legs);
         trips
+    }
+
+    /// Dissolves the pairs in which one leg connects better to a one-way flight. Otherwise a leg whose return is missing
+    /// would take the last leg of a triangle, and the triangle's other legs would be reported.
+    fn release_triangles(&mut self, legs: &[Leg]) {
+        let single = legs.iter().zip(&self.counterparts).filter(|(_, other)| other.is_none());
+        let one_way: Vec<Leg> =
+            single.map(|(leg, _)| *leg).filter(|leg| self.partner(leg).is_none()).collect();
+        if one_way.is_empty() {
+            return;
+        }
+
+        let one_way = MovementIndex::new(&one_way);
+        for (outbound, leg) in legs.iter().enumerate() {
+            let Some(back) = self.counterparts[outbound] else { continue };
+            let next = &legs[back];
+            let ground = ground_time(leg, next);
+            if (0..=TURN_MAX).contains(&ground)
+                || self.is_base(leg.arrival_airport, leg.designator.departure_airport)
+                || self.partner(leg).is_some_and(|it| flight_route(&legs[it]) == flight_route(next))
+            {
+                continue;
+            }
+
+            let wait = if ground < 0 { NIGHT_STOP_MAX } else { ground.min(NIGHT_STOP_MAX) };
+            let is_fed = one_way.has_arrival_before(next, wait);
+            if is_fed != one_way.has_departure_after(leg, wait) {
+                self.stranded.insert(if is_fed { outbound } else { back });
+                self.counterparts[outbound] = None;
+                self.counterparts[back] = None;
+            }
+        }
     }
 
     /// Returns whether `airport` has more routes than the `other` end of one of them.
@@ -113,7 +155,7 @@ impl RoundTrips {
         let mut days_apart: Vec<_> =
             distant.into_iter().filter_map(|it| turn_at(legs, it, outstation)).collect();
         days_apart.retain(|(outbound, back)| {
-            ground_time(&legs[*outbound], &legs[*back]).rem_euclid(DAY) <= TURN_MAX / 2
+            ground_time(&legs[*outbound], &legs[*back]).rem_euclid(DAY) <= OTHER_DAY_TURN_MAX
         });
 
         pairs.extend(take_pairs(&mut remaining, by_partners, &[DAY + DAY / 2], distance));

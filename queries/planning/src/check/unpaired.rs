@@ -10,10 +10,11 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::balance::Imbalance;
 use super::collector::Collector;
+use super::edges::Edges;
 use super::legs::{airport_pair, flight_route, ground_time, is_non_revenue};
 use super::movements::MovementIndex;
 use super::report::FindingKind;
-use super::round_trips::{RoundTrips, TURN_MAX, opposite_distance, take_pairs};
+use super::round_trips::{NIGHT_STOP_MAX, RoundTrips, TURN_MAX, opposite_distance, take_pairs};
 use super::wording::{route, typed_route};
 use crate::FiledLinks;
 
@@ -88,7 +89,9 @@ impl Schedule<'_> {
 
             let [leg, next] = [outbound, back].map(|at| &self.legs[at]);
             // The airplanes of a triangle continue to a third airport.
-            if index.has_departure_after(leg, DAY / 2) || index.has_arrival_before(next, DAY / 2) {
+            if index.has_departure_after(leg, NIGHT_STOP_MAX)
+                || index.has_arrival_before(next, NIGHT_STOP_MAX)
+            {
                 continue;
             }
 
@@ -117,10 +120,10 @@ impl Schedule<'_> {
         };
         let reached: FxHashSet<_> =
             self.legs.iter().map(|leg| stop(leg, leg.arrival_airport)).collect();
-        let first_day = self.legs.iter().map(|leg| leg.designator.day_of_origin).min();
+        let edges = Edges::of(self.legs);
         later.retain(|&leg| {
             !reached.contains(&stop(leg, leg.designator.departure_airport))
-                && Some(leg.designator.day_of_origin) != first_day
+                && !edges.is_first_day(leg.designator.day_of_origin)
         });
         if 2 * later.len() > count {
             return;

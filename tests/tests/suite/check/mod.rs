@@ -3,11 +3,13 @@
 #[cfg(target_os = "linux")]
 mod exit;
 mod findings;
+mod house_rules;
 mod imports;
 #[cfg(target_os = "linux")]
 mod memory;
 mod rules;
 mod seasons;
+mod timetables;
 mod typing_errors;
 mod views;
 
@@ -103,8 +105,11 @@ impl Folder {
 
 /// Returns the content of the file in `tests/data/schedules` whose name starts with `prefix`.
 fn schedule(prefix: &str) -> String {
-    let mut files =
-        std::fs::read_dir(in_repository("tests/data/schedules")).unwrap().map(Result::unwrap);
+    file_starting_with("tests/data/schedules", prefix)
+}
+
+fn file_starting_with(directory: &str, prefix: &str) -> String {
+    let mut files = std::fs::read_dir(in_repository(directory)).unwrap().map(Result::unwrap);
     let file = files.find(|it| it.file_name().to_string_lossy().starts_with(prefix)).unwrap();
     std::fs::read_to_string(file.path()).unwrap()
 }

@@ -2,7 +2,7 @@
 
 use rotabase_tests::files::{in_repository, read};
 
-use super::Folder;
+use super::{Folder, each};
 
 pub(super) const REGIONAL: &str = "bq_2026_regional.ssim";
 pub(super) const LONG_HAUL: &str = "gna_2005_season_utc.ssim";
@@ -61,11 +61,38 @@ fn an_unbalanced_type_has_no_fleet_size() {
     // They also change gauge at RUN by design.
     assert!(!report.contains("continues as XX97"), "{report}");
     // Triangles, connected legs at the hub, a return after 28 hours, and an onward flight without its suffix are sound too.
-    for flight in ["XX210", "XX203", "XX204", "XX945", "XX974", "XX777A"] {
+    for flight in ["XX210", "XX203", "XX204", "XX945", "XX974 CDG", "XX777A"] {
         assert!(!report.contains(&format!("flight: {flight}")), "{report}");
     }
+    // Missing arrivals in the summer do not offset missing departures in October.
+    assert!(report.contains("no departure after XX974 RUN-DZA (2 days"), "{report}");
     // An airplane is delivered from Seattle on the first day.
     assert!(!report.contains("SEA has"), "{report}");
+}
+
+#[test]
+#[ignore = "slow, needs $SAMPLE_FILES/data/seasons"]
+fn a_round_trip_a_month_outside_a_season_changes_no_finding() {
+    for (name, fleet, [base, away], days) in [
+        (REGIONAL, "BQ,DH4", ["BZO", "VIE"], ["2025-11-02", "2026-11-24"]),
+        (LONG_HAUL, "XX,772", ["RUN", "SEZ"], ["2005-04-22", "2005-11-29"]),
+    ] {
+        let folder = Folder::new();
+        folder.write(name, &season(name));
+        let published = folder.json(&format!("{name} --min-ground-time 30"), 0);
+        let published = each(&published["findings"], "message");
+
+        for day in days {
+            let trip = format!(
+                "Carrier,Type,Flight,Date,From,To,STD (UTC),STA (UTC)\n\
+                 {fleet},8000,{day},{base},{away},08:00,10:00\n\
+                 {fleet},8001,{day},{away},{base},11:00,13:00\n"
+            );
+            folder.write("trip.csv", &trip);
+            let result = folder.json(&format!("{name} trip.csv --min-ground-time 30"), 0);
+            assert_eq!(each(&result["findings"], "message"), published, "{day}");
+        }
+    }
 }
 
 #[test]

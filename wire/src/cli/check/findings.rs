@@ -192,6 +192,12 @@ impl Findings {
             self.note_names("skipped_sheets", names.collect(), |count| {
                 format!("{} skipped in {name}", counted(count, "sheet was", "sheets were"))
             });
+
+            let headings = sheets().filter(|sheet| sheet.table.is_ok()).flat_map(|it| &it.headings);
+            let unused = headings.filter(|it| it.column.is_none() && !it.sample.is_empty());
+            self.note_names("unused_columns", unused.map(|it| it.key.clone()).collect(), |count| {
+                format!("{} not loaded from {name}", counted(count, "column was", "columns were"))
+            });
         }
     }
 

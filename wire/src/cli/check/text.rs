@@ -6,12 +6,16 @@ use std::path::Path;
 use rotabase_queries::types::wording::{counted, grouped, listed};
 
 use super::findings::Findings;
+use super::house_rules::{BreachSeries, CheckedRule};
 use super::messages::{indented, notices, quoted, warnings};
 use super::{Check, CheckArguments};
 use crate::session::check::{FindingKind, Fleet, Series, SourceLine, UnbalancedAirport};
 
 /// The number of findings that fit on the first screen. Every kind gets a share.
 const FINDINGS_MAX: usize = 16;
+
+/// The number of lines about one house rule.
+const BREACHES_MAX: usize = 5;
 
 /// The length of the lists within a finding or a summary: of airplanes and of flights.
 const LISTED_MAX: usize = 3;
@@ -28,6 +32,9 @@ const AIRPORTS_MAX: usize = 5;
 /// The number of lines of one warning about a file.
 const WARNING_LINES_MAX: usize = 6;
 
+/// A fleet that exceeds its busy airplanes by more than this factor suggests missing positioning flights.
+const PLAUSIBLE_FLEET_FACTOR: usize = 2;
+
 /// Returns the text for standard output.
 pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
     let style = Style { is_verbose: arguments.verbose, file_names: FileNames::of(check) };
@@ -35,6 +42,7 @@ pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
         return joined([section("Warnings", style.file_warnings(check)), style.reading(check)]);
     };
     let (violations, mut warnings) = style.findings(&findings.report.findings);
+    warnings.extend(check.rules.iter().flat_map(|rule| style.breaches(rule)));
     warnings.extend(style.file_warnings(check));
     let fleets = &findings.report.fleets;
     let names_airlines = fleets.iter().any(|it| findings.carriers != [it.carrier.as_str()]);
@@ -49,6 +57,7 @@ pub(super) fn report(check: &Check, arguments: &CheckArguments) -> String {
         heading(findings),
         section("Violations", violations).or_else(|| Some("No violations found\n".to_owned())),
         section("Warnings", warnings),
+        checked_rules(&check.rules),
         section("Airplanes needed", fleets.collect()),
         section("Not checked", unchecked.collect()),
         style.reading(check),
@@ -82,6 +91,29 @@ fn heading(findings: &Findings) -> Option<String> {
     let modes =
         if modes.is_empty() { String::new() } else { format!(", read in {}", modes.join(" and ")) };
     Some(format!("Schedule of {carriers} {period}{modes}\n"))
+}
+
+fn checked_rules(rules: &[CheckedRule]) -> Option<String> {
+    let names: Vec<&str> = rules.iter().map(|it| it.name.as_str()).collect();
+    (!names.is_empty()).then(|| format!("House rules checked: {}\n", names.join(", ")))
+}
+
+/// Formats breaches, as in `House rule curfew: RB100 FRA-MUC: lands at night (1 day, 2026-11-02)`.
+pub(super) fn breach(rule: &CheckedRule, series: &BreachSeries) -> String {
+    let mut line = format!("House rule {}", rule.name);
+    line.extend(series.flight.iter().chain(&series.message).map(|part| format!(": {part}")));
+    line.extend(period(series.days.iter()).map(|days| format!(" ({days})")));
+    line
+}
+
+/// Formats the number and the range of sorted days, if there are any.
+fn period(mut days: impl ExactSizeIterator<Item = impl std::fmt::Display>) -> Option<String> {
+    let count = grouped(days.len());
+    let first = days.next()?;
+    Some(match days.last() {
+        None => format!("1 day, {first}"),
+        Some(last) => format!("{count} days, {first} to {last}"),
+    })
 }
 
 fn totals(findings: &Findings) -> String {
@@ -163,6 +195,12 @@ impl Style {
         (violations, warnings)
     }
 
+    fn breaches(self, rule: &CheckedRule) -> Vec<String> {
+        let shown = self.limit(BREACHES_MAX);
+        let lines = rule.breaches.iter().take(shown).map(|series| breach(rule, series));
+        lines.chain(omitted(rule.breaches.len(), shown, "of this rule")).collect()
+    }
+
     pub(super) fn finding(self, series: &Series) -> String {
         format!("{}: {}", series.kind.title(), self.series(series))
     }
@@ -173,12 +211,7 @@ impl Style {
         if !series.flown_by.is_empty() {
             facts.push(listed(series.flown_by.iter(), self.limit(LISTED_MAX)));
         }
-        if let (Some(first), Some(last)) = (series.days.first(), series.days.last()) {
-            facts.push(match series.days.len() {
-                1 => format!("1 day, {first}"),
-                days => format!("{} days, {first} to {last}", grouped(days)),
-            });
-        }
+        facts.extend(period(series.days.iter()));
         let lines: Vec<&SourceLine> = series.lines.iter().collect();
         let sheets = lines.chunk_by(|one, next| one.file == next.file && one.sheet == next.sheet);
         facts.extend(sheets.map(|lines| self.location(lines)));
@@ -203,7 +236,7 @@ impl Style {
 
         if let Some(needed) = fleet.airplanes_needed {
             let airplanes = counted(needed, "airplane", "airplanes");
-            if needed <= 2 * fleet.busy_at_peak {
+            if needed <= PLAUSIBLE_FLEET_FACTOR * fleet.busy_at_peak {
                 return vec![format!("{name}: {airplanes} for {legs}")];
             }
             return vec![format!(
@@ -221,12 +254,22 @@ impl Style {
 
     fn airport(self, unbalanced: &UnbalancedAirport) -> String {
         let UnbalancedAirport { airport, arrivals, departures, flights, .. } = unbalanced;
-        let lack = if arrivals > departures { "no departure after" } else { "no arrival before" };
+        let (inbound, outbound): (Vec<&Series>, Vec<&Series>) =
+            flights.iter().partition(|it| it.first_leg.arrival_airport == *airport);
+
+        let mut gaps = Vec::new();
+        for (lack, flights) in [("no departure after", inbound), ("no arrival before", outbound)] {
+            if !flights.is_empty() {
+                let flights = flights.iter().map(|it| self.series(it));
+                gaps.push(format!("{lack} {}", listed(flights, self.limit(LISTED_MAX))));
+            }
+        }
         format!(
-            "{airport} has {} and {}: {lack} {}",
+            "{airport} has {} and {}{}: {}",
             counted(arrivals, "arrival", "arrivals"),
             counted(departures, "departure", "departures"),
-            listed(flights.iter().map(|it| self.series(it)), self.limit(LISTED_MAX))
+            if arrivals == departures { ", but on different days" } else { "" },
+            gaps.join("; ")
         )
     }
 
