@@ -95,11 +95,28 @@ impl Session {
                 return Ok(None);
             }
 
+            self.collect_changed_rows(Vec::new(), Vec::push).await
+        })
+    }
+
+    /// Adds both states of each changed row to `collector`, without holding all rows in memory. Returns `None` if no
+    /// transaction is open. The caller must await the future to its end.
+    #[doc(hidden)]
+    pub fn collect_changed_rows<T: Send + 'static>(
+        &mut self,
+        mut collector: T,
+        add: fn(&mut T, ScenarioEntry),
+    ) -> BoxFuture<'_, Result<Option<T>>> {
+        Box::pin(async move {
             let now = self.context.now();
             let Some(mut txn) = self.context.transaction.lend_open() else { return Ok(None) };
-            let (rows, txn) = blocking(move || Ok((txn.changed_rows(now), txn))).await?;
+            let (collected, txn) = blocking(move || {
+                let visited = txn.visit_changed_rows(now, |row| add(&mut collector, row));
+                Ok((visited.map(|()| collector), txn))
+            })
+            .await?;
             self.context.transaction.put_back(txn);
-            rows.map(Some)
+            collected.map(Some)
         })
     }
 

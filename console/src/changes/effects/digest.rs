@@ -5,52 +5,57 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_database::session::{Session, offload};
+use rotabase_database::session::Session;
 use rotabase_engine::schedule::{ChildRow, RotationId, RowKey, RowState, ScenarioEntry};
 use uuid::Uuid;
 
 use crate::error::SqlResult;
-use crate::format::Digest;
-
-/// The most events whose rows are held in memory. A larger change has an empty digest, and only its counts are compared.
-const EVENTS_MAX: usize = 500_000;
+use crate::format::{Digest, checksum};
 
 /// Returns the digest of both states of each row that the open transaction changes.
 pub(super) async fn read(session: &mut Session) -> SqlResult<Digest> {
-    let rows = session.changed_rows(EVENTS_MAX).await?.unwrap_or_default();
-    Ok(offload::run_if_large(rows.len(), || of_rows(rows)))
+    let rows = session.collect_changed_rows(RowDigests::default(), RowDigests::add).await?;
+    Ok(rows.unwrap_or_default().finish())
 }
 
-fn of_rows(rows: Vec<ScenarioEntry>) -> Digest {
-    let mut new_rotations = BTreeMap::new();
-    for row in &rows {
-        if let (RowKey::Rotation(id), None) = (row.key, &row.before) {
-            new_rotations.insert(id, Digest::default());
-        }
-    }
+/// The digests of the rows read so far. Its size follows the number of changed rotations, not that of the legs.
+#[derive(Default)]
+struct RowDigests {
+    /// The rows of all tables but `rotations`.
+    others: Digest,
+    /// Each rotation's own row, and the legs and airplanes that join or leave it.
+    rotations: BTreeMap<RotationId, Digest>,
+    new_rotations: BTreeSet<RotationId>,
+}
 
-    let mut digest = Digest::default();
-    for ScenarioEntry { key, before, after } in rows {
+impl RowDigests {
+    fn add(&mut self, ScenarioEntry { key, before, after }: ScenarioEntry) {
+        let is_new = before.is_none();
         let [mut before, mut after] = [before, after].map(|row| row.map(without_id_and_revision));
+        let [old, new] = [&mut before, &mut after].map(take_rotations);
+        let row = checksum(&(stable_key(key, is_new), before, after));
+
+        if let RowKey::Rotation(id) = key {
+            self.rotations.entry(id).or_default().add(&row);
+            self.new_rotations.extend(is_new.then_some(id));
+        } else {
+            self.others.add(&row);
+        }
 
         // An airplane's unchanged assignments are no part of the preview.
-        let [old, new] = [&mut before, &mut after].map(take_rotations);
-        let row = (stable_key(key, before.is_none()), before, after);
-        let own = if let RowKey::Rotation(id) = key { new_rotations.get_mut(&id) } else { None };
-        own.unwrap_or(&mut digest).add(&row);
-
         for id in old.symmetric_difference(&new) {
-            match new_rotations.get_mut(id) {
-                Some(rotation) => rotation.add(&row),
-                None => digest.add(&(&row, id, new.contains(id))),
-            }
+            self.rotations.entry(*id).or_default().add(&(&row, new.contains(id)));
         }
     }
 
-    for rotation in new_rotations.values() {
-        digest.add(rotation);
+    fn finish(self) -> Digest {
+        let mut digest = self.others;
+        for (id, rotation) in &self.rotations {
+            let stable_id = (!self.new_rotations.contains(id)).then_some(id);
+            digest.add(&(stable_id, rotation));
+        }
+        digest
     }
-    digest
 }
 
 /// Returns the key without the id that a new row may have generated.

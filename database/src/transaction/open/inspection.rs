@@ -9,6 +9,9 @@ use uuid::Uuid;
 
 use super::OpenTransaction;
 
+/// The maximum number of rows whose two states are read at a time.
+const COMPARED_ROWS_MAX: usize = 4096;
+
 /// One of the two states of an open transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
@@ -38,12 +41,22 @@ impl OpenTransaction {
         self.draft.events().iter().filter_map(|(id, _, event)| RowKey::of(*id, event)).collect()
     }
 
-    /// Returns both states of each row that the transaction has changed, sorted by key.
-    pub(crate) fn changed_rows(&mut self, now: i64) -> Result<Vec<ScenarioEntry>> {
-        let Some(base) = self.view.base().cloned() else { return Ok(Vec::new()) };
-        let mut rows = compare(&base, &self.snapshot(now)?, &self.written_keys())?;
-        rows.retain(ScenarioEntry::is_change);
-        Ok(rows)
+    /// Visits both states of each row that the transaction has changed, in the order of their keys.
+    pub(crate) fn visit_changed_rows(
+        &mut self,
+        now: i64,
+        mut visit: impl FnMut(ScenarioEntry),
+    ) -> Result<()> {
+        let Some(before) = self.view.base().cloned() else { return Ok(()) };
+        let after = self.snapshot(now)?;
+
+        let mut keys = self.written_keys().into_iter().peekable();
+        while keys.peek().is_some() {
+            let batch = keys.by_ref().take(COMPARED_ROWS_MAX).collect();
+            let rows = compare(&before, &after, &batch)?;
+            rows.into_iter().filter(ScenarioEntry::is_change).for_each(&mut visit);
+        }
+        Ok(())
     }
 
     /// Returns the keys of the rows that the uncommitted events write.

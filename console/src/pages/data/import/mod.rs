@@ -268,7 +268,6 @@ async fn apply(
     let overruled = overruled_by_transaction(session).await?;
     upload.check_connected()?;
     let (flights, notices) = (before.zip(after), session.take_typed_notices());
-    // The series also cover a change that is too large for the digest.
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
     let checksum = checksum(&(rows, &effects.counts, series, &overruled, &violations));
     let preview = Preview {
