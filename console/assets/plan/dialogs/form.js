@@ -16,12 +16,13 @@ import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 /** @typedef {import('../changes.js').Answer} Answer */
 /** @typedef {import('../effects.js').Effects} Effects */
 /**
- * `save` is the label of the button. A destructive change cannot be confirmed before its preview is
- * shown. `details` replaces the tables of changed legs. `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
+ * `save` is the label of the button. A change cannot be confirmed before its preview is shown if it is destructive, or
+ * if the server chooses its legs and aircraft (`isComputed`).
+ * `details` replaces the tables of changed legs. `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
  * returns controls that help after an error. A long change also needs its preview first. It shows its progress while it is
  * saved, and can be cancelled until it commits.
  * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
- *    refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
+ *    isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
  */
 
 /** The delay between the last input and the preview, in milliseconds. */
@@ -47,6 +48,8 @@ export class Form {
     #previewed = null;
     /** Whether the user has confirmed while the preview was running. */
     #isWanted = false;
+    /** Whether a save was refused and no preview has been shown since. The same input can now have another outcome. */
+    #isOutdated = false;
     #isSaving = false;
     /** Whether the user has asked to cancel the running save. */
     #isCancelling = false;
@@ -243,6 +246,8 @@ export class Form {
         this.#preview.ariaBusy = 'false';
         this.#summary.replaceChildren(summary);
         this.#details.replaceChildren(...details);
+        this.#isOutdated &&= this.#previewed === null;
+        this.save.ariaDisabled = 'false';
         this.save.disabled = this.#previewed === null;
         this.changes.layer.show(this, drawn, this.#previewed?.period);
         this.changes.layer.reveal();
@@ -251,7 +256,8 @@ export class Form {
     /** Saves the previewed change. If the input has changed since, waits for the new preview. */
     #submit() {
         const change = this.#previewed;
-        this.#isWanted = !change && !this.options.isDestructive;
+        const needsPreview = this.options.isDestructive || this.options.isComputed || this.#isOutdated;
+        this.#isWanted = !change && !needsPreview;
         if (change && !this.#isSaving) void this.#store(change);
     }
 
@@ -288,7 +294,17 @@ export class Form {
         if (!this.#dialog) return this.changes.layer.hide(this);
         if (!notice) return this.close();
         this.#warn(notice);
-        if (!isRetried) this.changed();
+        if (!isRetried) this.#replacePreview();
+    }
+
+    /** Removes the preview of a refused change, and accepts no confirmation until the next one is shown. */
+    #replacePreview() {
+        this.#isOutdated = true;
+        // Unlike `disabled`, this keeps the focus on the button.
+        this.save.ariaDisabled = 'true';
+        this.#summary.replaceChildren();
+        this.#details.replaceChildren();
+        this.changed();
     }
 
     /**

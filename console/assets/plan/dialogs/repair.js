@@ -91,7 +91,7 @@ export function openOutOfService(board, changes, leg, context) {
         String(DEFAULT_DELAY),
     );
     const limits = fieldRow(
-        field('Longest delay', delay, 'Curfews, slots and crews are not checked.'),
+        field('Longest delay', delay, 'Delays ignore curfews, slots and crews.'),
         field('Repair until', days, 'By then, all aircraft are back on their own legs.'),
     );
     /** @type {FerryFlight|null} */
@@ -127,7 +127,7 @@ export function openOutOfService(board, changes, leg, context) {
                 onSaved,
             };
         },
-        { details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) },
+        { isComputed: true, details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) },
     );
     form.open();
 }
@@ -223,6 +223,6 @@ export function openFit(board, changes, legs, context) {
             ];
             return { title: `Unassigned legs fitted, ${periodTimes({ start: from, end: to })}`, statements, moves: [] };
         },
-        { details: (effects, answer) => fitPreview(board, effects, answer) },
+        { isComputed: true, details: (effects, answer) => fitPreview(board, effects, answer) },
     ).open();
 }

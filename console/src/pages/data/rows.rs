@@ -75,6 +75,8 @@ struct View<'v> {
     rejected: Option<&'v Fields>,
     /// Whether another user's change has caused the rejection.
     is_conflict: bool,
+    /// The input of a rejected edit whose row no longer exists, by column.
+    deleted: Option<Fields>,
 }
 
 pub(super) async fn page(
@@ -131,6 +133,19 @@ async fn body(
     let order = listing::order(&columns, &asked.sort, table.order);
     let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
     let rows = request.rows(&sql, &[asked.find.trim(), ""]).await?;
+
+    // Another user's change can delete the row of a rejected edit, or move it off this page.
+    let (mut moved, mut deleted) = (None, None);
+    let is_listed = |key: &String| rows.iter().take(ROWS).any(|row| row[0].as_ref() == Some(key));
+    if let Some((_, fields)) = refused
+        && fields.get("do").is_some_and(|it| it == "update")
+        && !asked.edit.is_empty()
+        && !is_listed(&asked.edit)
+    {
+        moved = request.rows(table.select, &["", asked.edit.as_str()]).await?.pop();
+        deleted = moved.is_none().then(|| with_key_columns(table, &asked.edit, fields));
+    }
+
     let mut rights = request.rights(table.name).await?;
     rights.update &= !table.update.is_empty();
     let may_assign =
@@ -149,6 +164,7 @@ async fn body(
         new_type,
         rejected: refused.map(|(_, fields)| fields),
         is_conflict: refused.is_some_and(|(error, _)| error.status == StatusCode::CONFLICT),
+        deleted,
     };
     let address = asked.address(request, table);
     let content = html! {
@@ -163,7 +179,7 @@ async fn body(
             }
             tbody {
                 @if view.rights.insert { (view.new_row()) }
-                @for row in rows.iter().take(ROWS) { (view.row(row)) }
+                @for row in moved.iter().chain(rows.iter().take(ROWS)) { (view.row(row)) }
             }
         }
     };
@@ -175,6 +191,7 @@ async fn body(
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
             }
             @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(request, &asked.saved).await) }
+            (view.deletion_notice())
             @if table.name == "airports" && view.rights.insert { (unregistered(request, &address, view.entered("register", "minimum_for_all")).await) }
             @if table.name.starts_with("airplane") && view.rights.insert { (next_step(request).await) }
             (listing::frame(table.title, &content))
@@ -183,6 +200,14 @@ async fn body(
             (listing::pages(&address, asked.page, rows.len()))
         }
     })
+}
+
+/// Returns the fields of an edit with the columns of its `key`, in which spaces separate them.
+fn with_key_columns(table: &Table, key: &str, fields: &Fields) -> Fields {
+    let columns = table.fields().filter(|it| it.kind == Kind::Key).zip(key.split(' '));
+    let mut fields = fields.clone();
+    fields.extend(columns.map(|(column, value)| (column.name.to_owned(), value.to_owned())));
+    fields
 }
 
 /// Renders the airports that legs use but that are not registered, with a form that registers all of them.
@@ -268,6 +293,23 @@ impl View<'_> {
         fields.get(name).map(String::as_str)
     }
 
+    /// Returns a column's value in the rejected edit of a deleted row.
+    fn kept(&self, column: &Column) -> Option<&str> {
+        self.deleted.as_ref()?.get(column.name).map(String::as_str)
+    }
+
+    fn deletion_notice(&self) -> Markup {
+        html! {
+            @if self.deleted.is_some() {
+                p.notice {
+                    "The row was deleted. "
+                    @if self.rights.insert { "Your input is in the first row, where “Add” saves it as a new row." }
+                    @else { "Your input was:" @for column in self.table.fields() { " " b { (self.kept(column).unwrap_or_default()) } } }
+                }
+            }
+        }
+    }
+
     /// Renders the form row for an insert.
     fn new_row(&self) -> Markup {
         html! {
@@ -275,7 +317,8 @@ impl View<'_> {
                 @for (at, column) in self.table.columns.iter().enumerate() {
                     @let initial = if at == 0 && column.kind == Kind::Key { self.asked.add.as_str() }
                         else if column.name == "aircraft_type" { self.new_type.as_str() } else { "" };
-                    td { @if column.kind.is_entered() { (self.field(column, self.entered("insert", column.name).unwrap_or(initial), "new")) } }
+                    @let entered = self.entered("insert", column.name).or_else(|| self.kept(column));
+                    td { @if column.kind.is_entered() { (self.field(column, entered.unwrap_or(initial), "new")) } }
                 }
                 td.links {
                     @if self.table.name == "airplane_rotations" {

@@ -114,7 +114,15 @@ fn taking_an_aircraft_out_of_service_saves_the_period_and_the_repair_as_one_chan
     enter_values(&browser, &[("max_delay", "60")]);
     browser.wait_for_text("A longer delay may leave fewer legs unassigned");
     set_time(&browser, "end", "2026-11-02T12:00");
+
+    // A confirmation before the preview would save legs and aircraft that the planner has not seen.
+    browser.run(
+        "const form = document.querySelector('dialog[open] form');
+         form.dispatchEvent(new Event('input')); form.requestSubmit()",
+    );
     preview(&browser, "2 departed legs affected · 2 legs change aircraft");
+    let button = "return document.querySelector('dialog[open] [type=submit]')?.textContent";
+    assert_eq!(browser.run(button), "Save");
     assert_eq!(asked(&server, PERIODS), "");
     save(&browser);
     assert_eq!(asked(&server, PERIODS), "D-A||08:00:00|12:00:00|Out of service");

@@ -1,9 +1,10 @@
 //! Tests that a form saves the values that its user saw and meant.
 
+use rotabase_tests::browser::key;
 use serde_json::{Value, json};
 
 use super::forms::shuttle;
-use super::{Client, asked};
+use super::{Client, asked, bar, said, with_board};
 
 fn preview(client: &Client, sql: &str) -> Value {
     let request = json!({ "statements": [{ "sql": sql }], "preview": true, "effects": true });
@@ -71,6 +72,96 @@ fn a_corrected_form_keeps_its_input_and_a_colleagues_value() {
 }
 
 #[test]
+fn an_edit_keeps_its_input_if_the_row_is_deleted_or_leaves_the_page() {
+    const RULE: &str = "/data/ground_time_rules?edit=FRA+359";
+    const AIRPLANE: &str = "/data/airplanes?find=359&edit=D-BBBB";
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "INSERT INTO ground_time_rules (airport, aircraft_type, minimum_ground_time)
+        VALUES ('FRA', '359', '1:00')",
+    );
+
+    for (path, colleague, notice, button, table) in [
+        (RULE, "DELETE FROM ground_time_rules", "The row was deleted", "Add", "ground_time_rules"),
+        (
+            AIRPLANE,
+            "UPDATE airplanes SET aircraft_type = '320'",
+            "Now saved: 320",
+            "Save",
+            "airplanes",
+        ),
+    ] {
+        let page = client.open(path);
+        asked(&server, colleague);
+        let page = client.submit_form(path, &page.submission("Save", "minimum_ground_time=77").1);
+        client.submit_form(path, &page.shows(&[notice]).submission(button, "").1).shows(&["Saved"]);
+        let stored = asked(&server, &format!("SELECT max(minimum_ground_time) FROM {table}"));
+        assert_eq!(stored, "01:17:00", "{table}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_change_of_half_a_million_events_is_compared_with_its_preview() {
+    let (server, client) = shuttle();
+    asked(&server, "INSERT INTO rotations (name) SELECT 'spare' FROM generate_series(1, 5000)");
+    let renames: Vec<_> =
+        (0..101).map(|it| format!("UPDATE rotations SET name = '{it}'")).collect();
+    let sql = format!(
+        "SET LOCAL statement_timeout = 0; {};
+        UPDATE legs SET aircraft_type = (SELECT max(aircraft_type) FROM airplanes)",
+        renames.join("; ")
+    );
+
+    let effects = preview(&client, &sql);
+    asked(&server, "UPDATE airplanes SET aircraft_type = '388' WHERE aircraft_type = '359'");
+    let request = json!({ "statements": [{ "sql": sql }], "previewed": effects["counts"] });
+    let answer = client.post("/api/change", &request);
+    assert_eq!(answer.status, 200, "{}", answer.body);
+    assert_eq!(asked(&server, "SELECT DISTINCT aircraft_type FROM legs"), "320");
+}
+
+#[test]
+#[ignore = "slow"]
+fn an_outdated_form_ignores_save_until_it_shows_the_new_preview() {
+    const LEG: &str = "WHERE flight_number = 100 AND day_of_origin = '2026-11-02'";
+    let (server, browser) = with_board(shuttle().0, "from=2026-11-02T00:00");
+    let leg = asked(&server, &format!("SELECT id FROM legs {LEG}"));
+    browser.click_at(bar(&browser, &leg).middle());
+    browser.keys("t");
+    browser.wait("document.querySelector('dialog[open]')");
+    browser.keys("+5");
+    browser.wait_for_text("06:05");
+
+    asked(&server, &format!("UPDATE legs SET departure_time = '2026-11-02 06:03Z' {LEG}"));
+    browser.run(
+        "const send = window.fetch;
+         const resumed = new Promise(resume => window.resume = resume);
+         window.fetch = async (path, request) => {
+            if (path === '/api/change' && JSON.parse(request.body).preview) await resumed;
+            return send(path, request);
+         }",
+    );
+    let enter = key::ENTER.to_string();
+    browser.keys(&enter);
+    browser.wait_for_text("Review the new preview");
+    browser.keys(&enter);
+    browser.run("window.resume()");
+    browser.wait_for_text("06:08");
+    let button =
+        browser.run("return document.querySelector('dialog[open] [type=submit]')?.textContent");
+    assert_eq!(button, "Save");
+
+    browser.keys(&enter);
+    said(&browser, "· saved");
+    assert_eq!(
+        asked(&server, &format!("SELECT to_char(departure_time, 'MI') FROM legs {LEG}")),
+        "08"
+    );
+}
+
+#[test]
 fn ground_times_are_read_as_in_sheets_or_refused() {
     let (_server, client) = shuttle();
     let add = |text: &str| {
@@ -84,7 +175,7 @@ fn ground_times_are_read_as_in_sheets_or_refused() {
 
     for (texts, time) in [
         (&["45", "0:45", "0.45", "45'", "45+min"][..], "00:45:00"),
-        (&["1h30", "0130", "1.5h"], "01:30:00"),
+        (&["1h30", "0130", "1.5h", "1+hour+30"], "01:30:00"),
         (&["2"], "00:02:00"),
         (&["0", ""], "00:00:00"),
     ] {
@@ -95,7 +186,7 @@ fn ground_times_are_read_as_in_sheets_or_refused() {
     }
 
     add("1.5").shows(&["is ambiguous", "01:30 or 01:50"]);
-    for text in ["1,5", "1+hour+30", "1h75", "soon"] {
+    for text in ["1,5", "1h75", "soon"] {
         add(text).shows(&["Write hours and minutes"]);
     }
     assert_eq!(stored(), "");
