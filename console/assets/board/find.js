@@ -1,6 +1,7 @@
 // The search box, which finds flights, airports, aircraft, rotations, dates and ids.
 
 import { SCENARIO } from './early.js';
+import { ApiError } from './fetch.js';
 import { addWord } from './filters.js';
 import { goToDay, localDay } from './go.js';
 import { isSurface } from './marks.js';
@@ -13,6 +14,7 @@ import { DAY, dateOf, dayName, dayOf, isoDay } from './time.js';
 /** The delay between the last keystroke and the search, in milliseconds. */
 const RESTS_FOR = 150;
 const HITS_MAX = 12;
+const INSUFFICIENT_PRIVILEGE = '42501';
 
 const MONTHS = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ');
 
@@ -59,6 +61,8 @@ export function attachFind(board) {
     const list = make('ul', { class: 'found', id: 'found', role: 'listbox', 'aria-label': 'Matches', hidden: '' });
     /** @type {Hit[]} */
     let hits = [];
+    /** The line below the matches. */
+    let remark = '';
     let at = 0;
     let timer = 0;
     let asking = new AbortController();
@@ -72,7 +76,7 @@ export function attachFind(board) {
                 take(hit);
             });
             return item;
-        }), ...hits.length ? [] : [make('li', { role: 'option', 'aria-disabled': 'true', class: 'quiet' }, 'No matches.')]);
+        }), ...remark ? [make('li', { role: 'option', 'aria-disabled': 'true', class: 'quiet' }, remark)] : []);
         if (hits.length) input.setAttribute('aria-activedescendant', `found-${at}`);
         else input.removeAttribute('aria-activedescendant');
     };
@@ -88,9 +92,11 @@ export function attachFind(board) {
         const { signal } = asking;
         at = 0;
         hits = known(board, input.value.trim());
-        const more = await flights(board, input.value.trim(), signal).catch(() => []);
+        const more = await flights(board, input.value.trim(), signal).catch(() => null);
         if (signal.aborted) return;
-        hits = [...more, ...hits].slice(0, HITS_MAX);
+        hits = [...more ?? [], ...hits].slice(0, HITS_MAX);
+        remark = hits.length ? '' : 'No matches.';
+        if (!more) remark = 'The search for flights failed. Try again.';
         show();
     };
     input.addEventListener('input', () => {
@@ -224,8 +230,11 @@ async function cancellation({ remote }, flight, day, inPlan, signal) {
     if (remote.asOf) return null;
     if (SCENARIO && (await remote.json('sql', inPlan, signal)).rows.length) return { text: 'cancelled in this scenario' };
 
-    // The role may be unable to read the history.
-    const found = await remote.json(`cancellation?flight=${flight}&day=${isoDay(day)}`, null, signal).catch(() => null);
+    const found = await remote.json(`cancellation?flight=${flight}&day=${isoDay(day)}`, null, signal).catch(error => {
+        // The role may be unable to read the history.
+        if (error instanceof ApiError && error.sqlstate === INSUFFICIENT_PRIVILEGE) return null;
+        throw error;
+    });
     return found && { text: `cancelled by ${found.by}`, change: found.change };
 }
 

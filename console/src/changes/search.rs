@@ -106,19 +106,42 @@ pub(crate) async fn changes_of(
 
     let mut changes = BTreeSet::new();
     if let Some(flight) = Flight::parse(text) {
-        let [before, after] = ["before", "after"].map(is_of_flight);
-        let sql = format!(
-            "SELECT DISTINCT transaction_id FROM leg_history
-            WHERE leg_id = ANY ($1::uuid[]) AND ({before} OR {after})"
-        );
-        let rows = request.query(sql, flight.parameters(request, Days::ALL)?).await?;
-        changes.extend(rows.into_iter().flatten().flatten());
+        changes = of_flight(request, &flight, None).await?;
+    } else if let Some((flight, date)) = text.trim().rsplit_once([' ', '/'])
+        && let Some(flight) = Flight::parse(flight)
+    {
+        changes = of_flight(request, &flight, Some(date)).await?;
     }
     for row in request.rows(FLEET, &[text.trim()]).await? {
         let [registration] = values(row);
         changes.extend(of_airplane(request, &registration).await?);
     }
     Ok(Some(changes))
+}
+
+/// Returns the changes of a flight's legs. `date` selects a day of origin, as in `2nov` or `2026-11-02`.
+async fn of_flight(
+    request: &AuthenticatedRequest,
+    flight: &Flight,
+    date: Option<&str>,
+) -> Result<BTreeSet<String>> {
+    let [before, after] = ["before", "after"].map(|state| {
+        let day = format!("({state}->>'day_of_origin')");
+        let spellings =
+            format!("{day}, to_char({day}::date, 'DDMON'), to_char({day}::date, 'DDMONYY')");
+        format!(
+            "({} AND ($5 = '' OR $5 IN ({spellings}) OR '0' || $5 IN ({spellings})))",
+            is_of_flight(state)
+        )
+    });
+    let sql = format!(
+        "SELECT DISTINCT transaction_id FROM leg_history
+        WHERE leg_id = ANY ($1::uuid[]) AND ({before} OR {after})"
+    );
+
+    let mut parameters = flight.parameters(request, Days::ALL)?;
+    parameters.push(Some(date.unwrap_or_default().to_uppercase()));
+    Ok(request.query(sql, parameters).await?.into_iter().flatten().flatten().collect())
 }
 
 /// Returns the changes of an airplane, and those of its rotations and their legs while they were assigned to it.

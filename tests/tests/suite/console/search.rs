@@ -33,6 +33,10 @@ fn changes_are_found_by_flight_aircraft_and_reason() {
         ("RB101", "callsign"),
         ("RB7", "callsign"),
         ("RB100A", ""),
+        ("RB100+3nov", "strike"),
+        ("RB100/03NOV26", "strike"),
+        ("rb+100+2026-11-03", "strike"),
+        ("RB100+13nov", ""),
         ("D-AAAA", "hangar strike lease"),
         ("dbbbb", "lease callsign"),
         ("stri", "strike"),
@@ -65,4 +69,27 @@ fn find_reports_a_missing_date_instead_of_selecting_another() {
 
     browser.press("View change");
     browser.wait_for_text("Undo this change");
+}
+
+#[test]
+#[ignore = "slow"]
+fn find_does_not_report_a_lost_request_as_a_missing_flight() {
+    let (server, browser) = with_board(shuttle().0, "from=2026-11-02T00:00");
+    asked(&server, CANCEL);
+    browser.run(
+        "const send = window.fetch;
+         window.fetch = (path, request) => path.startsWith(window.lost)
+            ? Promise.reject(new TypeError('the connection is lost')) : send(path, request)",
+    );
+
+    for path in ["/api/cancellation", "/api/sql"] {
+        browser.run(&format!("window.lost = '{path}'"));
+        browser.keys(&format!("/RB100 3nov{}", key::ENTER));
+        browser.wait_for_text("The search for flights failed");
+
+        browser.run("window.lost = 'nothing'");
+        browser.keys(&key::ENTER.to_string());
+        browser.wait("document.querySelector('#found').hidden");
+        said(&browser, "cancelled by rotabase");
+    }
 }
