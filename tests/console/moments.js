@@ -2,12 +2,13 @@
 
 import { rows, same } from './server.js';
 import { localInstant, movedDeparture, readMoment, shiftName } from '../plan/moments.js';
-import { DAY, MINUTE, Zone } from '../board/time.js';
+import { DAY, MINUTE, Zone, isoTime } from '../board/time.js';
 
 const TYPED = {
     '+10': { by: 10 }, '-1h': { by: -60 }, '−1h': { by: -60 }, '+1h30': { by: 90 }, '+ 2:05': { by: 125 }, '+90m': { by: 90 },
     '0945': { at: 585, isUtc: false }, '09:45': { at: 585, isUtc: false }, ' 9:45 ': { at: 585, isUtc: false },
     '0945Z': { at: 585, isUtc: true }, '0945 lt': { at: 585, isUtc: false },
+    "+45'": { by: 45 }, '+1:75': null, '+1h75': null, '+1.5': null,
     '2400': null, '0960': null, '10': null, '': null, '+': null, 'noon': null, '+1h75x': null,
 };
 
@@ -39,6 +40,7 @@ export async function run() {
     same(movedDeparture(leg, { at: 60, isUtc: false }, null), 20_750 * DAY + 23 * 60 * MINUTE, 'own offset');
     same(movedDeparture(leg, { at: 60, isUtc: true }, null), 20_751 * DAY + 60 * MINUTE, 'across midnight');
     same(movedDeparture(leg, { at: 8 * 60, isUtc: true }, null), 20_750 * DAY + 8 * 60 * MINUTE, 'UTC');
+    same(isoTime(DAY - 0.25), '1970-01-02T00:00:00.000000Z', 'rounding carries into the second');
     await localTimesAreTheDatabases();
     return { zones: ZONES.length };
 }

@@ -94,8 +94,9 @@ export const isoDay = day => new Date(day * 86400e3).toISOString().slice(0, 10);
  * @param {number} time
  */
 export function isoTime(time) {
-    const whole = Math.floor(time / 1e6);
-    const rest = String(Math.round(time - whole * 1e6)).padStart(6, '0');
+    const rounded = Math.round(time);
+    const whole = Math.floor(rounded / 1e6);
+    const rest = String(rounded - whole * 1e6).padStart(6, '0');
     return `${new Date(whole * 1000).toISOString().slice(0, 19)}.${rest}Z`;
 }
 

@@ -8,7 +8,7 @@ import { DAY, HOUR, MINUTE, dayOf, duration } from '../board/time.js';
  * @typedef {{ by: number } | { at: number, isUtc: boolean }} Moment
  */
 
-const BY = /^([+\-−])\s*(?:(\d+)\s*h\s*(?:(\d{1,2})\s*(?:m|min)?)?|(\d{1,2}):(\d\d)|(\d+)\s*(?:m|min)?)$/i;
+const BY = /^([+\-−])\s*(?:(\d+)\s*h\s*(?:([0-5]?\d)\s*(?:m|min|')?)?|(\d{1,2}):([0-5]\d)|(\d+)\s*(?:m|min|')?)$/i;
 const AT = /^(\d{1,2}):?(\d\d)\s*(z|utc|l|lt)?$/i;
 
 /** The largest shift to another time on the same date. A larger one means the time across midnight. */

@@ -111,7 +111,7 @@ async fn execute(
             p.note {
                 "You are connected from the server's own computer. Colleagues elsewhere need its network address, and a server started with "
                 code { "--http 0.0.0.0:PORT" } " and either " code { "tls_certificate" } " or " code { "console_plain_networks" }
-                ". See “Console users” in the manual."
+                ". See “Let colleagues connect” in the manual."
             }
         }
     })
