@@ -33,6 +33,7 @@ mod memory;
 mod memory_rows;
 mod options;
 mod perf_counters;
+mod purge;
 mod reserve;
 mod scan_guard;
 mod snapshot;
@@ -66,6 +67,7 @@ pub use self::options::{
     BLOCK_CACHE_BYTES_DEFAULT, DbOptions, FamilyOptions, OPEN_FILES_DEFAULT, ROCKSDB_VERSION,
     SYNCS_FLUSH_THE_DRIVE, WRITE_BUFFER_BYTES_DEFAULT,
 };
+pub use self::purge::TombstonePurge;
 pub use self::reserve::{Disk, DiskReserve, DiskSpace, RESERVE_BYTES_DEFAULT};
 pub use self::snapshot::{Cursor, DbSnapshot, RowBuffer};
 pub use self::wal::TornTail;

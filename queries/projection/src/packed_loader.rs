@@ -127,8 +127,12 @@ impl<'a, T: LegDecoder> StoreLoader<'a, T> {
         Ok(Segment::concat(loaded?.into_iter().flatten().collect()))
     }
 
-    /// Reads the legs of `rows` that exist among the ascending `ids`, which must not be empty.
+    /// Reads the legs of `rows` that exist among the ascending `ids`.
     fn load_keys(&self, rows: &(impl ReadRows + Sync), ids: &[u128]) -> Result<Segment> {
+        if ids.is_empty() {
+            return Ok(SegmentBuilder::<T>::new(0).finish());
+        }
+
         let chunks: Vec<&[u128]> = ids.chunks(SEGMENT_ROWS).collect();
         self.load(&chunks, ids.len(), &|ids| {
             self.check()?;

@@ -30,7 +30,7 @@ use std::thread::JoinHandle;
 
 use layers::Layers;
 use parking_lot::{Condvar, Mutex, RwLock};
-use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError};
+use rotabase_engine::db::{Db, DbOptions, Durability, Family, StoreError, TombstonePurge};
 use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_engine::threshold::Threshold;
@@ -79,6 +79,7 @@ struct Shared {
     scale: MemoryScale,
     state: Mutex<State>,
     flush_ended: Condvar,
+    purge: TombstonePurge,
 }
 
 #[derive(Debug)]
@@ -122,8 +123,17 @@ impl WriteBuffer {
         let stored = Stored::snapshot(&db, family, scale);
         let latest = View::new(Layers::of(stored));
         let state = State { latest, flushing: Vec::new(), is_full: false, failure: None };
-        let shared =
-            Shared { db, family, scale, state: Mutex::new(state), flush_ended: Condvar::new() };
+        let purge = TombstonePurge::new(Arc::clone(&db), family);
+        purge.start_if_due();
+
+        let shared = Shared {
+            db,
+            family,
+            scale,
+            state: Mutex::new(state),
+            flush_ended: Condvar::new(),
+            purge,
+        };
         Self {
             shared: Arc::new(shared),
             is_simulated: options.memory.is_some(),
@@ -298,6 +308,7 @@ impl Shared {
                 });
             next = self.end_flush(written);
         }
+        self.purge.start_if_due();
     }
 
     /// Replaces the frozen runs in all views with the stored rows. If the active runs are full, freezes and returns

@@ -167,6 +167,32 @@ fn active_changes_override_frozen_ones_and_views_release_flushed_runs() {
 }
 
 #[test]
+fn bulk_deletion_leaves_no_tombstones_for_scans_to_skip() {
+    let directory = tempfile::tempdir().unwrap();
+    let options = DbOptions::default();
+    let families = [FamilyOptions::new("rows").universal_compaction()];
+    let db = Db::open(directory.path(), &families, &options).unwrap();
+    let buffer = WriteBuffer::new(Arc::clone(&db), db.family("rows"), &options);
+    let tombstones_after = |numbers: std::ops::Range<u64>, deletes: bool| {
+        let mut batch = Batch::default();
+        for key in numbers.map(|it| Key::table(1).uint8(it)) {
+            if deletes { batch.delete(key) } else { batch.put(key, &[]) }
+        }
+        buffer.write(batch.take_tables()).unwrap();
+        buffer.flush().unwrap();
+        super::join(buffer.flush_thread.lock().take());
+        buffer.shared.purge.wait()
+    };
+
+    assert_eq!(tombstones_after(0..70_000, false), 0);
+    assert_eq!(tombstones_after(0..100, true), 100, "few deletions cause no compaction");
+    assert_eq!(tombstones_after(100..69_990, true), 0);
+
+    let mut all = Range::prefix(Key::table(1));
+    assert_eq!(buffer.latest().chunk(&mut all, usize::MAX, |_, _| Ok(())).unwrap().len(), 10);
+}
+
+#[test]
 fn failed_flush_keeps_the_rows_readable_and_rejects_writes() {
     let directory = tempfile::tempdir().unwrap();
     let (buffer, mut model) = (open(directory.path()), MemoryRows::new());
