@@ -141,6 +141,10 @@ impl Relation for AsOf {
         self.relation.estimate()
     }
 
+    fn is_larger(&self, context: &ExecContext, rows: usize) -> Result<bool> {
+        self.relation.is_larger(&self.past_context(context)?, rows)
+    }
+
     fn statistics(&self) -> Option<&dyn TableStatistics> {
         self.relation.statistics()
     }

@@ -14,6 +14,7 @@
 pub mod as_of;
 pub mod budget;
 pub mod ctid;
+pub mod entry_cache;
 pub mod exec;
 pub mod instant;
 pub mod optimize;

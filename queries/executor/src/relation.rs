@@ -11,6 +11,7 @@ use rotabase_projection::statistics::TableStatistics;
 use rotabase_values::error::{Result, SqlError};
 use rotabase_values::{Datum, PgType};
 
+use crate::entry_cache::EntryCache;
 use crate::exec::{ExecContext, Reservation};
 use crate::instant::Instant;
 use crate::plan::Expr;
@@ -244,6 +245,14 @@ pub trait RowScan: Send {
     /// Appends up to about `rows_max` rows to `out`, with one value per requested column. Returns whether more rows may
     /// follow.
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool>;
+
+    /// Lets the scan share decoded log entries with other lookups. It is called before the first row is read.
+    fn share_entries(&mut self, _entries: &EntryCache) {}
+
+    /// Returns the number of events that the scan has read since the last call, if it computes its rows from events.
+    fn take_events_read(&mut self) -> Option<usize> {
+        None
+    }
 }
 
 /// A table or view that SQL can read.
@@ -344,6 +353,11 @@ pub trait Relation: Debug + Send + Sync {
 
     /// Returns the estimated row count.
     fn estimate(&self) -> u64;
+
+    /// Whether a full scan is expected to read more than `rows` rows. Finding out may read that many keys.
+    fn is_larger(&self, _context: &ExecContext, rows: usize) -> Result<bool> {
+        Ok(u64::try_from(rows).is_ok_and(|rows| self.estimate() > rows))
+    }
 
     /// Returns the relation's statistics, if it keeps any.
     fn statistics(&self) -> Option<&dyn TableStatistics> {

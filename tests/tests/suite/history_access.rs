@@ -77,6 +77,32 @@ async fn check_indexes(session: &TestClient, random: &SplitMix, ids: &[String], 
         assert_index_equals_scan(session, relation, &condition).await;
     }
 
+    let keys = ["leg_id", "rotation_id", "registration", "code"];
+    for (relation, key) in HISTORIES.into_iter().zip(keys) {
+        let columns = format!("concat_ws(',', {key}, changed_at, transaction_id)");
+        let rows = session.rows(&format!("SELECT {columns} FROM {relation}")).await;
+        for _ in 0..3 {
+            let row = random.pick(&rows);
+            let [object, time, id] = row.split(',').collect::<Vec<_>>()[..] else {
+                panic!("{row}")
+            };
+            let time = format!("changed_at {} '{time}'", random.pick(&["<", "<=", "=", ">=", ">"]));
+            for condition in [
+                format!("{key} = '{object}' AND {time}"),
+                format!("{key} = '{object}' AND transaction_id = '{id}'"),
+                format!("transaction_id = '{id}' AND {time}"),
+                format!("transaction_id > '{id}'"),
+            ] {
+                assert_index_equals_scan(session, relation, &condition).await;
+            }
+
+            let own = format!("SELECT * FROM {relation} WHERE {key} = '{object}'");
+            let [forward, backward] = ["", "ORDER BY changed_at DESC LIMIT 9999"]
+                .map(|order| format!("SELECT t::text FROM ({own} {order}) t ORDER BY 1"));
+            assert_eq!(session.rows(&backward).await, session.rows(&forward).await, "{backward}");
+        }
+    }
+
     // The manual recommends this condition, because `events` has no index on the transaction.
     let id = random.pick(ids);
     let events = format!("SELECT t::text FROM events t WHERE metadata->>'transaction' = '{id}'");

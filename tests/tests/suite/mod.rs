@@ -74,6 +74,7 @@ mod monitoring;
 mod moved_directory;
 mod moved_leaders;
 mod multi_leg_updates;
+mod narrow_questions;
 mod object_storage;
 mod open_sessions;
 mod packages;

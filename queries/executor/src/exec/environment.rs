@@ -1,6 +1,6 @@
 //! The runtime environment of operators and expressions: per-statement state and the rows of outer queries.
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use rotabase_projection::memory::{Budget, DiskBudget, DiskShare, Reservation};
@@ -25,6 +25,7 @@ pub(crate) struct ExecState {
     /// A counter that advances with each iteration of a recursive CTE, and whenever a CTE that depends on outer rows or
     /// on a working table is reset. Cached results of subqueries that read such a CTE expire when it changes.
     pub(crate) round: AtomicU64,
+    rows_read: AtomicUsize,
 }
 
 impl ExecState {
@@ -42,7 +43,18 @@ impl ExecState {
             disk,
             large_values: LargeValues::default(),
             round: AtomicU64::new(0),
+            rows_read: AtomicUsize::new(0),
         }
+    }
+
+    /// Returns the number of rows and events that scan operators have read before any filter, apart from packed rows.
+    pub(crate) fn rows_read(&self) -> usize {
+        self.rows_read.load(Ordering::Relaxed)
+    }
+
+    /// Adds to [`ExecState::rows_read`].
+    pub(crate) fn note_rows_read(&self, rows: usize) {
+        self.rows_read.fetch_add(rows, Ordering::Relaxed);
     }
 
     /// Returns whether the transaction tracks the individual rows and keys that it reads, as opposed to predicates or

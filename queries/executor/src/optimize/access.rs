@@ -9,7 +9,8 @@ use crate::budget::PlanningBudget;
 use crate::optimize::copying::may_repeat_in_key;
 use crate::optimize::{ctid, estimate, index_choice, shape};
 use crate::plan::{
-    AggregateCall, Expr, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references, walk,
+    AggregateCall, Expr, JoinKind, OutputColumn, Plan, PlanNode, ScanAccess, SortKey, references,
+    walk,
 };
 use crate::relation::{Relation, RelationSchema};
 
@@ -158,12 +159,31 @@ fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
             }
             order_input(input, keys, limited)
         }
+        // The join of one row has the order of its only lookup.
+        PlanNode::Join { left, right, kind: JoinKind::Inner, lateral: true, .. }
+            if references::is_key_lookup(left)
+                && matches!(
+                    right.node,
+                    PlanNode::Scan { access: ScanAccess::Index { .. }, .. }
+                )
+                && keys.iter().all(|key| key.column >= left.columns.len()) =>
+        {
+            for key in &mut keys {
+                key.column -= left.columns.len();
+            }
+            order_input(right, keys, limited)
+        }
         PlanNode::Scan { relation, columns, access, filter, .. } => {
             for key in &mut keys {
                 match columns.get(key.column) {
                     Some(column) => key.column = *column,
                     None => return false,
                 }
+            }
+            if (estimate::Scan { relation, columns }).replays_objects()
+                && !suits_history(access, &keys, limited)
+            {
+                return false;
             }
             let full = matches!(access, ScanAccess::Full);
             let ordered = order_scan(relation.schema(), access, &keys, limited);
@@ -173,6 +193,16 @@ fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
             ordered
         }
         _ => false,
+    }
+}
+
+/// Whether an index of a history may supply an order. Objects are replayed forward, so only the lookup of one object
+/// returns its newest rows first. That takes a replay for each batch, which pays off only under a limit.
+fn suits_history(access: &ScanAccess, keys: &[Key], limited: bool) -> bool {
+    match access {
+        _ if !keys.iter().any(|key| key.descending) => true,
+        ScanAccess::Index { prefix, .. } if !prefix.is_empty() => limited,
+        _ => keys.len() == 1,
     }
 }
 

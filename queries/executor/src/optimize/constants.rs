@@ -1,8 +1,8 @@
-//! Removes constant `CASE` conditions and constant sort keys, which would hide the order of a column from its scan.
+//! Resolves constant conditions, and removes constant sort keys, which would hide the order of a column from its scan.
 //!
 //! Applications select an order with `ORDER BY CASE WHEN 'a' = 'a' THEN x END, CASE WHEN 'a' = 'b' THEN y END`.
 
-use super::predicate::is_fixed;
+use super::predicate::{is_constant_per_execution, is_fixed};
 use super::{shape, simplify};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
@@ -31,6 +31,40 @@ fn truth(condition: &Expr) -> Option<bool> {
         [] => Some(true),
         [Expr::Literal(..)] => Some(false),
         _ => None,
+    }
+}
+
+/// Whether a plan has no rows because of a conjunct that is constant within an execution, such as the test of a label in
+/// one branch of a union. `rejects` returns whether such a conjunct is known to be false or null.
+pub(crate) fn is_empty(plan: &Plan, rejects: &mut dyn FnMut(&Expr) -> bool) -> bool {
+    if let PlanNode::Scan { filter: Some(predicate), .. } | PlanNode::Filter { predicate, .. } =
+        &plan.node
+        && walk::conjuncts_of(predicate)
+            .into_iter()
+            .any(|it| is_constant_per_execution(it) && rejects(it))
+    {
+        return true;
+    }
+
+    match &plan.node {
+        PlanNode::Join { left, right, kind: JoinKind::Inner | JoinKind::Semi, .. } => {
+            is_empty(left, rejects) || is_empty(right, rejects)
+        }
+        PlanNode::Aggregate { input, grouping_sets, .. } => {
+            grouping_sets.iter().all(|set| !set.is_empty()) && is_empty(input, rejects)
+        }
+        PlanNode::Filter { input, .. }
+        | PlanNode::Project { input, .. }
+        | PlanNode::ProjectSet { input, .. }
+        | PlanNode::Window { input, .. }
+        | PlanNode::Sort { input, .. }
+        | PlanNode::Limit { input, .. }
+        | PlanNode::Distinct { input, .. }
+        | PlanNode::With { body: input, .. }
+        | PlanNode::Join { left: input, kind: JoinKind::Left | JoinKind::Anti, .. } => {
+            is_empty(input, rejects)
+        }
+        _ => false,
     }
 }
 

@@ -128,11 +128,27 @@ impl Attempt<'_> {
         let mut plan = self.inner.clone();
         references::add_levels(&mut plan, 1);
         let plan = pushdown::push(plan, conditions(), budget);
+        if !is_scan && !restricts_scan(&plan, 0) {
+            return None;
+        }
+
         let each = estimate::of(&plan, self.outer.as_outer());
         let cost = outer_cost + lookups_cost(self.kind, self.loops, &each);
         let is_narrowed = lookups_cost(self.kind, 0.0, &each) * LOOKUP_GAIN_MIN < self.whole.cost;
         (cost < limit && is_narrowed).then_some(Lookup { plan, cost })
     }
+}
+
+/// Whether the enclosing row restricts a scan of a plan, which is nested `level` lateral joins deep. If it restricts
+/// none, each lookup reads the same rows again.
+fn restricts_scan(plan: &Plan, level: usize) -> bool {
+    if matches!(plan.node, PlanNode::Scan { .. }) {
+        return references::outer_references(plan).iter().any(|(depth, _)| *depth == level + 1);
+    }
+
+    let mut found = false;
+    walk::inputs(&plan.node, &mut |input, deeper| found |= restricts_scan(input, level + deeper));
+    found
 }
 
 /// Rewrites a join for lookups if those are cheaper than hashing. Returns whether it has replaced the left input, in

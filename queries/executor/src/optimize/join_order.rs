@@ -13,7 +13,7 @@ use super::estimate::{
     lookups_cost, scan_lookup,
 };
 use super::lateral::Side;
-use super::{pushdown, sargable, shape, simplify, transitive};
+use super::{histories, pushdown, sargable, shape, simplify, transitive};
 use crate::budget::PlanningBudget;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, walk};
 
@@ -252,8 +252,14 @@ impl Search {
         budget.note_work(starts * by_size.len() * CANDIDATES_MAX * STEP_WORK);
         let cost = |steps: &[Step]| steps.iter().map(|step| step.cost).sum::<f64>();
         let orders = (0..starts).map(|first| self.order_from(first, by_size.clone(), budget));
-        let best = orders
-            .reduce(|best, next| if cost(&next) < cost(&best) * IMPROVEMENT { next } else { best });
+
+        // The cautious cost of a history would hide the difference between two orders that both scan it.
+        let histories = self.inputs.iter().filter(|it| histories::replays_objects(&it.plan));
+        let replays: f64 = histories.map(|it| it.estimate.cost).sum();
+        let best = orders.reduce(|best, next| {
+            let shared = replays.min(cost(&next));
+            if cost(&next) - shared < (cost(&best) - shared) * IMPROVEMENT { next } else { best }
+        });
         best.unwrap_or_default()
     }
 

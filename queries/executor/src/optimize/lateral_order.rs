@@ -3,19 +3,27 @@
 //! In `FROM a, b, LATERAL f(a.x) g WHERE b.k = g.k`, the left input of the lateral join is the product of `a` and `b`.
 //! This rule joins `g` to `a` alone, and [`super::join_order`] then treats the pair as one input.
 //!
+//! An input that a condition joins to `a` stays below the lateral join, because `f` may be slow or fail for the rows that
+//! this condition discards. The exception is a join that multiplies the rows, before a function that accepts any row.
+//!
 //! All column numbers here are positions in the row of the whole join tree.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::estimate::{self, ColumnEstimate, JoinEstimate, OuterRows};
+use super::lateral::{Side, into_lateral};
+use super::predicate::{Compared, is_temporal};
 use super::shape;
 use crate::budget::PlanningBudget;
-use crate::exec::expression::comparison::is_hashable_equality;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, references, size, walk};
 
 /// The most inputs on the left of a lateral join among which this rule chooses.
 const INPUTS_MAX: usize = 32;
+
+/// The number of matches per row from which a join counts as a cross product.
+const PRODUCT_MATCHES_MIN: f64 = 16.0;
 
 /// An input of the inner joins.
 struct Input<'p> {
@@ -28,10 +36,11 @@ struct Input<'p> {
     left: Vec<Input<'p>>,
 }
 
-/// The columns that one conjunct refers to.
-struct Link {
+/// One conjunct, the first column of its join, and the columns that it refers to.
+struct Link<'p> {
+    conjunct: &'p Expr,
+    start: usize,
     columns: BTreeSet<usize>,
-    is_equality: bool,
 }
 
 /// The conditions of a tree of inner and lateral joins.
@@ -39,7 +48,7 @@ struct Link {
 struct JoinTree<'p> {
     /// The condition of each inner join, with the join's first column.
     conditions: Vec<(&'p Expr, usize)>,
-    links: Vec<Link>,
+    links: Vec<Link<'p>>,
     has_moved: bool,
 }
 
@@ -81,10 +90,11 @@ fn has_lateral_over_join(plan: &Plan, is_below_lateral: bool) -> bool {
 }
 
 impl<'p> JoinTree<'p> {
-    fn link(&mut self, condition: &Expr, start: usize) {
+    fn link(&mut self, condition: &'p Expr, start: usize) {
         self.links.extend(walk::conjuncts_of(condition).into_iter().map(|conjunct| Link {
             columns: references::columns(conjunct).into_iter().map(|it| it + start).collect(),
-            is_equality: matches!(conjunct, Expr::Call(it) if is_hashable_equality(it.function)),
+            conjunct,
+            start,
         }));
     }
 
@@ -120,7 +130,7 @@ impl<'p> JoinTree<'p> {
         let outer = references::outer_references(right).into_iter().filter(|it| it.0 == 1);
         let tested = on.iter().filter(|_| kind == JoinKind::Left).flat_map(references::columns);
         let needed = outer.map(|it| it.1).chain(tested).map(|it| it + start).collect();
-        let mut moved = self.take_unneeded(&mut inputs, needed, &(start..middle), &(middle..end));
+        let mut moved = self.take_unneeded(&mut inputs, needed, &(start..middle), right);
         self.has_moved |= !moved.is_empty();
 
         let columns =
@@ -130,35 +140,45 @@ impl<'p> JoinTree<'p> {
     }
 
     /// Removes and returns the `inputs` that are better joined after a lateral join, which reads the columns `needed`.
-    /// `left` and `right` are the columns of its two sides.
+    /// `left` has the columns of its left side, and `right` is its right side.
     fn take_unneeded(
         &self,
         inputs: &mut Vec<Input<'p>>,
         mut needed: BTreeSet<usize>,
         left: &Range<usize>,
-        right: &Range<usize>,
+        right: &Plan,
     ) -> Vec<Input<'p>> {
         if inputs.len() > INPUTS_MAX || !inputs.iter().any(|it| it.has_any(&needed)) {
             return Vec::new();
         }
 
-        // An input that an equality joins to the needed ones stays, because it may discard rows before the lateral
-        // join runs for them. That excludes an input with another key in the lateral join's result.
-        let is_early = |link: &Link| link.columns.iter().all(|it| left.contains(it));
-        let stays = |input: &Input<'_>, needed: &BTreeSet<usize>| {
-            let mut keys =
-                self.links.iter().filter(|it| it.is_equality && input.has_any(&it.columns));
-            keys.clone().any(|it| is_early(it) && !it.columns.is_disjoint(needed))
-                && !keys.any(|it| it.columns.iter().any(|it| right.contains(it)))
-        };
-        let mut others: Vec<&Input<'_>> = inputs.iter().collect();
-        while let Some(at) = others.iter().position(|it| it.has_any(&needed) || stays(it, &needed))
-        {
-            needed.extend(&others.remove(at).columns);
+        let (early, later): (Vec<&Link<'_>>, Vec<&Link<'_>>) =
+            self.links.iter().partition(|link| link.columns.iter().all(|it| left.contains(it)));
+        let is_joined_later = |input: &Input<'_>| later.iter().any(|it| input.has_any(&it.columns));
+
+        // Each input, with the conditions that keep it below the lateral join if they also refer to a needed input.
+        let mut others = Vec::new();
+        for input in inputs.iter() {
+            let mut links = early.clone();
+            links.retain(|it| input.has_any(&it.columns));
+            if !links.is_empty()
+                && !input.has_any(&needed)
+                && is_joined_later(input)
+                && accepts_any_row(right)
+                && input.matches_per_row(inputs, &links, left.end) >= PRODUCT_MATCHES_MIN
+            {
+                links.clear();
+            }
+            others.push((input, links));
         }
 
-        let mut later = self.links.iter().filter(|it| !is_early(it));
-        if !later.any(|link| others.iter().any(|it| it.has_any(&link.columns))) {
+        while let Some(at) = others.iter().position(|(input, links)| {
+            input.has_any(&needed) || links.iter().any(|it| !it.columns.is_disjoint(&needed))
+        }) {
+            needed.extend(&others.remove(at).0.columns);
+        }
+
+        if !others.iter().any(|(input, _)| is_joined_later(input)) {
             return Vec::new();
         }
         inputs.extract_if(.., |it| !it.has_any(&needed)).collect()
@@ -168,6 +188,29 @@ impl<'p> JoinTree<'p> {
 impl Input<'_> {
     fn has_any(&self, columns: &BTreeSet<usize>) -> bool {
         self.columns.iter().any(|it| columns.contains(it))
+    }
+
+    /// Estimates the rows of this input that satisfy `links` for one row of `all` inputs, whose columns end at `end`.
+    fn matches_per_row(&self, all: &[Input<'_>], links: &[&Link<'_>], end: usize) -> f64 {
+        let (mut rows, mut columns) = (1.0_f64, vec![ColumnEstimate::default(); end]);
+        for input in all.iter().filter(|input| links.iter().any(|it| input.has_any(&it.columns))) {
+            let estimate = estimate::of(&input.build(), OuterRows::NONE);
+            rows = rows.max(estimate.rows);
+            for (column, estimate) in input.columns.iter().zip(estimate.columns) {
+                columns[*column] = estimate;
+            }
+        }
+
+        let own = positions(self.columns.iter());
+        let side =
+            |column: usize| own.get(&column).copied().map_or(Side::Outer(column), Side::Inner);
+        let conditions: Vec<Expr> = links
+            .iter()
+            .map(|link| into_lateral(link.conjunct.clone(), &|it| side(it + link.start)))
+            .collect();
+
+        let estimate = estimate::of(&self.build(), OuterRows::NONE);
+        JoinEstimate::new(OuterRows { rows, columns: &columns }, &estimate, &conditions).matches
     }
 
     fn build(&self) -> Plan {
@@ -188,6 +231,32 @@ impl Input<'_> {
         let on = on.as_ref().filter(|_| *kind == JoinKind::Left);
         shape::join(left, right, *kind, on.map(|it| renumbered(it, self.start, &positions)), true)
     }
+}
+
+/// Whether a plan only compares, adds and lists values, so that no input makes it fail short of an overflow.
+fn accepts_any_row(plan: &Plan) -> bool {
+    let mut accepts = !walk::any_node(plan, |node| match node {
+        PlanNode::FunctionScan { calls, .. } => calls.iter().any(|call| {
+            !matches!(
+                (call.function.name, call.arguments.get(2)),
+                ("unnest" | "generate_series", None | Some(Expr::Literal(..)))
+            )
+        }),
+        node => matches!(node, PlanNode::ProjectSet { .. }),
+    });
+
+    walk::visit_plan(plan, 0, &mut |expr, _| {
+        accepts &= match expr {
+            Expr::Call(call) => {
+                let reads_time = call.arguments.first().is_some_and(|it| is_temporal(it.ty()));
+                (reads_time && is_temporal(call.ty))
+                    || matches!(call.function.name, "int4pl" | "int4mi" | "int8pl" | "int8mi")
+                    || Compared::of(expr).is_some()
+            }
+            _ => !matches!(expr, Expr::Subquery(_)),
+        };
+    });
+    accepts
 }
 
 /// Joins inputs without a condition. Returns `None` if there are none.

@@ -29,6 +29,7 @@ mod equal_keys;
 pub(crate) mod estimate;
 mod first_rows;
 mod grouping;
+pub(crate) mod histories;
 mod index_choice;
 mod join_method;
 mod join_order;
@@ -53,6 +54,7 @@ mod unnest;
 
 use std::collections::BTreeMap;
 
+pub(crate) use constants::is_empty;
 pub(crate) use relations::relations_read;
 pub use relations::{StatisticsVersions, relations};
 pub use restrictions::ScanRestrictions;

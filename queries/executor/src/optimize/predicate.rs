@@ -107,6 +107,13 @@ pub(super) fn is_fixed(expr: &Expr) -> bool {
         || (!references::uses_row(expr) && references::is_repeatable(expr))
 }
 
+/// Whether an expression has one value in each execution of a statement, and needs no subquery for it.
+pub(super) fn is_constant_per_execution(expr: &Expr) -> bool {
+    let needs_rows =
+        |it: &Expr| matches!(it, Expr::Column(..) | Expr::Outer { .. } | Expr::Subquery(_));
+    !walk::any_expression(expr, needs_rows) && references::is_repeatable(expr)
+}
+
 /// Whether a condition only compares columns, constants and parameters, so that it cannot raise an error.
 pub(super) fn never_fails(condition: &Expr) -> bool {
     let mut is_safe = match condition {

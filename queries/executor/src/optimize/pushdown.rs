@@ -10,7 +10,7 @@ use crate::budget::PlanningBudget;
 use crate::optimize::copying::{Replacements, may_copy};
 use crate::optimize::nulls::{is_of, rejects_nulls};
 use crate::optimize::shape::{self, filter};
-use crate::optimize::{join_order, lateral_order, sargable, transitive};
+use crate::optimize::{constants, join_order, lateral_order, sargable, simplify, transitive};
 use crate::plan::{
     Expr, JoinKind, OutputColumn, Plan, PlanNode, ProjectSetItem, SetOperationKind, references,
     rule_boundary, walk,
@@ -71,11 +71,15 @@ fn project(
     conditions: Vec<Expr>,
     budget: &PlanningBudget,
 ) -> Plan {
-    let (down, up) = if conditions.is_empty() {
+    let (mut down, up) = if conditions.is_empty() {
         (Vec::new(), conditions)
     } else {
         Replacements::repeatable(expressions.iter().map(Some)).split(conditions, budget)
     };
+    // A condition on a constant column, such as the label of a union's branch, now compares constants.
+    if expressions.iter().any(|it| matches!(it, Expr::Literal(..))) {
+        down = simplify::conjuncts(Expr::And(down));
+    }
     let input = push(input, down, budget);
     filter(merge_projects(input, expressions, columns), up)
 }
@@ -123,6 +127,15 @@ fn set_operation(
         conditions.into_iter().partition(|condition| may_copy(condition, budget));
     let left = Box::new(push(left, down.clone(), budget));
     let right = Box::new(push(right, down, budget));
+
+    if kind == SetOperationKind::Union && all {
+        if constants::is_empty(&right, &mut Expr::is_never_true) {
+            return filter(Plan { node: left.node, columns }, up);
+        }
+        if constants::is_empty(&left, &mut Expr::is_never_true) {
+            return filter(Plan { node: right.node, columns }, up);
+        }
+    }
     filter(Plan { node: PlanNode::SetOperation { kind, all, left, right }, columns }, up)
 }
 
@@ -216,7 +229,7 @@ fn through(
     let (mut down, mut up) = (Vec::new(), Vec::new());
     for mut condition in conditions {
         if references::uses_row(&condition) && replacements.substitute(&mut condition, budget) {
-            down.push(condition);
+            down.extend(simplify::conjuncts(condition));
         } else {
             up.push(condition);
         }
@@ -290,8 +303,29 @@ fn push_join(
             let anti_join = shape::join(*left, *right, JoinKind::Anti, on, lateral);
             project(anti_join, expressions, columns, conditions, budget)
         }
+        (JoinKind::Inner, true) if expands_expensive_rows(&parts) => {
+            // Without these conditions, the join has the same rows for each enclosing row, and the executor indexes them.
+            let stays_above = |it: &Expr| {
+                references::uses_enclosing_row(it) && !is_of(it, &|column| column < left_width)
+            };
+            let mut on = parts.on.take().map(walk::conjuncts).unwrap_or_default();
+            let mut above: Vec<Expr> = on.extract_if(.., |it| stays_above(it)).collect();
+            let mut conditions = conditions;
+            above.extend(conditions.extract_if(.., |it| stays_above(it)));
+
+            parts.on = walk::conjunction(on);
+            filter(push_ordered_join(parts, columns, conditions, budget), above)
+        }
         _ => push_ordered_join(parts, columns, conditions, budget),
     }
+}
+
+/// Whether a lateral join only computes values, as `unnest` does, for the rows of an expensive relation.
+fn expands_expensive_rows(join: &JoinParts) -> bool {
+    references::reads_expensive(&join.left)
+        && !walk::any_node(&join.right, |it| {
+            matches!(it, PlanNode::Scan { .. } | PlanNode::CteScan { .. })
+        })
 }
 
 /// Whether a condition over a left join is true exactly for the left rows without a match, which makes it an anti join.

@@ -80,9 +80,26 @@ fn add(condition: Expr, out: &mut Vec<Expr>) {
         {
             out.push(equal);
         }
+        Expr::InList { input, items, negated } if let Some(found) = is_listed(&input, &items) => {
+            add(truth(found != negated), out);
+        }
         Expr::Call(it) => comparison(it, out),
         other => out.push(other),
     }
+}
+
+/// Returns whether a constant is in a list of constants of its type. Returns `None` for nulls and other expressions.
+fn is_listed(input: &Expr, items: &[Expr]) -> Option<bool> {
+    let Expr::Literal(value, ty) = input else { return None };
+    // Types such as `character` do not compare in the default order of their values.
+    Compared::of(&compare(input.clone(), Comparison::Equal, input.clone())?)?;
+
+    items.iter().try_fold(false, |found, it| match it {
+        Expr::Literal(item, of_item) if of_item == ty && !item.is_null() && !value.is_null() => {
+            Some(found || order_of(value, item).is_eq())
+        }
+        _ => None,
+    })
 }
 
 /// Returns whether a constant is null, or `None` for a record and any other expression.

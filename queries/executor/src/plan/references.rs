@@ -6,8 +6,8 @@ use std::collections::BTreeSet;
 use rotabase_values::PgType;
 use rotabase_values::functions::Volatility;
 
-use super::walk::{each_plan, transform, transform_plan, visit, visit_plan};
-use super::{Expr, Plan, PlanNode};
+use super::walk::{any_node, each_plan, transform, transform_plan, visit, visit_plan};
+use super::{Expr, Plan, PlanNode, ScanAccess};
 
 /// Returns the position and type of the column if `expr`, nested `level` levels deep, refers directly to the row at
 /// level 0.
@@ -65,6 +65,17 @@ pub(crate) fn is_repeatable_plan(plan: &Plan) -> bool {
     let mut repeatable = true;
     visit_plan(plan, 0, &mut |expr, _| repeatable &= !is_volatile_call(expr));
     repeatable
+}
+
+/// Whether a plan reads a relation whose first row can take long to compute.
+pub(crate) fn reads_expensive(plan: &Plan) -> bool {
+    any_node(plan, |it| matches!(it, PlanNode::Scan { relation, .. } if relation.is_expensive()))
+}
+
+/// Whether a plan looks up at most one row by a unique key.
+pub(crate) fn is_key_lookup(plan: &Plan) -> bool {
+    matches!(&plan.node, PlanNode::Scan { relation, access: ScanAccess::Index { index, prefix, .. }, .. }
+        if relation.is_key(*index, prefix.len()))
 }
 
 /// Whether a plan calls a function that can wait, for example for a lock.

@@ -241,7 +241,15 @@ pub(super) fn times(access: &AccessPath) -> Result<std::ops::Range<Timestamp>> {
     let AccessPath::Index { prefix, lower, upper, .. } = access else {
         return Ok(Timestamp::default()..Timestamp(u64::MAX));
     };
+    times_within(prefix.first(), lower, upper)
+}
 
+/// Returns the log timestamps of the time `equal`, if it is given, and otherwise those within the bounds.
+pub(super) fn times_within(
+    equal: Option<&Datum>,
+    lower: &Bound,
+    upper: &Bound,
+) -> Result<std::ops::Range<Timestamp>> {
     let time = |value: &Datum| match value {
         Datum::TimestampTz(time) => Ok(*time),
         other => Err(SqlError::internal(format!("{other:?} is not a valid timestamp bound"))),
@@ -249,7 +257,7 @@ pub(super) fn times(access: &AccessPath) -> Result<std::ops::Range<Timestamp>> {
     // SQL times have microsecond resolution. Log timestamps add a logical counter below that.
     let at = |time: i64| Timestamp::from_microseconds(time.clamp(0, i64::MAX >> LOGICAL_BITS));
     let after = |time: i64| at(time.saturating_add(1));
-    if let [value] = &**prefix {
+    if let Some(value) = equal {
         let time = time(value)?;
         return Ok(at(time)..after(time));
     }

@@ -11,7 +11,6 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Leg, LegId, RotationId, RowState, event_name, row_json};
 use rotabase_projection::count::{Count, Estimates};
 use rotabase_projection::encoded::HistoryKey;
-use rotabase_projection::history::read::records;
 use rotabase_projection::history::state::{self, HistoricalState, NamedRotation};
 use rotabase_projection::history::{Record, Row, Subject};
 use rotabase_projection::key::{Key, table};
@@ -19,14 +18,16 @@ use rotabase_projection::row::{AirplaneRow, AirportRow, corrupted};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::PgType::{Int8, Jsonb as JsonbType, Text, TimestampTz, Uuid};
-use rotabase_values::error::{Result, SqlError};
+use rotabase_values::error::Result;
 use rotabase_values::{Datum, Jsonb, json};
 
-use super::changes::{direction, times};
+use super::changes::direction;
 use super::history_by_time::FactsByTime;
+use super::history_selection::{BY_SUBJECT, BY_SUBJECT_AND_TRANSACTION, Selection};
 use super::history_walk::HistoryWalk;
 use super::stored::no_column;
 use super::stored::range::{KeyPart, range};
+use crate::entry_cache::EntryCache;
 use crate::exec::ExecContext;
 use crate::relation::{AccessPath, Column, Index, Relation, RelationSchema, RowScan};
 
@@ -36,10 +37,6 @@ const ROWS_MIN: usize = 64;
 /// The maximum number of events that a scan loads per read. Each read may pass over the whole log, so large reads keep
 /// a full scan fast. An event takes about 400 bytes of memory.
 const ROWS_MAX: usize = 1 << 15;
-
-// The positions of two indexes.
-const BY_TIME: usize = 1;
-const BY_TRANSACTION: usize = 2;
 
 /// The type of subject that a history relation covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -64,19 +61,21 @@ fn schema(
     oid: u32,
     name: &'static str,
     subject: Vec<Column>,
-    [by_subject, by_time, by_transaction]: [&'static str; 3],
+    [by_subject, by_time, by_transaction, by_subject_and_transaction]: [&'static str; 4],
     comment: &'static str,
 ) -> Arc<RelationSchema> {
     let columns = columns(subject);
-    let column = |name| [columns.iter().position(|it| it.name == name).expect("a common column")];
+    let column = |name| columns.iter().position(|it| it.name == name).expect("a common column");
+    let (time, transaction) = (column("changed_at"), column("transaction_id"));
 
     Arc::new(RelationSchema {
         indexes: vec![
-            Index::plain(oid + 1, by_subject, &[0]),
-            Index::plain(oid + 2, by_time, &column("changed_at")),
+            Index::plain(oid + 1, by_subject, &[0, time]),
+            Index::plain(oid + 2, by_time, &[time]),
+            Index::plain(oid + 3, by_transaction, &[transaction, time]),
             Index {
                 ordered: false,
-                ..Index::plain(oid + 3, by_transaction, &column("transaction_id"))
+                ..Index::plain(oid + 4, by_subject_and_transaction, &[0, transaction])
             },
         ],
         comment,
@@ -112,6 +111,7 @@ impl HistoryRelation {
                     "leg_history_leg_id_idx",
                     "leg_history_changed_at_idx",
                     "leg_history_transaction_id_idx",
+                    "leg_history_leg_id_transaction_id_idx",
                 ],
                 "Change history of a leg, with author, time, and old and new values.",
             ),
@@ -123,6 +123,7 @@ impl HistoryRelation {
                     "rotation_history_rotation_id_idx",
                     "rotation_history_changed_at_idx",
                     "rotation_history_transaction_id_idx",
+                    "rotation_history_rotation_id_transaction_id_idx",
                 ],
                 "Change history of a rotation and its legs, with author, time, and old and new values.",
             ),
@@ -134,6 +135,7 @@ impl HistoryRelation {
                     "airplane_history_registration_idx",
                     "airplane_history_changed_at_idx",
                     "airplane_history_transaction_id_idx",
+                    "airplane_history_registration_transaction_id_idx",
                 ],
                 "Change history of an airplane, with author, time, and old and new values.",
             ),
@@ -145,6 +147,7 @@ impl HistoryRelation {
                     "airport_history_code_idx",
                     "airport_history_changed_at_idx",
                     "airport_history_transaction_id_idx",
+                    "airport_history_code_transaction_id_idx",
                 ],
                 "Change history of an airport, with author, time, and old and new values.",
             ),
@@ -178,21 +181,29 @@ impl Relation for HistoryRelation {
         access: &AccessPath,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        let (times, transaction) = match access {
-            AccessPath::Index { index: BY_TIME, .. } => (times(access)?, None),
-            AccessPath::Index { index: BY_TRANSACTION, prefix, .. } => {
-                let [Datum::Uuid(id)] = **prefix else {
-                    return Err(SqlError::internal("a lookup by transaction has no id"));
-                };
-                let at = context.snapshot.change(id)?.map(|change| change.timestamp);
-                (at.map(|at| at..Timestamp(at.0 + 1)).unwrap_or_default(), Some(id))
-            }
-            _ => return self.open(&context.snapshot, access, columns),
+        let (snapshot, direction) = (&context.snapshot, direction(access));
+        let selection = Selection::of(snapshot, access)?;
+
+        let subject = match access {
+            AccessPath::Full => return self.open(snapshot, access, selection, columns),
+            AccessPath::Index {
+                index: BY_SUBJECT | BY_SUBJECT_AND_TRANSACTION, prefix, ..
+            } => match self.subjects(access)?.filter(|_| !prefix.is_empty()) {
+                Some(one) if direction == Direction::Backward => Some(one),
+                Some(one)
+                    if self.kind == Kind::Rotation && selection.is_sparse_in(snapshot, &one)? =>
+                {
+                    Some(one)
+                }
+                _ => return self.open(snapshot, access, selection, columns),
+            },
+            AccessPath::Index { .. } => None,
         };
 
+        let rows = (self.table().0, subject);
         Ok(Box::new(TimeScan {
-            batches: FactsByTime::new(context, self.table().0, times, direction(access)),
-            transaction,
+            batches: FactsByTime::new(context, rows, &selection.times, direction)?,
+            selection,
             columns: self.common_numbers(columns),
             facts: Vec::new().into_iter(),
         }))
@@ -200,6 +211,16 @@ impl Relation for HistoryRelation {
 
     fn estimate(&self) -> u64 {
         self.estimates.get(Count::Events)
+    }
+
+    fn is_larger(&self, context: &ExecContext, rows: usize) -> Result<bool> {
+        // Most events concern legs and their rotations, so the estimate is far too high only for the other histories.
+        if matches!(self.kind, Kind::Leg | Kind::Rotation) {
+            return Ok(u64::try_from(rows).is_ok_and(|rows| self.estimate() > rows));
+        }
+
+        let mut all = Range::prefix(Key::table(self.table().0));
+        Ok(context.snapshot.chunk(&mut all, rows.saturating_add(1), |_, _| Ok(()))?.len() > rows)
     }
 
     fn is_expensive(&self) -> bool {
@@ -226,25 +247,30 @@ impl HistoryRelation {
         columns.iter().map(number).collect()
     }
 
-    /// Opens a scan of the history in `snapshot`, in the order of its subjects.
+    /// Returns the key range of the subjects that an access by subject selects, or `None` if it selects none.
+    fn subjects(&self, access: &AccessPath) -> Result<Option<Range>> {
+        let (table, part) = self.table();
+        let AccessPath::Index { prefix, lower, upper, .. } = access else {
+            return Ok(Some(Range::prefix(Key::table(table))));
+        };
+        range(Key::table(table), &[part], &prefix[..prefix.len().min(1)], lower, upper)
+    }
+
+    /// Opens a scan in the order of the subjects. The rows of each subject ascend in time, in either direction.
     pub(super) fn open(
         &self,
         snapshot: &Snapshot,
         access: &AccessPath,
+        selection: Selection,
         columns: &[usize],
     ) -> Result<Box<dyn RowScan>> {
-        let (table, part) = self.table();
-        let subjects = match access {
-            AccessPath::Full => Some(Range::prefix(Key::table(table))),
-            AccessPath::Index { prefix, lower, upper, .. } => {
-                range(Key::table(table), &[part], prefix, lower, upper)?
-            }
-        };
-
         Ok(Box::new(HistoryScan {
             snapshot: snapshot.clone(),
             columns: self.common_numbers(columns),
-            subjects,
+            subjects: self.subjects(access)?.filter(|_| !selection.times.is_empty()),
+            selection,
+            events_read: 0,
+            entries: EntryCache::default(),
             direction: direction(access),
             left: None,
             rows_max: ROWS_MIN,
@@ -270,8 +296,7 @@ pub(super) struct Fact {
 /// A scan in the order of time.
 struct TimeScan {
     batches: FactsByTime,
-    /// The only transaction whose rows are returned, if any.
-    transaction: Option<uuid::Uuid>,
+    selection: Selection,
     columns: Vec<usize>,
     facts: std::vec::IntoIter<Fact>,
 }
@@ -280,9 +305,7 @@ impl RowScan for TimeScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         while self.facts.as_slice().is_empty() {
             let Some(mut facts) = self.batches.next_batch()? else { return Ok(false) };
-            if self.transaction.is_some() {
-                facts.retain(|fact| fact.record.metadata.transaction == self.transaction);
-            }
+            facts.retain(|fact| self.selection.contains(&fact.record));
             self.facts = facts.into_iter();
         }
 
@@ -293,6 +316,14 @@ impl RowScan for TimeScan {
         }
         Ok(true)
     }
+
+    fn take_events_read(&mut self) -> Option<usize> {
+        Some(std::mem::take(&mut self.batches.events_read))
+    }
+
+    fn share_entries(&mut self, entries: &EntryCache) {
+        self.batches.entries = entries.clone();
+    }
 }
 
 /// A scan that returns the history of one subject after another.
@@ -301,6 +332,9 @@ struct HistoryScan {
     columns: Vec<usize>,
     // The key range of the remaining subjects, or `None` after the last.
     subjects: Option<Range>,
+    selection: Selection,
+    events_read: usize,
+    entries: EntryCache,
     direction: Direction,
     // The unread key range of the current subject's history.
     left: Option<Range>,
@@ -316,6 +350,9 @@ impl RowScan for HistoryScan {
         let mut left = rows_max.max(1);
         loop {
             while let Some(fact) = self.facts.pop_front() {
+                if !self.selection.contains(&fact.record) {
+                    continue;
+                }
                 for column in &self.columns {
                     out.push(fact.value(*column)?);
                 }
@@ -328,6 +365,14 @@ impl RowScan for HistoryScan {
                 return Ok(false);
             }
         }
+    }
+
+    fn take_events_read(&mut self) -> Option<usize> {
+        Some(std::mem::take(&mut self.events_read))
+    }
+
+    fn share_entries(&mut self, entries: &EntryCache) {
+        self.entries = entries.clone();
     }
 }
 
@@ -346,7 +391,11 @@ impl HistoryScan {
             walk.finish(&mut self.facts);
             *walk = HistoryWalk::new(subject);
         }
-        walk.push(record, &mut self.facts);
+        if matches!(subject, Subject::Airplane(_)) && !self.selection.contains(&record) {
+            walk.skip(&record);
+        } else {
+            walk.push(record, &mut self.facts);
+        }
         Ok(true)
     }
 
@@ -366,8 +415,9 @@ impl HistoryScan {
             }
         }
         self.rows_max = (self.rows_max * 8).min(ROWS_MAX);
-        let records = records(&*feed, &rows)?.into_iter();
+        let records = self.entries.records(&*feed, &rows)?.into_iter();
         let events: Vec<_> = records.map(|(row, record)| (rows[row].subject, record)).collect();
+        self.events_read += events.len();
         self.events = events.into_iter();
         Ok(())
     }
@@ -386,8 +436,16 @@ impl HistoryScan {
             Direction::Backward => range.to = Some(key),
         }
         self.subjects = (!range.is_empty()).then_some(range);
-        let until = self.snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
-        Ok(Some(state::until(subject, until)))
+
+        // Only the lookup of a single subject has a start. Without a later event, the scan ends without a replay.
+        let times = &self.selection.times;
+        let history = state::until(subject, Timestamp(times.end.0 - 1));
+        if times.start > Timestamp::default() {
+            let selected = Range { from: subject.key().uint8(times.start.0), ..history.clone() };
+            let first = self.snapshot.first(&selected, Direction::Forward, |_, _| Ok(()))?;
+            return Ok(first.map(|()| history));
+        }
+        Ok(Some(history))
     }
 }
 
@@ -475,7 +533,7 @@ pub fn row_jsonb(state: Option<&RowState>) -> rows::Result<Datum> {
 }
 
 /// Returns the fields of a row's `jsonb` form.
-pub(super) fn fields(row: &RowState) -> rows::Result<Vec<(String, Jsonb)>> {
+fn fields(row: &RowState) -> rows::Result<Vec<(String, Jsonb)>> {
     let mut text = String::new();
     row_json(row, &mut text);
     match json::read_stored(&text) {

@@ -10,17 +10,18 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{RowState, Schedule, leg_of_event};
-use rotabase_projection::history::read::{own_rows, records};
+use rotabase_projection::history::read::own_rows;
 use rotabase_projection::history::state::until;
 use rotabase_projection::history::{EventPlace, Record, Row, Subject, TimeCursor};
-use rotabase_projection::key::table;
+use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::undecoded;
-use rotabase_projection::rows::{self, Direction, ReadRows as _};
+use rotabase_projection::rows::{self, Direction, Range, ReadRows as _};
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::error::Result;
 
 use super::history::Fact;
 use super::history_walk::HistoryWalk;
+use crate::entry_cache::EntryCache;
 use crate::exec::{Cancel, ExecContext};
 
 /// The number of events in the first batch.
@@ -31,6 +32,9 @@ const EVENTS_MAX: usize = if cfg!(test) { 5 } else { 1 << 14 };
 
 /// The number of rotation ids at which a batch ends early. Each row of an airplane lists all its rotations.
 const ROTATIONS_MAX: usize = if cfg!(test) { 2 } else { 1 << 20 };
+
+/// The most events of one point in time that are searched in the log for those of airports or airplanes.
+const SEARCHED_EVENTS_MAX: usize = 256;
 
 /// The events of `object` in the history of `subject`. The two differ only for a leg in the history of a rotation, whose
 /// rows do not depend on the other legs.
@@ -46,33 +50,43 @@ pub(super) struct FactsByTime {
     cancel: Cancel,
     table: u8,
     cursor: TimeCursor,
-    /// Whether the events are listed from the history table instead of the log.
-    reads_table: bool,
+    /// The subjects whose events are listed from the history table, or `None` if they are listed from the log.
+    subjects: Option<Range>,
     /// The listed events whose rows are not returned yet, in the order of the scan.
     events: VecDeque<(EventPlace, Stream)>,
     batch_size: usize,
+    /// The number of events that were replayed, or listed and skipped.
+    pub(super) events_read: usize,
+    pub(super) entries: EntryCache,
 }
 
 impl FactsByTime {
+    /// Opens the rows of all subjects, or only those in the key range of one `subject`.
     pub(super) fn new(
         context: &ExecContext,
-        table: u8,
-        times: std::ops::Range<Timestamp>,
+        (table, subject): (u8, Option<Range>),
+        times: &std::ops::Range<Timestamp>,
         direction: Direction,
-    ) -> Self {
-        // Airports and airplanes are few, and most of the log can lie between two of their events.
-        let reads_table = matches!(table, table::AIRPORT_HISTORY | table::AIRPLANE_HISTORY)
-            && times.end.microseconds() - times.start.microseconds() > 1;
+    ) -> Result<Self> {
+        let cursor = || TimeCursor::new(&context.snapshot, times.clone(), direction);
 
-        Self {
+        // Airports and airplanes are few, and most of the log can lie between two of their events.
+        let lists_table = subject.is_none()
+            && matches!(table, table::AIRPORT_HISTORY | table::AIRPLANE_HISTORY)
+            && (times.end.microseconds() - times.start.microseconds() > 1
+                || cursor().has_more_events(SEARCHED_EVENTS_MAX)?);
+
+        Ok(Self {
             snapshot: context.snapshot.clone(),
             cancel: context.eval.cancel.clone(),
             table,
-            cursor: TimeCursor::new(&context.snapshot, times, direction),
-            reads_table,
+            cursor: cursor(),
+            subjects: if lists_table { Some(Range::prefix(Key::table(table))) } else { subject },
             events: VecDeque::new(),
             batch_size: EVENTS_MIN,
-        }
+            events_read: 0,
+            entries: EntryCache::default(),
+        })
     }
 
     /// Returns the next rows, which may be none, or `None` at the end.
@@ -93,6 +107,7 @@ impl FactsByTime {
         }
         self.replay(streams, &mut batch)?;
 
+        self.events_read += batch.replayed;
         self.events.drain(..batch.end);
         self.batch_size = (batch.end * 4).min(EVENTS_MAX);
         Ok(Some(batch.facts.into_values().collect()))
@@ -102,20 +117,51 @@ impl FactsByTime {
     fn list_events(&mut self) -> Result<()> {
         while self.events.len() < self.batch_size {
             self.cancel.check()?;
-            if self.reads_table {
-                let events = self.cursor.next_events(self.table, self.batch_size)?.into_iter();
-                self.events.extend(events.map(|(at, it)| (at, Stream { subject: it, object: it })));
+            if let Some(subjects) = self.subjects.clone() {
+                let rows = self.cursor.next_rows(subjects, self.batch_size)?;
+                let events = self.events_in(rows)?;
+                self.events.extend(events);
                 break;
             }
 
             let Some(committed) = self.cursor.next_entry()? else { break };
             let mut events = events_of(&committed, self.table)?;
+            self.events_read += committed.entry.events.len() - events.len();
             if self.cursor.direction() == Direction::Backward {
                 events.reverse();
             }
             self.events.extend(events);
         }
         Ok(())
+    }
+
+    /// Returns the events of history rows. Both are in the order of the scan.
+    fn events_in(&self, mut rows: Vec<Row>) -> Result<Vec<(EventPlace, Stream)>> {
+        let feed = self.snapshot.feed().filter(|_| self.table == table::ROTATION_HISTORY);
+        let Some(feed) = feed else {
+            let event = |it: &Row| (it.first, Stream { subject: it.subject, object: it.subject });
+            return Ok(rows.iter().map(event).collect());
+        };
+
+        // The row of a rotation can cover a run of events, and only the log names their legs.
+        let is_backward = self.cursor.direction() == Direction::Backward;
+        if is_backward {
+            rows.reverse();
+        }
+
+        let mut events = Vec::new();
+        for row in rows {
+            self.cancel.check()?;
+            for (place, (_, record)) in row.places().zip(self.entries.records(&**feed, &[row])?) {
+                let object = record.event.leg_id().map_or(row.subject, Subject::Leg);
+                events.push((place, Stream { subject: row.subject, object }));
+            }
+        }
+
+        if is_backward {
+            events.reverse();
+        }
+        Ok(events)
     }
 
     /// Passes the events of each stream up to its timestamp to `batch`.
@@ -148,8 +194,9 @@ impl FactsByTime {
         let Some(feed) = self.snapshot.feed() else { return Ok(()) };
         for together in unread.chunks(EVENTS_MAX) {
             let rows: Vec<Row> = together.iter().map(|(_, row)| *row).collect();
-            for (at, record) in records(&**feed, &rows)? {
+            for (at, record) in self.entries.records(&**feed, &rows)? {
                 self.cancel.check()?;
+                batch.replayed += 1;
                 let (stream, row) = together[at];
                 if stream.subject == stream.object
                     || Subject::of_aggregate(&record.aggregate) == Some(stream.subject)
@@ -188,6 +235,8 @@ struct Batch {
     facts: BTreeMap<usize, Fact>,
     /// The number of rotation ids in `facts`.
     rotations: usize,
+    /// The number of events that were read from the log.
+    replayed: usize,
     walk: Option<(Stream, HistoryWalk)>,
     /// The events of the current stream whose position no row has taken.
     free: VecDeque<EventPlace>,

@@ -11,6 +11,7 @@ use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::Datum;
 
 use super::history::{HistoryRelation, Kind};
+use super::history_selection::Selection;
 use crate::relation::{AccessPath, Bound, Relation as _};
 
 const ID: usize = 0;
@@ -20,7 +21,9 @@ const AFTER: usize = 9;
 
 fn rows(kind: Kind, snapshot: &Snapshot, access: &AccessPath, at_once: usize) -> Vec<[Datum; 4]> {
     let relation = HistoryRelation::of(kind, &Arc::new(Estimates::default()));
-    let mut scan = relation.open(snapshot, access, &[ID, EVENT_TYPE, BEFORE, AFTER]).unwrap();
+    let selection = Selection::of(snapshot, access).unwrap();
+    let mut scan =
+        relation.open(snapshot, access, selection, &[ID, EVENT_TYPE, BEFORE, AFTER]).unwrap();
     let mut values = Vec::new();
     while scan.next(at_once, &mut values).unwrap() {}
     values.chunks(4).map(|row| row.to_vec().try_into().unwrap()).collect()

@@ -20,6 +20,7 @@ mod functions;
 mod given;
 mod history;
 mod history_by_time;
+mod history_selection;
 #[cfg(test)]
 mod history_tests;
 mod history_walk;

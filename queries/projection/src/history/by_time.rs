@@ -11,7 +11,8 @@ use super::super::key::{Key, table};
 use super::super::rows::{Direction, Range, ReadRows as _, Result};
 use super::super::snapshot::Snapshot;
 use super::change::EntryLocation;
-use super::{EventPlace, HistoryChange, Row, Subject, Touched};
+use super::transactions::LARGE_EVENTS;
+use super::{HistoryChange, Row, Touched};
 
 /// The number of rows that are read from the index of changes at a time.
 const LOCATION_BATCH: Threshold = Threshold::new(64, 1);
@@ -51,6 +52,23 @@ impl TimeCursor {
         next.map(|(location, feed)| location.read(&**feed)).transpose()
     }
 
+    /// Returns whether the range has more than `count` events.
+    pub fn has_more_events(mut self, mut count: usize) -> Result<bool> {
+        loop {
+            self.fill()?;
+            let is_large = self.entries.front().is_some_and(|it| it.of.is_some());
+            if is_large && count < LARGE_EVENTS.get() {
+                return Ok(true);
+            }
+
+            let Some(committed) = self.next_entry()? else { return Ok(false) };
+            let Some(left) = count.checked_sub(committed.entry.events.len()) else {
+                return Ok(true);
+            };
+            count = left;
+        }
+    }
+
     /// Returns all changes with the next timestamp and their counts of affected rows, or `None` at the end. They are
     /// ordered by id in the cursor's direction.
     pub fn next_changes(&mut self) -> Result<Option<Vec<(HistoryChange, Touched)>>> {
@@ -72,12 +90,12 @@ impl TimeCursor {
         Ok(Some(changes))
     }
 
-    /// Returns the next `count` events of a history table. It seeks each subject, so it suits tables with few of them.
-    pub fn next_events(&mut self, table: u8, count: usize) -> Result<Vec<(EventPlace, Subject)>> {
+    /// Returns the next `count` history rows of the subjects in a key range. It seeks each, so they should be few.
+    pub fn next_rows(&mut self, mut subjects: Range, count: usize) -> Result<Vec<Row>> {
         let mut found = BTreeMap::new();
-        let mut subjects = Range::prefix(Key::table(table));
 
         while self.from < self.to
+            && !subjects.is_empty()
             && let Some(Row { subject, .. }) =
                 self.snapshot.first(&subjects, Direction::Forward, Row::decode)?
         {
@@ -85,15 +103,15 @@ impl TimeCursor {
                 &self.under(subject.key()),
                 self.direction,
                 &mut |key, value| {
-                    let place = Row::decode(key, value)?.first;
-                    found.insert(place, subject);
+                    let row = Row::decode(key, value)?;
+                    found.insert(row.first, row);
 
                     let dropped = match self.direction {
                         _ if found.len() <= count => None,
                         Direction::Forward => found.pop_last(),
                         Direction::Backward => found.pop_first(),
                     };
-                    let is_beyond = dropped.is_some_and(|(dropped, _)| dropped == place);
+                    let is_beyond = dropped.is_some_and(|(dropped, _)| dropped == row.first);
                     Ok(if is_beyond { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
                 },
             )?;
@@ -102,12 +120,13 @@ impl TimeCursor {
             subjects.from = next;
         }
 
-        let mut found = Vec::from_iter(found);
+        let mut found = Vec::from_iter(found.into_values());
         if self.direction == Direction::Backward {
             found.reverse();
         }
         let last = found.last().filter(|_| found.len() == count);
-        self.resume_after(last.map(|(place, it)| Key::from(&place.key(*it)[it.key().len()..])));
+        let suffix = |it: &Row| Key::from(&it.first.key(it.subject)[it.subject.key().len()..]);
+        self.resume_after(last.map(suffix));
         Ok(found)
     }
 

@@ -54,7 +54,7 @@ pub(crate) struct EntryLocation {
     shard: ShardId,
     index: LogIndex,
     /// The transaction id, if the entry is large and belongs to a single transaction.
-    of: Option<Uuid>,
+    pub(super) of: Option<Uuid>,
 }
 
 impl EntryLocation {

@@ -1,6 +1,6 @@
 //! Fetches the events that history rows refer to from the log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use rotabase_engine::db::StoreError;
@@ -8,7 +8,7 @@ use rotabase_engine::domain::{DecodeError, Domain as _};
 use rotabase_engine::entry::{CommittedEntry, Metadata};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
-use rotabase_engine::position::Version;
+use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, Schedule};
 use rotabase_engine::threshold::Threshold;
 
@@ -61,6 +61,14 @@ fn missing_event() -> StoreError {
 /// Returns the events of `rows` in row order, each with the index of its row. Adjacent history rows can point anywhere
 /// in the log, so the entries are read in log order, once each.
 pub fn records(feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Record)>> {
+    records_from(&|shard, index| feed.entry(shard, index), rows)
+}
+
+/// Like [`records`], with a function in place of [`Feed::entry`].
+pub fn records_from(
+    read: &dyn Fn(ShardId, LogIndex) -> Result<Option<CommittedEntry>>,
+    rows: &[Row],
+) -> Result<Vec<(usize, Record)>> {
     let numbered = rows.iter().enumerate();
     let places: Vec<(usize, EventPlace)> =
         numbered.flat_map(|(row, it)| it.places().map(move |place| (row, place))).collect();
@@ -72,7 +80,7 @@ pub fn records(feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Record)>> {
     let mut records: Vec<Option<Record>> = places.iter().map(|_| None).collect();
     for of_entry in wanted.chunk_by(|a, b| (a.0, a.1) == (b.0, b.1)) {
         let (shard, index, ..) = of_entry[0];
-        let entry = feed.entry(shard, index)?.ok_or_else(missing_event)?;
+        let entry = read(shard, index)?.ok_or_else(missing_event)?;
         for (.., ordinal, slot) in of_entry {
             records[*slot] = Some(Record::of(&entry, *ordinal)?);
         }
@@ -89,7 +97,8 @@ pub fn states(
     at: Timestamp,
     stopped: &dyn Fn() -> bool,
 ) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
-    replay(rows, feed, subjects.map(|subject| (subject, subject, until(subject, at))), stopped)
+    let histories = subjects.map(|subject| (subject, until(subject, at)));
+    replay(rows, feed, histories, stopped, &mut |_, _, _| {})
 }
 
 /// Like [`states`], but returns the state of each subject directly before one of its events.
@@ -103,52 +112,71 @@ pub fn states_before(
         from: subject.key(),
         to: Some(place.key(subject)),
     };
-    replay(
-        rows,
-        feed,
-        events.map(|(subject, place)| (subject, subject, range(subject, place))),
-        stopped,
-    )
+    let histories = events.map(|(subject, place)| (subject, range(subject, place)));
+    replay(rows, feed, histories, stopped, &mut |_, _, _| {})
 }
 
-/// Like [`states`], with a time for each state. The pairs must be distinct.
+/// Like [`states`], with a time for each state. One replay yields all states of a subject.
 pub fn states_at(
     rows: &impl ReadRows,
     feed: &dyn Feed,
     wanted: impl Iterator<Item = (Subject, Timestamp)>,
 ) -> Result<BTreeMap<(Subject, Timestamp), HistoricalState>> {
-    let histories = wanted.map(|(subject, at)| ((subject, at), subject, until(subject, at)));
-    Ok(replay(rows, feed, histories, &|| false)?.unwrap_or_default())
+    let mut times: BTreeMap<Subject, BTreeSet<Timestamp>> = BTreeMap::new();
+    for (subject, at) in wanted {
+        times.entry(subject).or_default().insert(at);
+    }
+    let histories: Vec<(Subject, Range)> =
+        times.iter().filter_map(|(it, own)| Some((*it, until(*it, *own.last()?)))).collect();
+
+    let mut found = BTreeMap::new();
+    let last =
+        replay(rows, feed, histories.into_iter(), &|| false, &mut |subject, state, next| {
+            let Some(own) = times.get_mut(&subject) else { return };
+            while let Some(at) = own.first().copied().filter(|at| *at < next) {
+                own.remove(&at);
+                found.insert((subject, at), state.clone());
+            }
+        })?;
+
+    for (subject, state) in last.unwrap_or_default() {
+        let own = times.remove(&subject).unwrap_or_default();
+        found.extend(own.into_iter().map(|at| ((subject, at), state.clone())));
+    }
+    Ok(found)
 }
 
-/// Applies the events in a range of each subject's history, and returns each state under its key.
-fn replay<K: Copy + Ord>(
+/// Applies the events in a range of each subject's history, and returns the states. `observe` receives the state before
+/// each event, and the event's timestamp.
+fn replay(
     rows: &impl ReadRows,
     feed: &dyn Feed,
-    histories: impl Iterator<Item = (K, Subject, Range)>,
+    histories: impl Iterator<Item = (Subject, Range)>,
     stopped: &dyn Fn() -> bool,
-) -> Result<Option<BTreeMap<K, HistoricalState>>> {
+    observe: &mut dyn FnMut(Subject, &HistoricalState, Timestamp),
+) -> Result<Option<BTreeMap<Subject, HistoricalState>>> {
     let mut states = BTreeMap::new();
-    let mut gathered: Vec<(K, Row)> = Vec::new();
-    let apply = |states: &mut BTreeMap<K, HistoricalState>, gathered: &mut Vec<(K, Row)>| {
-        let (keys, rows): (Vec<K>, Vec<Row>) = gathered.drain(..).unzip();
-        for (row, record) in records(feed, &rows)? {
-            if let Some(then) = states.get_mut(&keys[row]) {
+    let mut gathered: Vec<Row> = Vec::new();
+    let mut apply = |states: &mut BTreeMap<Subject, HistoricalState>, gathered: &mut Vec<Row>| {
+        for (row, record) in records(feed, gathered)? {
+            let subject = gathered[row].subject;
+            if let Some(then) = states.get_mut(&subject) {
+                observe(subject, then, record.timestamp);
                 then.apply(&record);
             }
         }
+        gathered.clear();
         Ok::<_, StoreError>(())
     };
 
-    for (key, subject, mut range) in histories {
-        states.insert(key, HistoricalState::unknown(subject));
+    for (subject, mut range) in histories {
+        states.insert(subject, HistoricalState::unknown(subject));
         if matches!(subject, Subject::Rotation(_)) {
-            gathered.extend(own_rows(rows, &range)?.into_iter().map(|row| (key, row)));
+            gathered.extend(own_rows(rows, &range)?);
         } else {
             while !range.is_empty() {
                 let room = TOGETHER_MAX.get().saturating_sub(gathered.len()).max(1);
-                let chunk = rows.chunk(&mut range, room, Row::decode)?;
-                gathered.extend(chunk.into_iter().map(|row| (key, row)));
+                gathered.extend(rows.chunk(&mut range, room, Row::decode)?);
                 if gathered.len() >= TOGETHER_MAX.get() {
                     apply(&mut states, &mut gathered)?;
                 }

@@ -73,7 +73,7 @@ impl Row {
     }
 
     /// Returns the location of each event that the row covers.
-    pub(crate) fn places(&self) -> impl Iterator<Item = EventPlace> + use<> {
+    pub fn places(&self) -> impl ExactSizeIterator<Item = EventPlace> + use<> {
         let first = self.first;
         (0..self.legs.unwrap_or(1)).map(move |number| first.further(number))
     }

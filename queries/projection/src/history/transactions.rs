@@ -27,7 +27,7 @@ pub(super) const EARLY: i64 = 100_000;
 pub(super) const LATE: i64 = 500_000;
 
 /// The number of events at which a transaction is large, and its counts of affected rows are stored.
-const LARGE_EVENTS: Threshold = Threshold::new(2048, 2);
+pub(super) const LARGE_EVENTS: Threshold = Threshold::new(2048, 2);
 
 /// The maximum number of leg ids per transaction that are kept for deduplication. If more than half this number are
 /// distinct when it is exceeded, they are counted and forgotten. A leg that is changed again is then counted twice.

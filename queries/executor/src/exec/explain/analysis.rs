@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
@@ -23,6 +23,8 @@ pub(crate) struct Counters {
     microseconds: AtomicU64,
     /// The total time spent in the first call of each loop.
     first_microseconds: AtomicU64,
+    /// The rows that the whole statement had read when the operator last returned.
+    rows_read: AtomicUsize,
     search: Mutex<Option<SearchCounters>>,
 }
 
@@ -41,6 +43,11 @@ impl Analysis {
         Arc::clone(self.nodes.entry(std::ptr::from_ref(plan).addr()).or_default())
     }
 
+    /// Returns the number of rows and events that the statement has read, apart from packed rows.
+    pub(crate) fn rows_read(&self) -> usize {
+        self.nodes.values().map(|it| it.rows_read.load(Ordering::Relaxed)).max().unwrap_or(0)
+    }
+
     /// Returns the counters of a node, if it was instrumented.
     pub(crate) fn find(&self, plan: &Plan) -> Option<&Counters> {
         self.nodes.get(&std::ptr::from_ref(plan).addr()).map(|counters| &**counters)
@@ -57,6 +64,11 @@ impl Counters {
         if first {
             self.first_microseconds.fetch_add(microseconds, Ordering::Relaxed);
         }
+    }
+
+    /// Records the number of rows that the whole statement has read so far.
+    pub(crate) fn record_rows_read(&self, rows: usize) {
+        self.rows_read.store(rows, Ordering::Relaxed);
     }
 
     /// Records that a scan has examined rows of a packed table, through indexes with the given column names.

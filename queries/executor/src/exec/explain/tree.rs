@@ -67,7 +67,12 @@ impl ExplainNode {
         let aliases = &Aliases::of(plan, options.verbose);
         let mut describer =
             Describer { aliases, context, analysis, options, subplans: 0, outer: Vec::new() };
-        let rows = describer.describe(plan);
+        let mut rows = describer.describe(plan);
+        if let Some(read @ 1..) = analysis.filter(|_| options.verbose).map(Analysis::rows_read) {
+            let read = PropertyValue::Text(read.to_string());
+            rows.shape.properties.push(("Uncached Rows Read", read));
+        }
+
         let Some((command, table)) = &options.command else { return rows };
         Self {
             shape: NodeDescription::command(command, table, options.verbose),

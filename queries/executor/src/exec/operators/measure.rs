@@ -30,6 +30,7 @@ impl Operator for Measure {
         let result = self.input.next(env);
         let rows = result.as_ref().ok().and_then(Option::as_ref).map_or(0, |batch| batch.rows);
         self.counters.record(!self.begun, rows, clock.now_microseconds().saturating_sub(start));
+        self.counters.record_rows_read(env.statement.rows_read());
         self.begun = true;
         result
     }

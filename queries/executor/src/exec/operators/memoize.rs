@@ -1,6 +1,7 @@
 //! Caches the rows of a plan that runs many times, by the outer values that the plan references.
 //!
-//! Only complete results are cached. The cache is optional: a result that does not fit is computed again.
+//! If the parent stops a run early, the input stays where it is. A later run with the same outer values replays the
+//! recorded rows, and then resumes the input. The cache is optional: a result that does not fit is computed again.
 
 use std::ops::Range;
 
@@ -13,12 +14,16 @@ use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::{Env, ExecState};
 use crate::exec::expression::subquery::memo_key;
+use crate::exec::key::equal;
 use crate::exec::operators::{BoxOperator, Operator};
 use crate::exec::row_table::RowTable;
 use crate::plan::{Plan, PlanNode, references, walk};
 
 /// One cache holds at most the statement's memory budget divided by this number.
 const BUDGET_DIVISOR: usize = 16;
+
+/// The same for a plan that reads an expensive relation.
+const EXPENSIVE_BUDGET_DIVISOR: usize = 4;
 
 /// The overhead of a cached result in bytes, apart from its key and its rows.
 const ENTRY_BYTES: usize = 48;
@@ -32,6 +37,9 @@ struct Memoize {
     needs_one_row: bool,
     /// The key of the current run.
     key: Vec<Datum>,
+    /// The key of the last run that was stopped early, while the input can still resume it.
+    suspended: Option<Vec<Datum>>,
+    is_expensive: bool,
     keys: RowTable,
     /// For each of `keys`, the numbers of its rows.
     results: Vec<Range<usize>>,
@@ -55,6 +63,8 @@ enum Run {
     Passing,
     /// The given cached rows remain to be returned.
     Replaying(Range<usize>),
+    /// The given rows of a suspended run remain to be returned. The input then continues.
+    Resuming(Range<usize>),
 }
 
 /// Caches the rows of a correlated plan by its outer values. Returns `operator` unchanged if its rows can differ for
@@ -96,6 +106,8 @@ impl Memoize {
             references,
             needs_one_row: false,
             key: Vec::new(),
+            suspended: None,
+            is_expensive: references::reads_expensive(plan),
             results: Vec::new(),
             values: Vec::new(),
             rows: 0,
@@ -125,6 +137,11 @@ impl Memoize {
             self.hits += 1;
             return Ok(Run::Replaying(self.results[number].clone()));
         }
+        let is_same = |key: Vec<Datum>| key.iter().zip(&self.key).all(|(a, b)| equal(a, b));
+        if self.suspended.take().is_some_and(is_same) {
+            return Ok(Run::Resuming(self.complete_rows()..self.rows));
+        }
+
         // The bytes of an abandoned run stay counted, so a parent that keeps stopping early disables the cache.
         self.rows = self.complete_rows();
         self.values.truncate(self.rows * self.width);
@@ -139,7 +156,8 @@ impl Memoize {
     /// Reserves memory, or clears the cache and returns `false` if it is full.
     fn reserve(&mut self, bytes: usize) -> bool {
         self.bytes += bytes;
-        if self.bytes <= self.memory.budget_bytes() / BUDGET_DIVISOR
+        let divisor = if self.is_expensive { EXPENSIVE_BUDGET_DIVISOR } else { BUDGET_DIVISOR };
+        if self.bytes <= self.memory.budget_bytes() / divisor
             && self.memory.try_grow_spillable(bytes)
         {
             return true;
@@ -177,13 +195,18 @@ impl Operator for Memoize {
         if matches!(self.run, Run::Start) {
             self.run = self.start(&env)?;
         }
-        if let Run::Replaying(rest) = &mut self.run {
+        if matches!(&self.run, Run::Resuming(rest) if rest.start == rest.end) {
+            self.run = Run::Recording;
+        }
+        if let Run::Replaying(rest) | Run::Resuming(rest) = &mut self.run {
             let (width, rows) = (self.width, rest.len().min(env.rows));
             let values = self.values[rest.start * width..][..rows * width].to_vec();
             rest.start += rows;
             return Ok((rows > 0).then_some(Batch { width, rows, values }));
         }
-        let batch = self.input.next(env)?;
+
+        // An input that has failed cannot be resumed.
+        let batch = self.input.next(env).inspect_err(|_| self.run = Run::Passing)?;
         if matches!(self.run, Run::Recording) {
             self.record(batch.as_ref())?;
         }
@@ -191,11 +214,19 @@ impl Operator for Memoize {
     }
 
     fn rewind(&mut self) {
+        if matches!(self.run, Run::Recording | Run::Resuming(_)) {
+            self.suspended = Some(std::mem::take(&mut self.key));
+        }
         self.run = Run::Start;
     }
 
-    /// A bounded input may omit rows, so its result is not cached.
+    /// A bounded input may omit rows, so its result is not cached. An expensive input gains more from the cache.
     fn bound(&mut self, rows: usize) {
+        if self.is_expensive && !self.is_disabled {
+            return;
+        }
+
+        self.suspended = None;
         self.input.rewind();
         self.input.bound(rows);
         self.run = Run::Passing;

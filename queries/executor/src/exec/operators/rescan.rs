@@ -3,6 +3,11 @@
 //! A subplan that returns the same rows in each run is cached ([`memoize`]). A correlated filter over such rows starts
 //! by testing them in each run. Once that has cost as much as loading the rows into a [`JoinTable`], it loads them and
 //! answers later runs by lookup. A few runs therefore stay cheap, and many runs cost as much as a hash join.
+//!
+//! One lookup in a history can replay an import. Such lookups are cached by their key, and give way to the same table
+//! once they have read as many events as the whole history has.
+
+use std::sync::Arc;
 
 use rotabase_projection::memory::Reservation;
 use rotabase_values::error::Result;
@@ -16,13 +21,21 @@ use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output, memoize};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch};
+use crate::optimize::histories;
 use crate::plan::{Expr, Plan, PlanNode, references, walk};
+use crate::relation::Relation;
 
 /// The work, in rows, at which loading is first attempted.
 const FIRST_ATTEMPT_ROWS: usize = 2 * BATCH_ROWS;
 
+/// The same for lookups in a history, which is loaded only if it has no more rows than the work.
+const FIRST_HISTORY_ATTEMPT_ROWS: usize = 64;
+
 /// The number of rows in cached columns that a scan tests in the time that loading one row takes.
 const COLUMNAR_SPEEDUP: u64 = 64;
+
+/// The number of cached rows that are tested in the time that loading one row of a history takes.
+const CACHED_SPEEDUP: usize = 16;
 
 /// A correlated filter that switches from testing rows to looking them up.
 struct IndexedFilter {
@@ -49,6 +62,13 @@ enum Unindexed {
     Filter { predicate: Compiled, lazy: bool },
     /// Run the correlated scan. Reaching its end costs as much as loading `cost` rows.
     Scan { operator: BoxOperator, cost: usize },
+    /// Look up rows in a history, and test them. `tested` counts the rows that have not been added to the work yet.
+    History {
+        relation: Arc<dyn Relation>,
+        lookup: BoxOperator,
+        predicate: Option<Compiled>,
+        tested: usize,
+    },
 }
 
 enum Run {
@@ -74,6 +94,11 @@ pub(crate) fn build(builder: &mut Builder<'_>, plan: &Plan, plain: Build) -> Res
     let indexed = match &plan.node {
         _ if builder.reads_working_table(plan) => None,
         PlanNode::Filter { input, predicate } => over_filter(builder, input, predicate)?,
+        PlanNode::Scan { relation, .. }
+            if relation.is_history() && !builder.is_invariant(&unfiltered(plan)) =>
+        {
+            over_history(builder, plan, plain)?
+        }
         PlanNode::Scan { filter: Some(filter), .. } => over_scan(builder, plan, filter, plain)?,
         _ => None,
     };
@@ -98,7 +123,9 @@ fn over_filter(
     let Some((condition, own)) = split(predicate).filter(|_| builder.is_invariant(input)) else {
         return Ok(None);
     };
-    let source = builder.with_rescans(false, |builder| builder.operator(input))?;
+    // The source runs a few times before it is loaded. As a rescanned plan, it is computed only once.
+    let is_cached = references::reads_expensive(input);
+    let source = builder.with_rescans(is_cached, |builder| builder.operator(input))?;
     let unindexed =
         Unindexed::Filter { predicate: builder.expression(predicate)?, lazy: is_lazy(input) };
     let own = builder.optional(own.as_ref())?;
@@ -159,6 +186,45 @@ fn over_scan(
     IndexedFilter::boxed(builder, plan, (source, None), unindexed, &condition).map(Some)
 }
 
+/// Returns a scan without its filter.
+fn unfiltered(scan: &Plan) -> Plan {
+    let mut scan = scan.clone();
+    if let PlanNode::Scan { filter, .. } = &mut scan.node {
+        *filter = None;
+    }
+    scan
+}
+
+/// Handles a scan of a history whose access path is correlated.
+fn over_history(
+    builder: &mut Builder<'_>,
+    plan: &Plan,
+    plain: Build,
+) -> Result<Option<BoxOperator>> {
+    let mut whole = plan.clone();
+    let PlanNode::Scan { relation, access, filter, .. } = &mut whole.node else { return Ok(None) };
+    let conditions = histories::conditions(&plan.node).and_then(walk::conjunction);
+    let (Some((condition, own)), Some(all_rows)) =
+        (conditions.as_ref().and_then(split), histories::whole(access))
+    else {
+        return Ok(None);
+    };
+    let residual = std::mem::replace(filter, own).filter(is_correlated);
+    *access = all_rows;
+
+    // Without its correlated filter, the lookup depends only on its key.
+    let keyed = builder.keep(if residual.is_some() { unfiltered(plan) } else { plan.clone() });
+    let lookup = plain(builder, &keyed)?;
+    let lookup = memoize::by_outer_rows(builder, &keyed, lookup, false);
+    let predicate = builder.optional(residual.as_ref())?;
+    let unindexed =
+        Unindexed::History { relation: Arc::clone(relation), lookup, predicate, tested: 0 };
+
+    let whole = builder.keep(whole);
+    let source = plain(builder, &whole)?;
+    IndexedFilter::boxed(builder, plan, (source, None), unindexed, &condition).map(Some)
+}
+
 fn has_column_key(search: &Search) -> bool {
     let mut keys = search.right_keys.iter().chain(search.ranges.iter().map(|key| &key.right));
     keys.any(|key| matches!(key, Expr::Column(..)))
@@ -173,6 +239,11 @@ impl IndexedFilter {
         condition: &JoinCondition,
     ) -> Result<BoxOperator> {
         let width = plan.columns.len();
+        let first_attempt = match unindexed {
+            Unindexed::History { .. } => FIRST_HISTORY_ATTEMPT_ROWS,
+            _ => FIRST_ATTEMPT_ROWS,
+        };
+
         Ok(Box::new(Self {
             source,
             source_filter,
@@ -181,7 +252,7 @@ impl IndexedFilter {
             table: JoinTable::new(builder, condition, (0, width), Keep::Matches)?,
             memory: builder.statement().reservation(),
             work: 0,
-            next_attempt: Some(FIRST_ATTEMPT_ROWS),
+            next_attempt: Some(first_attempt),
             is_loaded: false,
             // A search by equality alone returns the rows in their original order.
             keeps_order: condition.single().is_none_or(|search| !search.ranges.is_empty()),
@@ -209,6 +280,7 @@ impl IndexedFilter {
                     operator.rewind();
                     self.work += BATCH_ROWS.min(*cost).max(1);
                 }
+                Unindexed::History { lookup, .. } => lookup.rewind(),
             }
             return Ok(Run::Unindexed);
         }
@@ -226,6 +298,13 @@ impl IndexedFilter {
     /// Tries to load the table, and returns whether that succeeded. An attempt stops after as many rows as `work`
     /// allows. The next one follows when `work` has grown fourfold, which bounds the cost of failed attempts.
     fn load(&mut self, env: &Env<'_>) -> Result<bool> {
+        if let Unindexed::History { relation, .. } = &self.unindexed
+            && relation.is_larger(&env.statement.context, self.work)?
+        {
+            self.next_attempt = Some(self.work.saturating_add(self.work / 2));
+            return Ok(false);
+        }
+
         let is_bounded = !matches!(self.unindexed, Unindexed::Filter { lazy: false, .. });
         let mut rows = 0;
         self.next_attempt = None;
@@ -236,7 +315,7 @@ impl IndexedFilter {
             let mut batch = match self.source.next(env.with_full_batches()) {
                 Ok(Some(batch)) => batch,
                 Ok(None) => return self.table.finish(env).map(|()| true),
-                Err(_) if matches!(self.unindexed, Unindexed::Scan { .. }) => return Ok(false),
+                Err(_) if !matches!(self.unindexed, Unindexed::Filter { .. }) => return Ok(false),
                 Err(error) => return Err(error),
             };
             rows += batch.rows;
@@ -260,6 +339,23 @@ impl IndexedFilter {
                 self.work += batch.as_ref().map_or(*cost, |batch| batch.rows);
                 Ok(batch)
             }
+            Unindexed::History { lookup, predicate, tested, .. } => loop {
+                env.check()?;
+                let before = env.statement.rows_read();
+                let batch = lookup.next(env)?;
+                self.work += env.statement.rows_read() - before;
+                let Some(mut batch) = batch else { return Ok(None) };
+
+                if let Some(predicate) = predicate {
+                    *tested += batch.rows;
+                    self.work += *tested / CACHED_SPEEDUP;
+                    *tested %= CACHED_SPEEDUP;
+                    retain(&mut batch, predicate, &env)?;
+                }
+                if batch.rows > 0 {
+                    return Ok(Some(batch));
+                }
+            },
             Unindexed::Filter { predicate, .. } => {
                 while let Some(mut batch) = self.source.next(env)? {
                     env.check()?;

@@ -10,10 +10,11 @@ use rotabase_values::error::Result;
 use crate::exec::Batch;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
-use crate::exec::operators::{BoxOperator, Operator, Output, distinct};
+use crate::exec::operators::{BoxOperator, Operator, Output, distinct, values};
 use crate::exec::row_table::RowTable;
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
-use crate::plan::{Plan, SetOperationKind};
+use crate::optimize::is_empty;
+use crate::plan::{Expr, Plan, SetOperationKind};
 
 /// Returns the rows of the left input, followed by those of the right input.
 struct Append {
@@ -64,8 +65,8 @@ pub(crate) fn build(
     right: &Plan,
 ) -> Result<BoxOperator> {
     let columns = &left.columns;
-    let left = builder.operator(left)?;
-    let right = builder.operator(right)?;
+    let left = branch(builder, left)?;
+    let right = branch(builder, right)?;
     if kind == SetOperationKind::Union {
         let append: BoxOperator = Box::new(Append { left, right, left_ended: false });
         let statement = builder.statement();
@@ -84,6 +85,21 @@ pub(crate) fn build(
         depth: 0,
         waiting: Vec::new(),
     }))
+}
+
+/// Builds one input. It never runs if a condition such as `'label' = $1` rejects all its rows in this execution.
+fn branch(builder: &mut Builder<'_>, plan: &Plan) -> Result<BoxOperator> {
+    // The input itself reports an error in the condition, if a row reaches it.
+    let mut rejects = |condition: &Expr| {
+        let compiled = builder.expression(condition);
+        let truth = compiled.and_then(|it| it.test(&[], &Env::new(builder.statement())));
+        matches!(truth, Ok(None | Some(false)))
+    };
+
+    if is_empty(plan, &mut rejects) {
+        return values::build(builder, &[], plan.columns.len());
+    }
+    builder.operator(plan)
 }
 
 impl Operator for Append {

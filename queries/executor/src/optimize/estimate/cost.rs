@@ -8,6 +8,8 @@ pub(in crate::optimize) const KEY_LOOKUP: f64 = 2.0;
 pub(in crate::optimize) const INDEX_SEEK: f64 = 5.0;
 /// Fetching one row through a secondary index.
 pub(super) const INDEX_ROW: f64 = 2.0;
+/// Replaying one event of a history.
+pub(super) const HISTORY_ROW: f64 = 2.0;
 
 /// Starting a scan of cached columns.
 pub(super) const COLUMNS_START: f64 = 6.0;

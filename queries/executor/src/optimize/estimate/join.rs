@@ -6,7 +6,7 @@ use super::scan::{Estimate, Scan};
 use super::selectivity::{OuterRows, restrict};
 use crate::optimize::lateral::{Side, into_lateral};
 use crate::optimize::predicate::flat_conjuncts;
-use crate::optimize::sargable;
+use crate::optimize::{index_choice, sargable};
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references};
 
 /// The estimates for joining a right input to the left rows. The costs exclude that of the left input.
@@ -87,5 +87,12 @@ pub(in crate::optimize) fn scan_lookup(
         all.extend(sargable::implied(condition));
         all.push(condition.clone());
     }
-    Some(Scan { relation, columns }.estimate(&all, left))
+
+    // A change or a time range can have any size, so a join order must not count on cheap lookups of either.
+    let scan = Scan { relation, columns };
+    let finds_objects = || {
+        let choices = index_choice::candidates(relation.schema(), columns, &all);
+        choices.iter().any(|it| scan.finds_objects(&it.access))
+    };
+    (!scan.replays_objects() || finds_objects()).then(|| scan.estimate(&all, left))
 }

@@ -8,8 +8,8 @@ use super::selectivity::{OuterRows, restrict};
 use super::values::array_length;
 use crate::exec::expression::comparison::Comparison;
 use crate::optimize::index_choice::{self, Choice};
-use crate::optimize::predicate::{compare, operator};
-use crate::plan::{Expr, ScanAccess};
+use crate::optimize::predicate::{compare, operator, truth};
+use crate::plan::{Expr, ScanAccess, references};
 use crate::relation::Relation;
 
 /// The estimated output of a plan, and the cost of producing it.
@@ -57,6 +57,11 @@ impl Scan<'_> {
         }
         let selectivity = restrict(&mut columns, all, conditions, outer);
         let rows = all * selectivity.all;
+        if self.replays_objects() {
+            let cost = self.replay_cost(&choices, conditions, outer);
+            return Estimate { rows, startup: cost::INDEX_SEEK, cost, columns };
+        }
+
         let (mut startup, mut cost) = (cost::INDEX_SEEK, cost::INDEX_SEEK + all * cost::TABLE_ROW);
         if self.relation.keeps_columns(self.columns) {
             let search =
@@ -72,8 +77,53 @@ impl Scan<'_> {
         Estimate { rows, startup, cost, columns }
     }
 
+    /// Whether the relation is the history of legs, rotations, airplanes or airports.
+    pub(in crate::optimize) fn replays_objects(self) -> bool {
+        self.relation.is_history() && !self.relation.schema().indexes.iter().any(|it| it.primary)
+    }
+
+    /// Whether an access looks up values of the relation's first column, which in a history names the object.
+    pub(in crate::optimize) fn finds_objects(self, access: &ScanAccess) -> bool {
+        let (ScanAccess::Index { index, .. } | ScanAccess::IndexAny { index, .. }) = access else {
+            return false;
+        };
+        !index_choice::is_range(access) && self.relation.schema().indexes[*index].columns[0] == 0
+    }
+
+    /// Returns the cost of the cheapest access to the history of objects.
+    ///
+    /// A fixed time range or transaction can contain an import, so it costs as much as the whole history. A join that
+    /// looks up objects without such a condition then also does so with it. If the condition selects few events, those
+    /// lookups stay cheap, because they skip the objects without such an event.
+    fn replay_cost(self, choices: &[Choice], conditions: &[Expr], outer: OuterRows<'_>) -> f64 {
+        let is_narrow = |choice: &&Choice| {
+            self.finds_objects(&choice.access)
+                || matches!(choice.access, ScanAccess::IndexAny { .. })
+                || choice.conditions(conditions).any(references::uses_enclosing_row)
+        };
+        let costs =
+            choices.iter().filter(is_narrow).map(|it| self.index_cost(it, conditions, outer));
+        costs.fold(cost::INDEX_SEEK + total(&**self.relation) * cost::HISTORY_ROW, f64::min)
+    }
+
     /// Returns the cheapest index access for a filter, if any index applies.
     pub(in crate::optimize) fn best_index(self, conditions: &[Expr]) -> Option<Choice> {
+        let choice = self.cheapest_index(conditions)?;
+        if !self.replays_objects() || index_choice::is_range(&choice.access) {
+            return Some(choice);
+        }
+
+        // Only the first key may come from the enclosing row, so that all rows with that key share one cached replay.
+        let mut usable = conditions.to_vec();
+        for (position, condition) in usable.iter_mut().enumerate() {
+            if position != choice.used[0] && references::uses_enclosing_row(condition) {
+                *condition = truth(true);
+            }
+        }
+        self.cheapest_index(&usable)
+    }
+
+    fn cheapest_index(self, conditions: &[Expr]) -> Option<Choice> {
         let mut choices =
             index_choice::candidates(self.relation.schema(), self.columns, conditions);
         // The best match comes first. It wins ties, and a complete key needs no comparison.
@@ -87,12 +137,8 @@ impl Scan<'_> {
             return Some(choices.swap_remove(position));
         }
         // A history has no statistics. The rows of an object are few, whereas a change or a time range can have any size.
-        let finds_objects = |choice: &Choice| match &choice.access {
-            ScanAccess::Index { index, prefix, .. } => *index == 0 && !prefix.is_empty(),
-            access => matches!(access, ScanAccess::IndexAny { index: 0, .. }),
-        };
         if self.relation.is_history()
-            && let Some(position) = choices.iter().position(finds_objects)
+            && let Some(position) = choices.iter().position(|it| self.finds_objects(&it.access))
         {
             return Some(choices.swap_remove(position));
         }
@@ -127,7 +173,13 @@ impl Scan<'_> {
     fn index_cost(self, choice: &Choice, conditions: &[Expr], outer: OuterRows<'_>) -> f64 {
         let all = total(&**self.relation);
         let mut columns = ColumnEstimate::of_table(self.relation, self.columns);
-        let rows = all * restrict(&mut columns, all, choice.conditions(conditions), outer).all;
+
+        // An object is replayed from its first event, whatever the conditions on later index columns.
+        let is_replayed = self.replays_objects() && !index_choice::is_range(&choice.access);
+        let narrowing =
+            choice.conditions(conditions).take(if is_replayed { 1 } else { usize::MAX });
+        let rows = all * restrict(&mut columns, all, narrowing, outer).all;
+
         let (index, ranges) = match &choice.access {
             ScanAccess::Index { index, .. } => (*index, 1.0),
             ScanAccess::IndexAny { index, keys, .. } => {

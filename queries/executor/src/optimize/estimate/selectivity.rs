@@ -12,7 +12,9 @@ use rotabase_values::functions::bounds::End;
 use super::columns::{ColumnEstimate, UNKNOWN_DISTINCT};
 use super::values::{array_length, assuming, constant};
 use crate::exec::expression::comparison::Comparison;
-use crate::optimize::predicate::{Compared, Restriction, Test, ends, is_strict};
+use crate::optimize::predicate::{
+    Compared, Restriction, Test, ends, is_constant_per_execution, is_strict,
+};
 use crate::optimize::sargable;
 use crate::plan::{Expr, references, walk};
 
@@ -92,6 +94,10 @@ pub(super) fn restrict<'e>(
     for condition in conditions.into_iter().take(EXAMINED_MAX) {
         if let Some(restriction) = Restriction::of(condition) {
             sargable.push(restriction);
+            continue;
+        }
+        // Such a condition keeps all rows or none, and the plan matters only in the first case.
+        if is_constant_per_execution(condition) && !condition.is_never_true() {
             continue;
         }
         let before = implied.len();

@@ -22,6 +22,7 @@ use crate::exec::operators::join::table::{JoinTable, Keep};
 use crate::exec::operators::{BoxOperator, Operator, Output};
 use crate::exec::spill::{SpillPartition, SpillPartitioner, can_spill};
 use crate::exec::{BATCH_ROWS, Batch};
+use crate::optimize::is_empty;
 use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, references};
 
 /// The number of runs of a rescanned join that compile runtime filters. Later runs share one unfiltered table.
@@ -65,6 +66,8 @@ struct HashJoin {
 struct Strategy {
     /// Whether the left input is examined first. The optimiser puts the smaller input of an inner join on the right.
     starts_left: bool,
+    /// Whether the left input is examined first even under a `LIMIT`, because its keys may spare the scan of a history.
+    spares_right: bool,
     /// Whether the condition has no key, so that every pair of rows is tested.
     is_nested_loop: bool,
     /// Whether the left input reads a CTE, which may be an endless recursion that a `LIMIT` stops.
@@ -118,6 +121,12 @@ pub(super) fn build(
         // Reading ahead on the left would be wasted, because the right rows restart that scan.
         strategy.starts_left = false;
     }
+    let [spares_left, spares_right] = [&left_filter, &right_filter]
+        .map(|filter| filter.as_ref().is_some_and(RuntimeFilter::spares_history));
+    if spares_left != spares_right {
+        (strategy.starts_left, strategy.spares_right) = (spares_right, spares_right);
+    }
+
     let left_operator = builder.operator(left)?;
     let right_operator = if builder.is_rescanned() {
         // The columnar join would load the right input again in each run.
@@ -168,7 +177,9 @@ impl Strategy {
             starts_left: is_nested_loop
                 || kind != JoinKind::Inner
                 || builder.is_rescanned()
+                || may_skip_branch(left)
                 || starts_quickly(left) && !starts_quickly(right),
+            spares_right: false,
             is_nested_loop,
             may_be_endless: !references::ctes_read(left).is_empty(),
             reads_left: tracks_rows && looks_up_keys(left),
@@ -186,6 +197,17 @@ impl Strategy {
 fn has_invariant_keys(search: &Search) -> bool {
     let mut keys = search.right_keys.iter().chain(search.ranges.iter().map(|key| &key.right));
     !keys.any(is_correlated)
+}
+
+/// Whether a plan is a union whose branches a parameter can switch off, so that it can be far smaller than estimated.
+fn may_skip_branch(plan: &Plan) -> bool {
+    match &plan.node {
+        PlanNode::Project { input, .. } | PlanNode::Filter { input, .. } => may_skip_branch(input),
+        PlanNode::SetOperation { left, right, .. } => {
+            [left, right].into_iter().any(|it| is_empty(it, &mut |_| true) || may_skip_branch(it))
+        }
+        _ => false,
+    }
 }
 
 /// Whether a plan returns its first rows without consuming a whole input.
@@ -223,7 +245,7 @@ impl HashJoin {
         let full = env.with_full_batches();
         // Under a `LIMIT`, reading ahead on the left pays off only if the right input is large.
         let needs_few = env.rows < BATCH_ROWS && !self.strategy.is_nested_loop;
-        let starts_left = self.strategy.starts_left && !needs_few;
+        let starts_left = self.strategy.starts_left && (!needs_few || self.strategy.spares_right);
         if self.layout.keeps_right()
             || !starts_left && self.right.ends_within(SMALL_SIDE_ROWS_MAX, &full)?
         {

@@ -8,7 +8,7 @@ use crate::exec::environment::{Env, Outer};
 use crate::exec::joined_reads::CarriedKeys;
 use crate::exec::operators::join::pair::{Layout, PairFilter};
 use crate::exec::operators::{BoxOperator, Operator, Output, memoize};
-use crate::plan::{Expr, Plan};
+use crate::plan::{Expr, Plan, references};
 
 struct LateralJoin {
     layout: Layout,
@@ -39,13 +39,18 @@ pub(super) fn build(
     on: Option<&Expr>,
     right_keys: CarriedKeys,
 ) -> Result<BoxOperator> {
+    let runs_once = references::is_key_lookup(left) && !builder.is_rescanned();
     let left = builder.operator(left)?;
     let mut operator = builder.correlated_operator(right)?;
     if layout.is_existential() {
         operator.ignore_order();
     }
     let needs_one_row = layout.is_existential() && on.is_none();
-    let right = memoize::by_outer_rows(builder, right, operator, needs_one_row);
+    let right = if runs_once {
+        operator
+    } else {
+        memoize::by_outer_rows(builder, right, operator, needs_one_row)
+    };
     let widths = (layout.left_width, layout.right_width);
     Ok(Box::new(LateralJoin {
         layout,

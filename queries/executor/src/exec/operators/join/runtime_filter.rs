@@ -16,7 +16,8 @@ use crate::exec::expression::comparison::{Comparison, comparison, datetime_compa
 use crate::exec::key::compare;
 use crate::exec::operators::BoxOperator;
 use crate::exec::operators::measure::Measure;
-use crate::plan::{Call, Expr, Plan, PlanNode, references, walk};
+use crate::optimize::histories;
+use crate::plan::{Call, Expr, Plan, PlanNode, ScanAccess, references, walk};
 
 /// The maximum number of rows from which a runtime filter is derived.
 pub(crate) const SMALL_SIDE_ROWS_MAX: usize = 4096;
@@ -101,6 +102,14 @@ impl RuntimeFilter {
         Some(Self { plan: plan.clone(), terms, builder: builder.deferred(), counters })
     }
 
+    /// Whether the input reads a whole history unless it is restricted.
+    pub(crate) fn spares_history(&self) -> bool {
+        walk::any_node(&self.plan, |node| {
+            matches!(node, PlanNode::Scan { relation, access: ScanAccess::Full, .. }
+                if relation.is_history())
+        })
+    }
+
     /// Builds the operator of the input, restricted to the rows that may match one of `others`. Returns `None` if
     /// there is no such restriction.
     pub(crate) fn operator<'r>(
@@ -143,6 +152,7 @@ impl RuntimeFilter {
             conjuncts.extend(filter.take().map(walk::conjuncts).unwrap_or_default());
             *filter = walk::conjunction(conjuncts);
         }
+        histories::look_up_keys(scan);
         Ok(Some(plan))
     }
 }

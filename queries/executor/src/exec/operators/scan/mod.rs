@@ -11,6 +11,7 @@ use rotabase_projection::Snapshot;
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlError};
 
+use crate::entry_cache::EntryCache;
 use crate::exec::builder::Builder;
 use crate::exec::environment::Env;
 use crate::exec::expression::Compiled;
@@ -41,6 +42,7 @@ struct Scan {
     bound: Option<usize>,
     /// Whether rows must be in the order of the access path.
     is_ordered: bool,
+    entries: EntryCache,
 }
 
 /// The search of a scan.
@@ -352,7 +354,9 @@ impl Source {
         loop {
             env.check()?;
             let more = scan.next(BATCH_ROWS, &mut values)?;
-            rows += values.len() / self.columns.len();
+            let read = values.len() / self.columns.len();
+            env.statement.note_rows_read(scan.take_events_read().unwrap_or(read));
+            rows += read;
             values.clear();
             if !more {
                 return Ok(i64::try_from(rows).unwrap_or(i64::MAX));
@@ -444,8 +448,26 @@ impl Scan {
         };
         let predicate = ReadPredicate::new(builder, columns, filter);
         let filter = builder.optional(filter)?;
+
+        let repeats = builder.is_rescanned() || matches!(access, ScanAccess::IndexAny { .. });
+        let entries = if repeats && source.relation.is_history() {
+            EntryCache::new(builder.statement().reservation())
+        } else {
+            EntryCache::default()
+        };
+
         let (state, bound) = (Progress::Start, None);
-        Ok(Self { source, predicate, filter, searching, state, chunk: 0, bound, is_ordered: true })
+        Ok(Self {
+            source,
+            predicate,
+            filter,
+            searching,
+            state,
+            chunk: 0,
+            bound,
+            is_ordered: true,
+            entries,
+        })
     }
 
     /// Opens a scan of one range. In a SERIALIZABLE transaction, also adds the range to the read predicate.
@@ -456,7 +478,9 @@ impl Scan {
         env: &Env<'_>,
     ) -> Result<Progress> {
         self.note_predicate(&access, env)?;
-        Ok(Progress::Reading { scan: self.source.open(&access, env)?, access, rest })
+        let mut scan = self.source.open(&access, env)?;
+        scan.share_entries(&self.entries);
+        Ok(Progress::Reading { scan, access, rest })
     }
 
     fn note_predicate(&mut self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
@@ -518,8 +542,9 @@ impl Scan {
                 Progress::Reading { scan, access, rest } => {
                     let before = values.len();
                     let more = scan.next(self.chunk, &mut values)?;
+                    let read = (values.len() - before) / width;
+                    env.statement.note_rows_read(scan.take_events_read().unwrap_or(read));
                     if let Some(it) = &mut self.searching {
-                        let read = (values.len() - before) / width;
                         it.rows.source.note_miss(&it.search, access, read, env);
                     }
                     if !more {

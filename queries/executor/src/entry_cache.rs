@@ -1,0 +1,84 @@
+//! Keeps the large log entries that the lookups of one scan have decoded, until the statement ends.
+//!
+//! Most histories start in the few entries of an import. Decoding such an entry costs as much as hundreds of lookups.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use rotabase_engine::entry::CommittedEntry;
+use rotabase_engine::feed::Feed;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_projection::history::read::records_from;
+use rotabase_projection::history::{Record, Row};
+use rotabase_projection::memory::Reservation;
+use rotabase_projection::rows::Result;
+
+/// The fewest events of an entry that is kept.
+const EVENTS_MIN: usize = 32;
+
+/// One cache holds at most the statement's memory budget divided by this number. Later entries are not kept.
+const BUDGET_DIVISOR: usize = 4;
+
+/// The memory of a decoded event apart from its payload, in bytes.
+const EVENT_BYTES: usize = 64;
+
+/// The number of events from which the size of an entry is extrapolated. The feed may already have the entry in memory,
+/// and a pass over all events would then cost more than the lookup.
+const SAMPLED_EVENTS: usize = 32;
+
+/// A shared handle to the entries. The default keeps none.
+#[derive(Clone, Debug, Default)]
+pub struct EntryCache(Option<Arc<Mutex<Entries>>>);
+
+#[derive(Debug)]
+struct Entries {
+    kept: BTreeMap<(ShardId, LogIndex), CommittedEntry>,
+    bytes: usize,
+    memory: Reservation,
+}
+
+impl EntryCache {
+    pub(crate) fn new(memory: Reservation) -> Self {
+        Self(Some(Arc::new(Mutex::new(Entries { kept: BTreeMap::new(), bytes: 0, memory }))))
+    }
+
+    /// Returns the events of history rows in row order, each with the index of its row.
+    pub(crate) fn records(&self, feed: &dyn Feed, rows: &[Row]) -> Result<Vec<(usize, Record)>> {
+        let read = |shard, index| match &self.0 {
+            Some(entries) => entries.lock().read(feed, shard, index),
+            None => feed.entry(shard, index),
+        };
+        records_from(&read, rows)
+    }
+}
+
+impl Entries {
+    fn read(
+        &mut self,
+        feed: &dyn Feed,
+        shard: ShardId,
+        index: LogIndex,
+    ) -> Result<Option<CommittedEntry>> {
+        if let Some(kept) = self.kept.get(&(shard, index)) {
+            return Ok(Some(kept.clone()));
+        }
+        let found = feed.entry(shard, index)?;
+        let Some(large) = found.as_ref().filter(|it| it.entry.events.len() >= EVENTS_MIN) else {
+            return Ok(found);
+        };
+
+        let events = &large.entry.events;
+        let step = events.len().div_ceil(SAMPLED_EVENTS);
+        let sample =
+            (0..events.len()).step_by(step).map(|it| events.at(it).payload.len() + EVENT_BYTES);
+        let bytes = sample.sum::<usize>() * step;
+        if self.bytes + bytes <= self.memory.budget_bytes() / BUDGET_DIVISOR
+            && self.memory.try_grow_spillable(bytes)
+        {
+            self.bytes += bytes;
+            self.kept.insert((shard, index), large.clone());
+        }
+        Ok(found)
+    }
+}
