@@ -8,7 +8,9 @@ use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Children, LegId, RotationId, RowState, Schedule, leg_of_event};
+use rotabase_engine::schedule::{
+    Children, LegId, RotationId, RowState, Schedule, leg_of_event, row_json,
+};
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states_at;
 use rotabase_projection::history::state::HistoricalState;
@@ -16,18 +18,17 @@ use rotabase_projection::row::undecoded;
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_projection::{HistoryChange, rows};
 use rotabase_values::error::Result;
-use rotabase_values::json;
 use uuid::Uuid;
 
 use super::command::Target;
-use super::history::{fields, shown};
+use super::history::shown;
 
 /// The number of affected rows after which no further log entry of a change is read.
 const SCANNED_MAX: usize = 20_000;
 
 /// The number of states from which no further change joins a read. The histories of most rows start in the same large
 /// log entries, which each read decodes once.
-const STATES_TOGETHER: usize = 2000;
+const STATES_TOGETHER: usize = 8000;
 
 /// A row that a change affected.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,7 +63,7 @@ pub fn sample_changes(
         let states = snapshot.feed().map(|feed| states_at(snapshot, &**feed, wanted));
         let states = states.transpose()?.unwrap_or_default();
         for sample in samples.drain(..) {
-            visit(changed_rows(&sample, &states)?);
+            visit(changed_rows(&sample, &states));
         }
     }
     Ok(())
@@ -98,7 +99,7 @@ impl Sample {
 fn changed_rows(
     sample: &Sample,
     states: &BTreeMap<(Subject, Timestamp), HistoricalState>,
-) -> Result<Vec<ChangedRow>> {
+) -> Vec<ChangedRow> {
     let mut changed = Vec::with_capacity(sample.subjects.len());
     for subject in &sample.subjects {
         let (table, key) = match subject {
@@ -115,23 +116,19 @@ fn changed_rows(
         for (child, was, is) in was.differences(is).take(sample.rows_max) {
             let [before, after] = [was, is].map(|row| as_json(row.cloned().map(RowState::Child)));
             let (table, key) = (Target::of_child(child).table(), key.clone());
-            changed.push(ChangedRow { table, key, before: before?, after: after? });
+            changed.push(ChangedRow { table, key, before, after });
         }
         if before != after || was == is {
-            changed.push(ChangedRow {
-                table,
-                key,
-                before: as_json(before)?,
-                after: as_json(after)?,
-            });
+            changed.push(ChangedRow { table, key, before: as_json(before), after: as_json(after) });
         }
     }
-    Ok(changed)
+    changed
 }
 
-fn as_json(state: Option<RowState>) -> rows::Result<Option<String>> {
-    let Some(state) = state else { return Ok(None) };
-    Ok(Some(json::object(fields(&state)?).to_string()))
+fn as_json(state: Option<RowState>) -> Option<String> {
+    let mut text = String::new();
+    row_json(&state?, &mut text);
+    Some(text)
 }
 
 /// The reason why a scan of a change's log entries ended early.

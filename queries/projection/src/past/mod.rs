@@ -5,7 +5,8 @@
 //! its timestamp.
 //!
 //! - If no applied event is newer than the timestamp, the current snapshot is used.
-//! - If a statement reads only some keys, [`keyed`] builds their rows from their histories.
+//! - If a statement reads only some keys, [`keyed`] builds their rows from their histories. Those rows are kept for
+//!   a repetition. Once statements with other keys have cost as much as the next method, that method is used.
 //! - If the timestamp is within the retention period and little has changed since, [`restore`](mod@restore) uses the
 //!   histories to revert those changes on top of the current snapshot. The cost depends on the changes, not on the
 //!   size of the schedule.
@@ -39,8 +40,8 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::memory_scale::MemoryScale;
 
-use super::history::between;
-use super::rows::{ReadRows as _, Result};
+use super::history::{TimeCursor, between, read_kept_after};
+use super::rows::{Direction, ReadRows as _, Result};
 use super::snapshot::Snapshot;
 
 /// The maximum number of replayed time-travel stores kept at a time.
@@ -54,6 +55,9 @@ const KEYED_SUBJECTS_MAX: usize = 20_000;
 
 /// If the keys cover more subjects than this, and fewer log entries follow the timestamp, those entries are reverted.
 const FEW_SUBJECTS_MAX: usize = 256;
+
+/// The number of rows that are built by key in the time that reverting one event takes.
+const ROWS_PER_REVERTED_EVENT: usize = 4;
 
 /// The interval between cancellation checks while a statement waits for the feed or for another statement's replay.
 const WAIT: Duration = Duration::from_millis(50);
@@ -118,7 +122,19 @@ pub(crate) struct Past {
     slots: Mutex<Slots>,
     freed: Condvar,
     restored: Restored,
+    keyed: Restored<Arc<KeyedSnapshot>>,
     scale: MemoryScale,
+}
+
+/// The latest snapshot of some keys at one timestamp.
+#[derive(Debug)]
+struct KeyedSnapshot {
+    keys: BTreeSet<PastKey>,
+    snapshot: Snapshot,
+    /// The number of rows in this snapshot and in those that it has replaced.
+    rows_built: usize,
+    /// The value of `rows_built` from which reverting all changes is considered again. It doubles each time.
+    next_attempt: usize,
 }
 
 #[derive(Debug, Default)]
@@ -143,9 +159,9 @@ impl Past {
         delete(&directory)?;
         let slots = Mutex::default();
         let freed = Condvar::new();
-        let restored = Restored::default();
+        let (restored, keyed) = (Restored::default(), Restored::default());
         let scale = MemoryScale::default();
-        Ok(Self { directory, bytes_max, reserve: None, feed, slots, freed, restored, scale })
+        Ok(Self { directory, bytes_max, reserve: None, feed, slots, freed, restored, keyed, scale })
     }
 
     /// Takes the disk reserve that replays must leave free, and their memory scale, from the options of the current store.
@@ -179,22 +195,46 @@ impl Past {
         if let Some(restored) = self.restored.find(at) {
             return Ok(Some(restored));
         }
+        let previous = self.keyed.find(at);
+        if let Some(previous) = previous.as_ref().filter(|it| keys.is_subset(&it.keys)) {
+            return Ok(Some(previous.snapshot.clone()));
+        }
+
+        let batches = self.keyed.batches();
         let current = now();
         if current.newest() <= at {
             return Ok(Some(current.labelled_as_of(at)));
         }
-        if let Some(few) = current.restored_keys(at, keys, FEW_SUBJECTS_MAX, stopped)? {
-            return Ok(Some(few));
+
+        let (rows_built, mut next_attempt) =
+            previous.map_or((0, 1), |it| (it.rows_built, it.next_attempt));
+        if rows_built >= next_attempt {
+            next_attempt = rows_built.saturating_mul(2);
+            if reverts_at_most(&current, at, rows_built / ROWS_PER_REVERTED_EVENT)?
+                && let Some(reverted) = self.recent(at, now, stopped)?
+            {
+                return Ok(Some(reverted));
+            }
         }
 
-        let mut later = between(Timestamp(at.0 + 1), None);
-        current.chunk(&mut later, FEW_SUBJECTS_MAX, |_, _| Ok(()))?;
-        if later.is_empty()
-            && let Some(reverted) = self.recent(at, now, stopped)?
-        {
-            return Ok(Some(reverted));
+        let mut found = current.restored_keys(at, keys, FEW_SUBJECTS_MAX, stopped)?;
+        if found.is_none() {
+            let mut later = between(Timestamp(at.0 + 1), None);
+            current.chunk(&mut later, FEW_SUBJECTS_MAX, |_, _| Ok(()))?;
+            if later.is_empty()
+                && let Some(reverted) = self.recent(at, now, stopped)?
+            {
+                return Ok(Some(reverted));
+            }
+            found = current.restored_keys(at, keys, KEYED_SUBJECTS_MAX, stopped)?;
         }
-        current.restored_keys(at, keys, KEYED_SUBJECTS_MAX, stopped)
+
+        if let Some(snapshot) = found.clone() {
+            let rows_built = rows_built.saturating_add(snapshot.pending().len());
+            let kept = KeyedSnapshot { keys: keys.clone(), snapshot, rows_built, next_attempt };
+            self.keyed.keep(at, Arc::new(kept), batches);
+        }
+        Ok(found)
     }
 
     /// Like [`Self::as_of`], but returns `None` if a replay would be needed.
@@ -222,6 +262,7 @@ impl Past {
     /// Reports an applied batch whose oldest timestamp is `oldest`, to invalidate the cached snapshots that it affects.
     pub(crate) fn folded(&self, oldest: Timestamp) {
         self.restored.folded(oldest);
+        self.keyed.folded(oldest);
     }
 
     /// Returns the state as of `at` from a replayed store. It includes every event with a timestamp up to `at` that was
@@ -283,6 +324,12 @@ impl Past {
         }
         Ok(())
     }
+}
+
+/// Whether `at` is within the retention period, and at most `events` events follow it.
+fn reverts_at_most(now: &Snapshot, at: Timestamp, events: usize) -> Result<bool> {
+    let later = TimeCursor::new(now, Timestamp(at.0 + 1)..Timestamp(u64::MAX), Direction::Backward);
+    Ok(read_kept_after(now)?.is_some_and(|it| it <= at) && !later.has_more_events(events)?)
 }
 
 impl Slots {

@@ -1,4 +1,4 @@
-//! A cache of recent past snapshots that were built by reverting changes.
+//! A cache of the past snapshots that were built in memory.
 
 use std::collections::VecDeque;
 
@@ -18,25 +18,32 @@ const BATCHES_MAX: Threshold<u64> = Threshold::new(1000, 2);
 const BATCHES_REMEMBERED: Threshold = Threshold::new(64, 1);
 
 /// A cache of past snapshots by timestamp.
-#[derive(Debug, Default)]
-pub(super) struct Restored(Mutex<RestoredSnapshots>);
+#[derive(Debug)]
+pub(super) struct Restored<S = Snapshot>(Mutex<RestoredSnapshots<S>>);
 
-#[derive(Debug, Default)]
-struct RestoredSnapshots {
-    snapshots: VecDeque<Entry>,
+#[derive(Debug)]
+struct RestoredSnapshots<S> {
+    snapshots: VecDeque<Entry<S>>,
     // The number of batches applied so far, and the oldest timestamp in each recent batch.
     batches: u64,
     oldest: VecDeque<Timestamp>,
 }
 
 #[derive(Debug)]
-struct Entry {
+struct Entry<S> {
     at: Timestamp,
-    snapshot: Snapshot,
+    snapshot: S,
     made_at: u64,
 }
 
-impl Restored {
+impl<S> Default for Restored<S> {
+    fn default() -> Self {
+        let (snapshots, oldest) = (VecDeque::new(), VecDeque::new());
+        Self(Mutex::new(RestoredSnapshots { snapshots, batches: 0, oldest }))
+    }
+}
+
+impl<S: Clone> Restored<S> {
     /// Records an applied batch. Evicts expired snapshots, and those at or after `oldest`, which may lack its events.
     pub(super) fn folded(&self, oldest: Timestamp) {
         let mut state = self.0.lock();
@@ -58,14 +65,14 @@ impl Restored {
     }
 
     /// Returns the cached snapshot for `at`, if any.
-    pub(super) fn find(&self, at: Timestamp) -> Option<Snapshot> {
+    pub(super) fn find(&self, at: Timestamp) -> Option<S> {
         let state = self.0.lock();
         state.snapshots.iter().find(|entry| entry.at == at).map(|entry| entry.snapshot.clone())
     }
 
     /// Caches a snapshot that was started at batch count `made_at`, unless a later batch may contain events that it
     /// lacks.
-    pub(super) fn keep(&self, at: Timestamp, snapshot: Snapshot, made_at: u64) {
+    pub(super) fn keep(&self, at: Timestamp, snapshot: S, made_at: u64) {
         let mut state = self.0.lock();
         let since = usize::try_from(state.batches - made_at).unwrap_or(usize::MAX);
         let all_newer = state.oldest.iter().rev().take(since).all(|oldest| *oldest > at);

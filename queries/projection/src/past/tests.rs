@@ -1,5 +1,6 @@
 //! Tests that compare past snapshots with a fold of only the events up to their timestamp.
 
+use std::cell::Cell;
 use std::ops::ControlFlow;
 use std::path::Path;
 use std::sync::Arc;
@@ -13,13 +14,14 @@ use rotabase_test_size::sized;
 
 use super::super::count::Count;
 use super::super::follower::Follower;
-use super::super::history::Retention;
+use super::super::history::read::{states, states_at};
+use super::super::history::{Retention, Subject};
 use super::super::key::{Key, table};
-use super::super::rows::{Direction, Range, ReadRows};
+use super::super::rows::{Direction, Range, ReadRows, Result, Visitor};
 use super::super::snapshot::Snapshot;
 use super::super::store::Store;
 use super::super::verify::verify;
-use super::{PAST_STORES_MAX, Past, PastError};
+use super::{PAST_STORES_MAX, Past, PastError, PastKey};
 
 const UNBOUNDED: u64 = u64::MAX;
 
@@ -280,4 +282,103 @@ fn reverting_changes_can_be_cancelled() {
     let now = follower(&directory.path().join("now"), &feed).snapshot();
     let stopped = now.restored(happened[4].timestamp, &|| true);
     assert!(matches!(stopped, Err(PastError::Stopped)));
+}
+
+/// Returns events that register and then change three airports, the time between the two, and the airports' keys.
+fn changed_airports() -> (Vec<Happened>, Timestamp, Vec<PastKey>) {
+    let registered = (0..3).map(|it| Action::RegisterAirport(it, 0));
+    let changed = (0..3).map(|it| Action::ChangeAirport(it, 1));
+    let happened = apart(Model::of(&registered.chain(changed).collect::<Vec<_>>()).happened);
+
+    let key = |it: &Happened| match it.aggregate {
+        AggregateId::Airport(code) => PastKey::Airport(code),
+        _ => unreachable!("only airports have changed"),
+    };
+    let (at, keys) = (happened[2].timestamp, happened[..3].iter().map(key).collect());
+    (happened, at, keys)
+}
+
+#[test]
+fn repeated_reads_by_key_build_few_more_rows_than_one_read_without_a_key() {
+    let directory = tempfile::tempdir().unwrap();
+    let (happened, at, keys) = changed_airports();
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let now = follower(&directory.path().join("now"), &feed).snapshot();
+    let whole = now.restored(at, &never).unwrap().unwrap();
+
+    let rows_built = |keys: &[PastKey], reads: usize| {
+        let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+        let mut built = Vec::new();
+        for key in keys.iter().cycle().take(reads) {
+            let shown = past.of_keys(at, &[*key].into(), &|| now.clone(), &never).unwrap().unwrap();
+            let PastKey::Airport(code) = *key else { unreachable!("all keys are airports") };
+            assert_eq!(shown.airport(code).unwrap(), whole.airport(code).unwrap());
+            built.push(shown);
+        }
+        built.dedup_by(|one, other| one.is(other));
+        built.iter().map(|it| it.pending().len()).sum::<usize>()
+    };
+
+    assert_eq!(rows_built(&keys[..1], 100), rows_built(&keys[..1], 1));
+    assert_eq!(rows_built(&keys, 100), rows_built(&keys, 20));
+}
+
+#[test]
+fn late_event_reaches_a_repeated_read_by_key() {
+    let directory = tempfile::tempdir().unwrap();
+    let (happened, at, keys) = changed_airports();
+    let PastKey::Airport(code) = keys[0] else { unreachable!("all keys are airports") };
+    let (late, early): (Vec<_>, Vec<_>) =
+        happened.into_iter().partition(|it| it.aggregate == AggregateId::Airport(code));
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&early);
+
+    let mut now = follower(&directory.path().join("now"), &feed);
+    let past = Past::open(directory.path().join("past"), UNBOUNDED, feed.as_feed()).unwrap();
+    let exists = |now: &Snapshot| {
+        let shown = past.of_keys(at, &[keys[0]].into(), &|| now.clone(), &never).unwrap().unwrap();
+        shown.airport(code).unwrap().is_some()
+    };
+    assert!(!exists(&now.snapshot()));
+
+    feed.append(&late);
+    catch_up(&mut now);
+    past.folded(late[0].timestamp);
+    assert!(exists(&now.snapshot()));
+}
+
+/// A snapshot that counts the rows of its scans.
+struct CountedRows(Snapshot, Cell<usize>);
+
+impl ReadRows for CountedRows {
+    fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+        self.0.get(key, read)
+    }
+
+    fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
+        self.0.visit(range, direction, &mut |key, value| {
+            self.1.set(self.1.get() + 1);
+            visitor(key, value)
+        })
+    }
+}
+
+#[test]
+fn states_of_one_subject_share_a_replay() {
+    let directory = tempfile::tempdir().unwrap();
+    let happened = apart(airports(20));
+    let feed = MemoryFeed::new(3, 100);
+    feed.append(&happened);
+    let rows = CountedRows(follower(directory.path(), &feed).snapshot(), Cell::new(0));
+
+    let subject = Subject::of_aggregate(&happened[0].aggregate).unwrap();
+    let times = happened.iter().flat_map(|it| [Timestamp(it.timestamp.0 - 1), it.timestamp]);
+    let found = states_at(&rows, &*feed, times.clone().map(|at| (subject, at))).unwrap();
+    assert_eq!(rows.1.get(), happened.len());
+
+    for at in times {
+        let single = states(&rows, &*feed, [subject].into_iter(), at, &never).unwrap().unwrap();
+        assert_eq!(found[&(subject, at)], single[&subject]);
+    }
 }
