@@ -3,6 +3,8 @@
 use rotabase_tests::client::TestClient;
 use rotabase_tests::server::Server;
 
+use super::narrow_questions::rows_read;
+
 /// 4,000 legs. Each departure time has four legs, and a fifth of the legs have no rotation.
 const FILL: &str = "
     INSERT INTO rotations (id, name) SELECT md5(n::text)::uuid, 'R' || n FROM generate_series(0, 79) AS n;
@@ -135,4 +137,79 @@ async fn first_groups_and_partitions_are_complete_and_read_few_rows() {
         "DELETE FROM legs WHERE flight_number = 1 OR id < '01000000-0000-0000-0000-000000000000'";
     client.run_all(&["BEGIN", change]).await;
     assert_results(&client).await;
+}
+
+/// Pages that lie within few groups, each with the most rows that it may read. A rotation has 200 legs.
+const PAGES: [(&str, usize); 6] = [
+    (
+        "SELECT l.id FROM @ l JOIN airplane_rotations a USING (rotation_id) ORDER BY
+         a.registration, l.departure_time, l.id LIMIT 5",
+        100,
+    ),
+    (
+        "SELECT departure_time, lead(departure_time) OVER (PARTITION BY rotation_id ORDER
+         BY departure_time) FROM @ l ORDER BY rotation_id, departure_time LIMIT 5 OFFSET
+         1",
+        100,
+    ),
+    (
+        "SELECT lag(id, -9) OVER w, count(*) OVER (w ROWS BETWEEN 1 PRECEDING AND 12
+         FOLLOWING) FROM @ l WINDOW w AS (PARTITION BY rotation_id ORDER BY
+         departure_time) ORDER BY rotation_id, departure_time LIMIT 20 OFFSET 185",
+        700,
+    ),
+    (
+        "SELECT r.id, r.name, count(l.id) FROM rotations r LEFT JOIN @ l ON l.rotation_id
+         = r.id GROUP BY r.id, r.name ORDER BY r.name LIMIT 1 OFFSET 1",
+        600,
+    ),
+    (
+        "SELECT l.id, count(a.registration) FROM @ l LEFT JOIN airplane_rotations a USING
+         (rotation_id) GROUP BY l.id ORDER BY l.id LIMIT 20 OFFSET 2",
+        50,
+    ),
+    (
+        "SELECT l.id, max(a.registration) FROM @ l LEFT JOIN airplane_rotations a USING
+         (rotation_id) GROUP BY l.id, l.departure_time ORDER BY l.departure_time, 2 DESC
+         LIMIT 3",
+        200,
+    ),
+];
+
+#[tokio::test]
+async fn pages_do_not_read_whole_groups() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let long_rotations = "
+        INSERT INTO rotations (id, name) SELECT md5(n::text)::uuid, 'R' || n FROM generate_series(0, 19) n;
+        INSERT INTO airplanes (registration, rotation_id) SELECT 'D-' || name, id FROM rotations;
+        INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+            departure_time, arrival_time)
+        SELECT md5((n % 20)::text)::uuid, 'LH', n % 20 + 1, date '2026-01-01' + n / 20, 'FRA', 'MUC', off, off + '1 hour'
+        FROM generate_series(0, 3999) n, LATERAL (SELECT timestamptz '2026-01-01 08:00Z' + n / 20 * interval '1 day') t (off)";
+    for statement in long_rotations.split(';') {
+        client.run(statement).await;
+    }
+    client.run("SELECT count(aircraft_type) FROM legs").await;
+
+    for (page, rows_max) in PAGES {
+        let expected = client.rows(&page.replace('@', "(SELECT * FROM legs OFFSET 0)")).await;
+        let page = page.replace('@', "legs");
+        assert_eq!(client.rows(&page).await, expected, "{page}");
+
+        let (read, plan) = rows_read(&client, &page).await;
+        assert!(read <= rows_max, "{read} rows\n{plan}");
+    }
+
+    for direction in ["ASC", "DESC"] {
+        let week = format!(
+            "SELECT l.id FROM airplanes p JOIN @ l USING (rotation_id) WHERE registration = 'D-R1'
+             AND departure_time BETWEEN '2026-02-02' AND '2026-02-09' ORDER BY departure_time {direction}"
+        );
+        let expected = client.rows(&week.replace('@', "(SELECT * FROM legs OFFSET 0)")).await;
+        assert_eq!(client.rows(&week.replace('@', "legs")).await, expected);
+
+        let (read, plan) = rows_read(&client, &week.replace('@', "legs")).await;
+        assert!(read <= 2 * expected.len() && !plan.contains("Sort"), "{plan}");
+    }
 }

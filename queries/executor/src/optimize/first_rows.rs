@@ -4,25 +4,27 @@
 //! to the last group or partition that can contribute to the result:
 //!
 //! - A grouping under `ORDER BY .. LIMIT` finds the first distinct values of the leading sort keys, and looks up the
-//!   rows of each value.
-//! - A window under `ORDER BY .. LIMIT` on its partition keys reads up to the end of the last needed partition.
+//!   rows of each value. If each group is one row of a table with its left joins, only the first such rows are joined.
+//! - A window under `ORDER BY .. LIMIT` on its partition keys reads up to the end of the last needed partition. If
+//!   the order continues with that of the window, it reads only as far as its calls look ahead.
 //! - `DISTINCT` under `ORDER BY .. LIMIT` reads up to its last row. Without an order, it first tries a few rows.
 //! - A window without partitions streams its input in its own order, if it is under a `LIMIT` in that order or under an
 //!   upper bound on `row_number` or `rank`. The operator determines how far its calls look ahead.
 //!
 //! The original operators, sorts and filters stay in the plan and run on the reduced input.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_values::functions::WindowKind;
-use rotabase_values::functions::bounds::End;
+use rotabase_values::functions::bounds::{End, ROWS_CONSUMED};
 use rotabase_values::{Datum, PgType};
 
 use super::estimate::{self, Estimate, OuterRows, values};
 use super::lateral::LOOKUP_NODES_MAX;
 use super::limits::ConsumedRows;
-use super::predicate::{Compared, cast, compare, ends};
-use super::{ordered_join, pushdown, shape};
+use super::predicate::{self, Compared, cast, compare, ends};
+use super::{ordered_join, pushdown, shape, unique};
 use crate::budget::PlanningBudget;
 use crate::exec::expression::comparison::Comparison;
 use crate::exec::search::Search;
@@ -97,7 +99,10 @@ fn below_limit<'p>(plan: &'p mut Plan, budget: &PlanningBudget) -> Option<(&'p m
     let ConsumedRows { count, estimate: wanted } = ConsumedRows::of(limit, offset.as_ref())?;
     let first = FirstRows { keys, count, wanted };
     let replacement = match &operator.node {
-        PlanNode::Window { .. } => first.streamed(operator, budget),
+        PlanNode::Window { .. } => first
+            .streamed(operator, budget)
+            .or_else(|| ignores_ties.then(|| first.of_partitions(operator, budget))?),
+        PlanNode::Aggregate { .. } => first.of_left_rows(operator, ignores_ties, budget),
         PlanNode::Distinct { input, .. } if ignores_ties => first.of_distinct(input, budget),
         _ => None,
     };
@@ -191,6 +196,53 @@ fn can_stream(call: &WindowCall) -> bool {
         }
 }
 
+/// Returns the number of rows after the current row and its peers that a call can read, if that is evident.
+fn look_ahead(call: &WindowCall) -> Option<i64> {
+    use WindowKind::{
+        CumeDist, DenseRank, FirstValue, Lag, LastValue, Lead, NthValue, Ntile, PercentRank, Rank,
+        RowNumber,
+    };
+    let offset = || call.arguments.get(1).map_or(Some(1), literal_integer);
+
+    let rows = match call.function.kind() {
+        Some(RowNumber | Rank | DenseRank) => 0,
+        Some(PercentRank | CumeDist | Ntile) => return None,
+        Some(Lead) => offset()?,
+        Some(Lag) => offset()?.checked_neg()?,
+        Some(FirstValue | LastValue | NthValue) | None => match &call.frame.end {
+            FrameBound::CurrentRow => 0,
+            FrameBound::Preceding(_) if call.frame.unit == FrameUnit::Rows => 0,
+            FrameBound::Following(rows) if call.frame.unit == FrameUnit::Rows => {
+                literal_integer(rows)?
+            }
+            _ => return None,
+        },
+    };
+    Some(rows.max(0))
+}
+
+/// Returns the value of an integer literal, which may be cast to `bigint`.
+fn literal_integer(expr: &Expr) -> Option<i64> {
+    match expr {
+        Expr::Literal(value, PgType::Int2 | PgType::Int4 | PgType::Int8) => value.integer(),
+        Expr::Call(call) if call.function.name == "int8" => {
+            literal_integer(call.arguments.first()?)
+        }
+        _ => None,
+    }
+}
+
+/// Returns the first input of a chain of left joins, or else the plan itself.
+fn leftmost(plan: &mut Plan) -> &mut Plan {
+    match plan {
+        Plan { node: PlanNode::Join { kind: JoinKind::Left, .. }, .. } => {
+            let PlanNode::Join { left, .. } = &mut plan.node else { unreachable!("matched above") };
+            leftmost(left)
+        }
+        _ => plan,
+    }
+}
+
 /// Returns the number of leading keys that two orders have in common.
 fn shared_keys(left: &[SortKey], right: &[SortKey]) -> usize {
     let is_same = |(left, right): &(&SortKey, &SortKey)| {
@@ -239,6 +291,93 @@ impl FirstRows {
         let window = Plan { node, columns: Arc::clone(&window.columns) };
         // A sort or a filter above the window would read all its rows.
         Some(if self.keys.is_empty() { window } else { self.limit(window, ties) })
+    }
+
+    /// Returns the first rows of a window with partitions, if the keys start the order in which it returns its rows.
+    /// Any of the rows that tie on the keys may be returned.
+    fn of_partitions(&self, window: &Plan, budget: &PlanningBudget) -> Option<Plan> {
+        let PlanNode::Window { input, calls, sorted_keys: None } = &window.node else {
+            return None;
+        };
+        let order_of = |call: &WindowCall| -> Vec<SortKey> {
+            call.partition
+                .iter()
+                .cloned()
+                .map(ascending)
+                .chain(call.order.iter().cloned())
+                .collect()
+        };
+        let (order, partition) = calls.first().map(|it| (order_of(it), it.partition.len()))?;
+        let is_same_window = |call: &WindowCall| {
+            call.partition.len() == partition
+                && call.order.len() == order.len() - partition
+                && shared_keys(&order_of(call), &order) == order.len()
+        };
+        if !(1..self.keys.len()).contains(&partition)
+            || shared_keys(&self.keys, &order) < self.keys.len()
+            || !calls.iter().all(is_same_window)
+        {
+            return None;
+        }
+
+        let ahead = calls.iter().try_fold(0_i64, |most, it| Some(most.max(look_ahead(it)?)))?;
+        let ahead = shape::bigint(ahead);
+        let read = Self {
+            keys: self.keys.clone(),
+            wanted: self.wanted + estimate::row_count(&ahead),
+            count: predicate::call(&ROWS_CONSUMED, vec![self.count.clone(), ahead]),
+        };
+        let input = Box::new(read.limit(read.ordered(input, budget)?, self.keys.clone()));
+
+        // The last rows lack their successors, so their results must not reach the sort.
+        let node = PlanNode::Window { input, calls: calls.clone(), sorted_keys: None };
+        Some(shape::limit(Plan { node, columns: Arc::clone(&window.columns) }, self.count.clone()))
+    }
+
+    /// Returns a grouping that joins only the first rows of a table, if its left joins yield one group for each row.
+    fn of_left_rows(
+        &self,
+        grouping: &Plan,
+        ignores_ties: bool,
+        budget: &PlanningBudget,
+    ) -> Option<Plan> {
+        let PlanNode::Aggregate { input, group, grouping_sets, .. } = &grouping.node else {
+            return None;
+        };
+        let keys = leading_columns(&self.keys, group);
+        if keys.is_empty()
+            || !matches!(&**grouping_sets, [set] if set.len() == group.len())
+            || !matches!(input.node, PlanNode::Join { kind: JoinKind::Left, .. })
+            || !may_reorder(input, budget)
+        {
+            return None;
+        }
+
+        let mut reduced = grouping.clone();
+        let PlanNode::Aggregate { input, .. } = &mut reduced.node else { return None };
+        let table = leftmost(input);
+        let grouped: BTreeSet<usize> = group.iter().map(column).collect::<Option<_>>()?;
+        if grouped.iter().any(|it| *it >= table.columns.len())
+            || !unique::has_primary_key(table, &grouped)
+        {
+            return None;
+        }
+
+        let is_exact = ignores_ties && keys.len() == self.keys.len();
+        let first = Self { keys: keys.clone(), count: self.count.clone(), ..*self };
+        let all = estimate::of(table, OuterRows::NONE);
+        let ties = if is_exact { 0.0 } else { all.rows / first.groups(&all).rows };
+        if (self.wanted + ties) * GAIN_MIN > all.rows {
+            return None;
+        }
+
+        let sorted = shape::wrap(shape::take(table), |input| PlanNode::Sort { input, keys });
+        *table = if is_exact {
+            shape::limit(sorted, first.count)
+        } else {
+            self.limit(sorted, first.keys)
+        };
+        Some(reduced)
     }
 
     /// Limits a plan that is sorted by `ties` to the first rows, and those that tie with the last one.

@@ -4,7 +4,8 @@
 //! rows, so the join can stop at the limit.
 //!
 //! If that scan supplies only the leading keys, the join stops after the rows that tie with the last wanted one, and
-//! only those rows are sorted by all keys. The same applies to a scan without a join whose later keys are computed.
+//! only those rows are sorted by all keys. The same applies to a scan without a join whose later keys are computed. If
+//! the lookups supply the other keys, each of them stops at the limit too.
 
 use std::sync::Arc;
 
@@ -33,16 +34,57 @@ pub(super) fn limit_by_leading_keys(plan: &mut Plan, budget: &PlanningBudget) {
     };
     let Some(rows) = ConsumedRows::of(limit, offset.as_ref()) else { return };
     let Some(sort) = sort_below_projections(input) else { return };
-    let Some((ordered, leading)) = in_order_of_leading_keys(sort, rows.estimate, budget) else {
+    let Some((mut ordered, leading)) = in_order_of_leading_keys(sort, rows.estimate, budget) else {
         return;
     };
-    if let PlanNode::Sort { input, .. } = &mut sort.node {
+    if let PlanNode::Sort { input, keys } = &mut sort.node {
+        limit_lookups(&mut ordered, keys.clone(), &rows.count);
         **input = shape::wrap(ordered, |input| PlanNode::Limit {
             input,
             limit: Some(rows.count),
             offset: None,
             ties: Some(leading),
         });
+    }
+}
+
+/// Limits each lookup of a join to its first `count` rows by `keys`, because no later one is among the first `count`
+/// rows of the join. Does nothing unless cached columns supply that order.
+fn limit_lookups(plan: &mut Plan, mut keys: Vec<SortKey>, count: &Expr) {
+    if !keys.iter().all(|key| matches!(key.expression, Expr::Column(..))) {
+        return;
+    }
+
+    match &mut plan.node {
+        PlanNode::Project { input, expressions } => {
+            for key in &mut keys {
+                references::substitute(&mut key.expression, expressions);
+            }
+            limit_lookups(input, keys, count);
+        }
+        PlanNode::Join {
+            left,
+            right,
+            kind: JoinKind::Inner | JoinKind::Left,
+            on: None,
+            lateral: true,
+        } if has_cached_columns(right) => {
+            // The keys of the left row are constant within one lookup.
+            let width = left.columns.len();
+            keys.retain(|key| matches!(key.expression, Expr::Column(column, _) if column >= width));
+            if keys.is_empty() {
+                return;
+            }
+            for key in &mut keys {
+                references::renumber(&mut key.expression, &|column| column - width);
+            }
+
+            let mut count = count.clone();
+            references::shift_out_references(&mut count);
+            let sorted = shape::wrap(shape::take(right), |input| PlanNode::Sort { input, keys });
+            **right = shape::limit(sorted, count);
+        }
+        _ => {}
     }
 }
 

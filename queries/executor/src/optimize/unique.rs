@@ -17,6 +17,13 @@ pub(super) fn matches_at_most_once(right: &Plan, on: Option<&Expr>, left_width: 
     matches_once(right, on, left_width, DEPTH_MAX)
 }
 
+/// Whether no two rows of a plan fall into one group by `columns`, because those include a primary key.
+pub(super) fn has_primary_key(plan: &Plan, columns: &BTreeSet<usize>) -> bool {
+    let PlanNode::Scan { relation, columns: read, .. } = &plan.node else { return false };
+    let is_given = |column: &usize| columns.iter().any(|it| read.get(*it) == Some(column));
+    relation.schema().indexes.iter().any(|it| it.primary && it.columns.iter().all(is_given))
+}
+
 fn matches_once(right: &Plan, on: Option<&Expr>, left_width: usize, depth: usize) -> bool {
     let is_left =
         |value: &Expr| is_of(value, &|it| it < left_width) && references::is_repeatable(value);
