@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AirportCode, Carrier, DAY_MINUTES, DayOfOrigin, FiledLegs, FlightId, Leg, UtcTime,
+    AggregateId, AirportCode, Carrier, DAY_MINUTES, DayOfOrigin, FiledLegs, FlightId, Leg, UtcTime,
 };
 
 use super::attributes::SsimAttributes;
@@ -18,6 +18,7 @@ use super::export_scope::ExportScope;
 use super::operator;
 use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, RECORD_BYTES};
 use super::sections::{Heading, Section, Sections};
+use super::segment::Segment;
 use super::series;
 use super::value::{self, TimeMode};
 use super::variations::{self, Series};
@@ -114,11 +115,39 @@ pub struct SsimWritten {
     pub left_out: SsimLeftOut,
     /// The flights with more series than itinerary variations, for which the carrier record is repeated.
     pub repeated_flights: BTreeSet<FlightId>,
+    /// Descriptions of the first [`ERRORS_MAX`] segment data records that are omitted, because their flight no longer
+    /// reaches the off point.
+    pub ended_segments: Vec<String>,
+    /// The number of all such records.
+    pub ended_segment_count: usize,
     /// The number of the first record of each run of one flight's records.
     flight_starts: Vec<(u64, FlightId)>,
 }
 
 impl SsimWritten {
+    fn add_ended_segment(
+        &mut self,
+        flight: FlightId,
+        series: &Series<'_>,
+        shape: &Shape,
+        segment: &Segment<'_>,
+    ) {
+        self.ended_segment_count += 1;
+        if self.ended_segments.len() < ERRORS_MAX
+            && let (Some(board), Some(off)) =
+                segment.points(shape.departure_airport, shape.arrival_airport)
+        {
+            let [from, to] = [series.period.from, series.period.to].map(DayOfOrigin);
+            let days =
+                if from == to { format!("on {from}") } else { format!("from {from} to {to}") };
+            self.ended_segments.push(format!(
+                "{} {board}-{off} {days}: element {}",
+                AggregateId::Flight(flight),
+                segment.element().trim_start_matches('0')
+            ));
+        }
+    }
+
     /// Returns the flight of the leg or segment data record with this 1-based number.
     pub fn flight_of_record(&self, record: u64) -> Option<FlightId> {
         let started = self.flight_starts.partition_point(|(first, _)| *first <= record);
@@ -134,8 +163,8 @@ pub struct SsimWriter {
     selects_flights: bool,
     flight: Option<FlightId>,
     legs: Vec<Written>,
-    /// The filed routes of the current flight, if the caller has supplied them.
-    filed_routes: Option<BTreeSet<DatedRoute>>,
+    /// The filing of the current flight, if the caller has supplied it.
+    filing: Option<Vec<FiledLegs>>,
     /// The current airline's chains on days whose routes differ from the filed ones.
     rerouted: BTreeMap<FlightId, BTreeSet<Chain>>,
     options: CarrierOptions,
@@ -200,7 +229,7 @@ impl SsimWriter {
             selects_flights: false,
             flight: None,
             legs: Vec::new(),
-            filed_routes: None,
+            filing: None,
             rerouted: BTreeMap::new(),
             options: CarrierOptions::default(),
             written: SsimWritten::default(),
@@ -281,11 +310,7 @@ impl SsimWriter {
     /// Supplies the filing of the flight whose leg was added last. On days with other routes than the filed ones, segment
     /// data gets new point indicators, and is omitted if the flight no longer reaches its off point.
     pub fn set_filing<'f>(&mut self, runs: impl Iterator<Item = &'f FiledLegs>) {
-        let mut routes = BTreeSet::new();
-        for run in runs {
-            routes.extend(run.dated().map(|leg| dated_route(&leg)));
-        }
-        self.filed_routes = Some(routes);
+        self.filing = Some(runs.cloned().collect());
     }
 
     /// Writes the rest of the file. Fails if any leg was omitted.
@@ -324,8 +349,18 @@ impl SsimWriter {
 
     /// Returns the days of origin on which the current flight's routes differ from the filed ones.
     fn take_rerouted_days(&mut self) -> BTreeSet<i32> {
-        let Some(filed) = self.filed_routes.take() else { return BTreeSet::new() };
+        let Some(mut runs) = self.filing.take() else { return BTreeSet::new() };
         let current: BTreeSet<DatedRoute> = self.legs.iter().map(|it| dated_route(&it.0)).collect();
+        let Some((first, last)) = current.first().zip(current.last()) else {
+            return BTreeSet::new();
+        };
+
+        // A filing can cover many seasons, but only the exported days have chains.
+        let mut filed = BTreeSet::new();
+        for run in &mut runs {
+            run.days.retain(|day| (first.0..=last.0).contains(&day.0));
+            filed.extend(run.dated().map(|leg| dated_route(&leg)));
+        }
         filed.symmetric_difference(&current).map(|route| route.0).collect()
     }
 
@@ -479,6 +514,7 @@ impl SsimWriter {
             segment.put(&mut line, shape.departure_airport, shape.arrival_airport);
             if is_rerouted {
                 let Some(indicators) = segment.indicators_on(&series.chain.legs, at) else {
+                    self.written.add_ended_segment(flight, series, shape, &segment);
                     continue;
                 };
                 line.put(29, indicators.as_bytes());

@@ -53,9 +53,12 @@ fn segment_records_follow_an_edited_route() {
         records.map(|record| record[28..39].to_owned()).collect::<Vec<String>>()
     };
     assert_eq!(segments(), ["AC010FRAFCO", "BC505MUCFCO"]);
+    let warnings = || server.psql("COPY ssim TO STDOUT;").err;
+    assert!(!warnings().contains("no longer flown"));
 
     server.rows("UPDATE legs SET arrival_airport = 'LHR' WHERE leg_sequence = 2");
     assert_eq!(segments(), ["BC505MUCLHR"]);
+    assert!(warnings().contains("RB100 FRA-FCO on 2026-11-03: element 10"), "{}", warnings());
 
     server.rows("DELETE FROM legs WHERE leg_sequence = 1");
     assert_eq!(segments(), ["AB505MUCLHR"]);

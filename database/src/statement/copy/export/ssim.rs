@@ -15,9 +15,10 @@ use rotabase_queries::relation::{self, Bound, Relation};
 use rotabase_queries::sql::CopyOptions;
 use rotabase_queries::tables::legs;
 use rotabase_queries::types::Datum;
-use rotabase_queries::types::wording::listed;
+use rotabase_queries::types::wording::{first_lines, listed};
 use rotabase_ssim::{
     CarrierOptions, ERRORS_MAX, ExportDefaults, SsimLeftOut, SsimOptions, SsimReader, SsimWriter,
+    SsimWritten,
 };
 use tokio::sync::mpsc;
 
@@ -196,6 +197,7 @@ fn write(
         warning(&written.left_out),
         published.warning(),
         repeated_warning(&written.repeated_flights),
+        ended_segments_warning(&written),
         review.finish()?,
     ];
     Ok(Written {
@@ -218,6 +220,20 @@ fn repeated_warning(flights: &BTreeSet<FlightId>) -> Option<Notice> {
              Another system may keep only the last series of these flights."
         ))
         .with_hint("Export a shorter range of days of origin.");
+    Some(Notice { severity: Severity::Warning, error })
+}
+
+/// Returns a warning about the segment data that the file omits, if there is any.
+fn ended_segments_warning(written: &SsimWritten) -> Option<Notice> {
+    if written.ended_segment_count == 0 {
+        return None;
+    }
+
+    let error = error!(WARNING, "the file omits the data of segments that are no longer flown")
+        .with_detail(first_lines(written.ended_segments.clone(), written.ended_segment_count))
+        .with_hint(
+            "If the data applies to the new route, import a file or an RPL message with it.",
+        );
     Some(Notice { severity: Severity::Warning, error })
 }
 
