@@ -148,6 +148,13 @@ impl SsimAttributes {
         Some(i32::from(position) - SCHEDULED_DATE_POSITION)
     }
 
+    /// Returns the attributes without the scheduled date that an ASM has stored relative to the day of origin.
+    #[must_use]
+    pub fn without_scheduled_date(mut self) -> Self {
+        self.take_scheduled_days();
+        self
+    }
+
     /// Wraps an encoding that the reader has just built.
     pub(super) fn new(stored: Arc<[u8]>) -> Self {
         debug_assert!(StoredParts::read(&stored).is_some(), "{stored:?}");

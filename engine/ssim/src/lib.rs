@@ -96,9 +96,10 @@ pub use leg_id::has_id_of_its_day;
 pub use leg_id::{flight_of_leg_id, is_from_ssim, leg_id, leg_id_bounds, named_leg_id};
 pub use message::{
     DistantMove, DistantMoves, FlightVersions, Instruction, LayeredLeg, Leftovers,
-    MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageOptions, MessageOutcome,
-    MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused, PlannerEdit,
-    SKIPPED_MESSAGES_MAX, SourceLeg, UnsentField, UnusedInput, UtcOffsets, WrittenMessages,
+    MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageFindings, MessageOptions,
+    MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused,
+    PlannerEdit, RETIMING_MICROSECONDS_MAX, SKIPPED_MESSAGES_MAX, SourceLeg, SuppressedChange,
+    UnsentField, UnusedInput, UtcOffsets, WrittenMessages, is_retimed_across_midnight,
     is_schedule_message, parse_messages, parse_valid_messages,
 };
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};

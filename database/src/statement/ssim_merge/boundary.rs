@@ -1,14 +1,75 @@
 //! Finds the flights whose merge can depend on where a file's period ends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::Leg;
 use rustc_hash::FxHashMap;
 
-use super::coverage::{FlightDate, Scope, dates_of, first_legs};
+use super::coverage::{Coverage, FlightDate, Scope, date, dates_of, first_legs};
 use super::filing::{FileLeg, is_same};
 use super::flight::{FlightMerge, LegChange};
 use super::known::{StoredFlight, movement};
+use super::retiming::{Departures, Retimings, departures_on};
+use super::warnings::LegWarning;
+
+/// Returns whether a retiming of less than 12 hours can take the flight with this `first` leg out of `scope`, and keep
+/// its date in the other time mode.
+pub(super) fn is_at_boundary(scope: Scope<'_>, first: &Leg) -> bool {
+    let own = FlightDate::of(first);
+    let offset = first.departure_utc_offset_minutes;
+    let across_midnight = |current: i32, offset: i32| {
+        let is_late = date(first.block.departure(), offset + 12 * 60) > current;
+        current.saturating_add(if is_late { 1 } else { -1 })
+    };
+
+    let others = [
+        FlightDate { utc: across_midnight(own.utc, 0), ..own },
+        FlightDate { day: across_midnight(own.day, offset), ..own },
+    ];
+    let exists = |it: FlightDate| [0, offset.signum()].contains(&it.day.saturating_sub(it.utc));
+    others.into_iter().any(|it| exists(it) && !scope.includes(it))
+}
+
+/// Returns warnings about the flights that a file may retime across local midnight at an end of its period.
+pub(super) fn cut_retimings(
+    coverage: &Coverage,
+    scope: Scope<'_>,
+    [filed, stated]: [&Departures; 2],
+    retimed: &Retimings,
+    stored: &StoredFlight,
+) -> Vec<LegWarning> {
+    let entering = retimed.iter().filter(|(old, _)| !scope.includes(**old));
+    let mut warnings: Vec<LegWarning> = entering
+        .map(|(old, new)| LegWarning::Doubled { added: stated[new], outside: filed[old] })
+        .collect();
+    if coverage.utc || stored.is_mirrored {
+        return warnings;
+    }
+
+    // Another night's flight takes the day of one that may have left the period.
+    for (date, old) in filed.iter().filter(|(date, _)| !stated.contains_key(date)) {
+        if !retimed.contains_key(date)
+            && departures_on(stated, date.day).next().is_some()
+            && is_at_boundary(scope, old)
+        {
+            warnings.push(LegWarning::Straddling(*old));
+        }
+    }
+
+    // A flight that may have entered the period takes the day of another one.
+    let continued: BTreeSet<&FlightDate> = retimed.values().collect();
+    let current = || stored.legs.iter().map(|row| &row.leg);
+    for (date, new) in stated.iter().filter(|(date, _)| !filed.contains_key(date)) {
+        if !continued.contains(date)
+            && is_at_boundary(scope, new)
+            && current().all(|it| movement(it) != movement(new))
+            && current().chain(filed.values()).any(|it| it.has_flight_and_day_of(new))
+        {
+            warnings.push(LegWarning::Straddling(*new));
+        }
+    }
+    warnings
+}
 
 /// Returns a leg for each day of origin with dates both inside and outside `scope`, if `merge` changes the flight.
 pub(super) fn straddling_legs(

@@ -176,6 +176,11 @@ impl Coverage {
             && !self.is_complete_on(date)
     }
 
+    /// Returns whether the file is an export that can lack a flight of the date, even within its period.
+    pub(super) fn may_omit(&self, date: FlightDate) -> bool {
+        self.is_export && !self.is_complete_on(date)
+    }
+
     /// Returns whether the file is an export that had to omit a leg with these values.
     pub(super) fn omits(&self, leg: &Leg) -> bool {
         self.omits_unwritable

@@ -46,7 +46,12 @@ impl FileLeg {
             || (new.arrival_terminal.is_some() && old.arrival_terminal.is_none())
     }
 
-    fn decoded(&self) -> Option<SsimAttributes> {
+    /// Returns the same leg in another layer.
+    pub(super) fn in_layer(&self, layer: FilingLayer) -> Self {
+        Self { attributes: layer.mark(FilingLayer::split(&self.attributes).1), ..*self }
+    }
+
+    pub(super) fn decoded(&self) -> Option<SsimAttributes> {
         SsimAttributes::from_stored(FilingLayer::split(&self.attributes).1).ok()
     }
 }

@@ -17,7 +17,7 @@ use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
 use super::matching::{Itinerary, matches};
 use super::options::MergeOptions;
-use super::warnings::LegWarning;
+use super::warnings::{Carried, LegWarning};
 
 /// The number of itinerary variations that a leg id can encode.
 const ID_VARIATIONS: i32 = 1 << 10;
@@ -80,13 +80,12 @@ pub(super) fn compare(
     result.count_overruled(stored);
 
     let has_boundary = !options.coverage.periods.is_empty() && !options.coverage.is_export;
-    if has_boundary && result.tally.warnings.is_empty() {
+    if has_boundary && !result.tally.warnings.concern_boundary() {
         for leg in straddling_legs(scope, file, stored, &result) {
             result.tally.warnings.push(&LegWarning::Straddling(leg));
         }
     }
 
-    // This comes last, because any earlier warning suppresses those about straddling legs.
     result.warn_about_incomplete_flights();
     result
 }
@@ -137,8 +136,12 @@ impl Merger<'_> {
             let stated: BTreeSet<FlightDate> = matched.chain(dates.iter().copied()).collect();
             let departed = departed_flights(known);
             for known in known.iter().filter(|it| it.is_imported && !it.is_matched) {
-                let has_flight =
-                    if coverage.utc { stated.contains(&known.date) } else { !file.is_empty() };
+                let superseded = &self.stored.superseded;
+                let has_flight = if coverage.utc {
+                    stated.contains(&known.date) || superseded.contains(&known.date)
+                } else {
+                    !file.is_empty() || superseded.iter().any(|it| it.day == known.date.day)
+                };
                 let is_left_out = has_flight && known.reach == Reach::Inside;
                 let is_lacking = coverage.is_complete_on(known.date);
                 let is_cancelled = !is_partial
@@ -212,6 +215,9 @@ impl Merger<'_> {
                     agrees_with_edit(&filed.leg, &now.leg, &file.leg)
                         || (has_new_attributes && file.adds_seats_or_terminal_to(filed))
                 });
+            if known.is_retimed && differs(&leg, &file.leg) {
+                self.result.warn_redated(known.leg(), &file.leg, Carried::Edit);
+            }
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
             } else if self.options.overwrite {
@@ -221,6 +227,9 @@ impl Merger<'_> {
             self.result.tally.kept_edit();
             self.result.kept_deleted.push(file.leg);
         } else {
+            if known.is_retimed {
+                self.result.warn_redated(known.leg(), &file.leg, Carried::Deletion);
+            }
             self.result.tally.kept_cancelled();
             self.result.kept_deleted.push(file.leg);
         }
@@ -290,6 +299,14 @@ impl Merger<'_> {
 }
 
 impl FlightMerge {
+    /// Adds a warning if a retiming from `old` to `new` takes something to another day of origin.
+    pub(super) fn warn_redated(&mut self, old: &Leg, new: &Leg, carried: Carried) {
+        let day = new.designator.day_of_origin;
+        if day != old.designator.day_of_origin {
+            self.tally.warnings.push(&LegWarning::Redated { leg: *old, day, carried });
+        }
+    }
+
     /// Counts the changes that `overruled_edits()` will list.
     fn count_overruled(&mut self, stored: &StoredFlight) {
         if self.changes.is_empty() || (stored.filed.is_empty() && stored.legs.is_empty()) {

@@ -18,7 +18,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::ad_hoc::AdHocDays;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::filing::{self, FileLeg, on_day};
-use super::flight::{FlightMerge, compare, free_id};
+use super::flight::{FlightMerge, LegChange, compare, free_id};
 use super::known::{StoredFlight, movement};
 use super::moves::{self, Move};
 use super::options::MergeOptions;
@@ -59,7 +59,7 @@ struct FlightInputs<'a> {
 impl FlightInputs<'_> {
     fn merge(&self) -> FlightMerge {
         let mut merge = compare(self.options, &self.file, &self.stored);
-        self.ad_hoc.restore(&mut merge);
+        self.ad_hoc.restore(&self.stored, &mut merge);
         merge
     }
 }
@@ -140,7 +140,7 @@ impl<'a> Import<'a> {
             &|id| agreed.contains_key(&id),
             &mut compared.tally.warnings,
         );
-        separate_ids(&inputs.stored, &mut compared.filed);
+        separate_ids(&inputs.stored, &mut compared);
 
         // A file that only repeats the flight leaves each moved leg its own filed attributes.
         let is_repeated = compared.changes.is_empty() && !options.overwrite;
@@ -426,7 +426,7 @@ fn repeats_movements(coverage: &Coverage, file: &[FileLeg], filed: &[FileLeg]) -
 }
 
 /// Gives the former day of a moved leg another id once the leg is filed on its new day. A filing names an id only once.
-fn separate_ids(stored: &StoredFlight, filed: &mut [FileLeg]) {
+fn separate_ids(stored: &StoredFlight, FlightMerge { filed, changes, .. }: &mut FlightMerge) {
     if stored.moved.is_empty() {
         return;
     }
@@ -435,8 +435,20 @@ fn separate_ids(stored: &StoredFlight, filed: &mut [FileLeg]) {
     let repeated: BTreeSet<LegId> = effective.filter(|id| !ids.insert(*id)).collect();
     ids.extend(&stored.taken);
 
-    for FileLeg { leg, .. } in filed.iter_mut().filter(|it| repeated.contains(&it.leg.id)) {
-        if stored.origins.get(&leg.id).is_some_and(|it| it.has_flight_and_day_of(leg)) {
+    for id in repeated {
+        let changed = changes.iter().find_map(|(_, change)| match change {
+            LegChange::Rescheduled(_, leg) if leg.id == id => Some(leg),
+            _ => None,
+        });
+        let Some(now) = changed.or_else(|| stored.moved.get(&id)) else { continue };
+
+        // A retiming can have taken the former filing to another day, even to that of the leg.
+        let own = filed.iter_mut().filter(|it| it.leg.id == id && it.layer().is_effective());
+        let former = own.map(|it| &mut it.leg).max_by_key(|it| {
+            let distance = it.block.departure().0.abs_diff(now.block.departure().0);
+            (!it.has_flight_and_day_of(now), distance)
+        });
+        if let Some(leg) = former {
             leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
             leg.id = free_id(leg, &mut ids);
         }

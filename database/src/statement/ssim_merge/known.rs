@@ -10,12 +10,11 @@ use rotabase_queries::planning::missed_changes::ReturnedLeg;
 use rotabase_queries::projection::LegRow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::boundary::is_at_boundary;
 use super::coverage::{Coverage, FlightDate, Scope, date, dates_of, first_legs};
 use super::filing::{FileLeg, on_day};
 use super::options::MergeOptions;
-
-/// Half a day. After a smaller retiming, a daily flight is still closest to its own filed departure.
-const RETIMING_MICROSECONDS_MAX: u64 = 12 * 3_600_000_000;
+use super::retiming::{departures, retimings};
 
 /// The state of one flight before an import.
 #[derive(Debug, Default)]
@@ -42,6 +41,8 @@ pub(super) struct StoredFlight {
     pub(super) legacy: BTreeSet<LegId>,
     /// The filed legs that have left the flight and no longer keep a file's leg from loading.
     pub(super) released: BTreeSet<LegId>,
+    /// The dates of the file's flights that an ASM supersedes, and that the merge therefore does not get.
+    pub(super) superseded: BTreeSet<FlightDate>,
 }
 
 /// A filed or stored leg that a leg of the file can be matched with.
@@ -56,8 +57,10 @@ pub(super) struct KnownLeg<'a> {
     pub(super) reach: Reach,
     /// The date of the flight's departure, if a planner has retimed it into or out of the file's dates.
     pub(super) crossing: Option<FlightDate>,
-    /// Whether the carrier can have retimed the filed flight out of the file's UTC dates, within its day of origin.
+    /// Whether the carrier can have retimed the filed flight out of the file's dates, across only one midnight.
     pub(super) is_at_boundary: bool,
+    /// Whether the leg has followed its flight across local midnight.
+    pub(super) is_retimed: bool,
     pub(super) is_matched: bool,
 }
 
@@ -131,6 +134,7 @@ pub(super) fn known_legs<'a>(
             reach,
             crossing,
             is_at_boundary: !options.coverage.is_export && is_at_boundary(scope, first),
+            is_retimed: false,
             is_matched: false,
         });
     }
@@ -157,14 +161,13 @@ pub(super) fn known_legs<'a>(
             reach,
             crossing: None,
             is_at_boundary: false,
+            is_retimed: false,
             is_matched: false,
         });
     }
 
     follow_redated(options, file, stored, &mut known);
-    if options.coverage.utc && !stored.is_mirrored {
-        follow_retimed(&options.coverage, file, &stored.filed, &mut known);
-    }
+    follow_retimed(&options.coverage, file, stored, &mut known);
     known.sort_by_key(|known| (known.date.day, known.now.is_none(), !known.is_imported));
     known
 }
@@ -218,15 +221,6 @@ fn reach_of(
     } else {
         Reach::Outside
     }
-}
-
-/// Returns whether the midnight UTC nearest to a flight's `first` departure ends `scope` and divides its day of origin.
-fn is_at_boundary(scope: Scope<'_>, first: &Leg) -> bool {
-    let own = FlightDate::of(first);
-    let is_late = date(first.block.departure(), 12 * 60) > own.utc;
-    let utc = if is_late { own.utc + 1 } else { own.utc - 1 };
-    let other_date = own.day - first.departure_utc_offset_minutes.signum();
-    [own.day, other_date].contains(&utc) && !scope.includes(FlightDate { utc, ..own })
 }
 
 /// Returns whether a file continues a flight with a `leg` that is filed without its first leg, and so without a UTC date.
@@ -361,40 +355,22 @@ fn drop_displacing_moves(
 fn follow_retimed(
     coverage: &Coverage,
     file: &[FileLeg],
-    filed: &[FileLeg],
+    stored: &StoredFlight,
     known: &mut [KnownLeg<'_>],
 ) {
-    if filed.is_empty() {
+    if stored.filed.is_empty() || dates_of(&stored.filed) == dates_of(file) {
         return;
     }
-    let [stated, earlier] = [file, filed].map(first_departures);
-    let retimed = |date: FlightDate| {
-        let departure = earlier.get(&date).filter(|_| !stated.contains_key(&date))?;
-        let is_close = |it: &UtcTime| it.0.abs_diff(departure.0) < RETIMING_MICROSECONDS_MAX;
-        let neighbours = [date.day - 1, date.day + 1].map(|day| FlightDate { day, ..date });
-        neighbours
-            .into_iter()
-            .find(|it| !earlier.contains_key(it) && stated.get(it).is_some_and(is_close))
-    };
+    let retimed = retimings(&departures(&stored.filed), &departures(file), stored);
 
     for leg in known.iter_mut().filter(|it| it.filed.is_some() && it.reach == Reach::Inside) {
-        // An export can omit a day of origin although its period has the UTC date.
-        if coverage.is_export && !coverage.is_complete_on(leg.date) {
+        let Some(&date) = retimed.get(&leg.date).filter(|_| !coverage.may_omit(leg.date)) else {
             continue;
-        }
-        let Some(date) = retimed(leg.date) else { continue };
+        };
         let current = leg.now.map(|row| movement(&row.leg));
         if on_day(file, leg.date.day).iter().all(|it| Some(movement(&it.leg)) != current) {
             leg.date = date;
+            leg.is_retimed = true;
         }
     }
-}
-
-fn first_departures(legs: &[FileLeg]) -> BTreeMap<FlightDate, UtcTime> {
-    let mut departures = BTreeMap::new();
-    for (FileLeg { leg, .. }, date) in legs.iter().zip(dates_of(legs)) {
-        let first = departures.entry(date).or_insert(leg.block.departure());
-        *first = leg.block.departure().min(*first);
-    }
-    departures
 }

@@ -5,10 +5,11 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::types::wording::first_lines;
 use rotabase_ssim::{
-    DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages,
-    UnusedInput,
+    DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageFindings, MessageReport,
+    Messages, UnusedInput,
 };
 
+use super::warnings::{Carried, Input, LegWarning, LegWarnings};
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::{ImportOutcome, Listed, Outcome};
 use crate::state::sqlstate::describe;
@@ -18,6 +19,7 @@ use crate::statement::copy::CommandSink;
 pub(super) fn notify(
     mut summary: ImportOutcome,
     report: &MessageReport,
+    ambiguous_dates: &[String],
     messages: &Messages,
     output: &mut CommandSink,
 ) {
@@ -25,7 +27,7 @@ pub(super) fn notify(
         Listed::first(ERRORS_MAX, report.registrations.iter().cloned());
     output.outcome(Outcome::Import(summary));
 
-    for message in &report.ambiguous_dates {
+    for message in ambiguous_dates.iter().take(ERRORS_MAX) {
         let warning = SqlError::new(SqlState::WARNING, message.clone()).with_hint(
             "Senders that run Rotabase 0.1.3 or older should export with TIME_MODE local.",
         );
@@ -45,10 +47,31 @@ pub(super) fn notify(
     });
     report.remarks.iter().cloned().chain(ignored).for_each(&mut notice);
     let omitted = report.remark_count.saturating_sub(ERRORS_MAX)
-        + report.ambiguous_date_count.saturating_sub(ERRORS_MAX)
+        + ambiguous_dates.len().saturating_sub(ERRORS_MAX)
         + messages.ignored.len().saturating_sub(ERRORS_MAX);
     if omitted > 0 {
         notice(format!("{omitted} more notices about single messages are omitted"));
+    }
+}
+
+/// Sends the `warnings` of the merge, and those about the `findings` of the messages.
+pub(super) fn notify_findings(
+    mut warnings: LegWarnings,
+    findings: MessageFindings,
+    output: &mut CommandSink,
+) {
+    for change in findings.suppressed {
+        warnings.push(&LegWarning::Suppressed(change));
+    }
+    for (leg, day) in findings.redated {
+        warnings.push(&LegWarning::Redated { leg, day, carried: Carried::Asm });
+    }
+    for leg in findings.straddling {
+        warnings.push(&LegWarning::Straddling(leg));
+    }
+
+    for warning in warnings.into_errors(Input::Messages) {
+        output.notice(Severity::Warning, warning);
     }
 }
 

@@ -9,23 +9,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
+use rotabase_queries::planning::filing_history::filed_at_last_edit;
 use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_queries::tables::{MissingZone, Target};
 use rotabase_sheets::known_airports;
 use rotabase_ssim::{
-    DistantMoves, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageOutcome,
-    MessageSchedule, Messages, MessagesRefused, PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg,
-    SsimAttributes, UtcOffsets, leg_id, leg_id_bounds,
+    DistantMoves, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageFindings,
+    MessageOutcome, MessageSchedule, Messages, MessagesRefused, PlannerEdit, SKIPPED_MESSAGES_MAX,
+    SourceLeg, SsimAttributes, UtcOffsets, leg_id, leg_id_bounds,
 };
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::counts::differs;
 use super::filing::FileLeg;
 use super::flight::{FlightMerge, LegChange, free_id};
 use super::import::MergedFlight;
 use super::message_input::{missing_zones, refusal};
 use super::message_notices::{
-    notify, notify_leftovers, notify_moves, notify_restored, notify_skipped,
+    notify, notify_findings, notify_leftovers, notify_moves, notify_restored, notify_skipped,
 };
+use super::warnings::Carried;
 use super::{FiledAttributes, ImportState, filing};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::outcome::LegCounts;
@@ -76,8 +79,9 @@ pub(crate) fn apply_messages(
         merge.load(flight, wiped.get(&flight.carrier), &mut schedule)?;
     }
     let may_read = output.effects.may_read(Target::Legs);
-    let (MessageOutcome { mut filings, sources, report }, skipped, moves) =
+    let (MessageOutcome { mut filings, mut sources, report }, findings, skipped, moves) =
         run(messages, skips_errors, schedule, snapshot, output, cancel)?;
+    merge.set_agreed_bases(&findings.agreed, &mut sources, cancel)?;
     output.leg_ids = LegIdSource::FoundFree;
     let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
     for source in sources.iter().filter(|it| !it.is_continued) {
@@ -108,7 +112,10 @@ pub(crate) fn apply_messages(
     state.tally.counts.superseded = report.superseded;
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = state.tally.counts;
     let affected = scheduled + retimed + changed + cancelled;
-    notify(state.tally.outcome(affected), &report, messages, output);
+    notify(state.tally.outcome(affected), &report, &findings.ambiguous_dates, messages, output);
+    if may_read {
+        notify_findings(state.tally.warnings, findings, output);
+    }
     output.missing_zone = report.guessed_zone.filter(|_| may_read).and_then(MissingZone::guessed);
     notify_restored(&restored, output);
     notify_moves(&moves, may_read, output);
@@ -117,8 +124,8 @@ pub(crate) fn apply_messages(
     Ok(affected)
 }
 
-/// Returns the dates of each carrier's NEW actions, if the carrier has no stored leg between them. As in a file import,
-/// its filed legs then do not count as cancelled by planners.
+/// Returns the dates of each carrier's NEW actions, if the carrier has no stored leg between the dates of all its
+/// actions. As in a file import, its filed legs then do not count as cancelled by planners.
 fn wiped_periods(
     instructions: &[Instruction],
     snapshot: &Snapshot,
@@ -129,10 +136,21 @@ fn wiped_periods(
         let period = periods.entry(flight.carrier).or_insert((first, last));
         *period = (period.0.min(first - 1), period.1.max(last + 1));
     }
+
+    let mut named = periods.clone();
+    for instruction in instructions {
+        for flight in instruction.flights() {
+            let Some(span) = named.get_mut(&flight.carrier) else { continue };
+            for date in instruction.period_ends() {
+                *span = (span.0.min(date), span.1.max(date));
+            }
+        }
+    }
+
     let mut wiped = BTreeMap::new();
-    for (carrier, (first, last)) in periods {
+    for (carrier, (first, last)) in named {
         if !snapshot.has_legs_between(carrier, first, last)? {
-            wiped.insert(carrier, (first, last));
+            wiped.insert(carrier, periods[&carrier]);
         }
     }
     Ok(wiped)
@@ -147,9 +165,10 @@ fn run(
     snapshot: &Snapshot,
     output: &CommandSink,
     cancel: &Cancel,
-) -> Result<(MessageOutcome, Vec<MessageError>, DistantMoves)> {
+) -> Result<(MessageOutcome, MessageFindings, Vec<MessageError>, DistantMoves)> {
     let may_read = output.effects.may_read(Target::Legs);
     let (mut refused, mut skipped) = (MessagesRefused::default(), messages.skipped.clone());
+    schedule.look_ahead(&messages.instructions);
     let apply_all = |offsets: UtcOffsets<'_>| {
         for together in messages.instructions.chunk_by(Instruction::is_sent_with) {
             cancel.check()?;
@@ -178,12 +197,12 @@ fn run(
     };
     with_offsets(snapshot, apply_all)?;
     let moves = schedule.distant_moves().clone();
-    let outcome = schedule.finish();
+    let (outcome, findings) = schedule.finish_with_findings();
     // Other errors may only result from the missing zones.
     if !outcome.report.missing_zones.is_empty() {
         return Err(missing_zones(&outcome.report.missing_zones, may_read, &output.cause));
     }
-    if refused.count > 0 { Err(refusal(&refused)) } else { Ok((outcome, skipped, moves)) }
+    if refused.count > 0 { Err(refusal(&refused)) } else { Ok((outcome, findings, skipped, moves)) }
 }
 
 /// The stored state of the flights that messages refer to.
@@ -243,6 +262,40 @@ impl MessageMerge<'_> {
             self.stored.insert(row.leg.id, row);
         }
         self.filings.insert(flight, before);
+        Ok(())
+    }
+
+    /// Sets the merge base of each leg whose renumbering an FLT agrees with. As in a file import, it is the filed leg as of
+    /// the last edit, so the leg keeps its other edits and gets the changes that it has missed.
+    fn set_agreed_bases(
+        &self,
+        agreed: &[(usize, usize)],
+        sources: &mut [SourceLeg],
+        cancel: &Cancel,
+    ) -> Result<()> {
+        let mut by_flight: BTreeMap<FlightId, BTreeMap<LegId, usize>> = BTreeMap::new();
+        let set_base = |source: &mut SourceLeg, mut base: Leg| {
+            base.designator.flight = source.leg.designator.flight;
+            source.leg = base;
+        };
+
+        for &(former, new) in agreed {
+            let filed = sources[former].leg;
+            set_base(&mut sources[new], filed);
+
+            // The log lacks a scenario's edits.
+            let planned = self.snapshot.plan().leg(filed.id)?.map(|row| row.leg);
+            if planned == self.stored.get(&filed.id).map(|row| row.leg) {
+                by_flight.entry(filed.designator.flight).or_default().insert(filed.id, new);
+            }
+        }
+
+        for (flight, indexes) in by_flight {
+            let ids = indexes.keys().copied();
+            for (id, filed) in filed_at_last_edit(self.snapshot, cancel, flight, ids)? {
+                set_base(&mut sources[indexes[&id]], filed);
+            }
+        }
         Ok(())
     }
 
@@ -316,12 +369,27 @@ impl MessageMerge<'_> {
         has_new_attributes: bool,
         merge: &mut FlightMerge,
     ) {
-        let Some(now) = self.stored(source) else { return merge.tally.kept_cancelled() };
-        // Another flight number alone does not overrule a planner's times.
+        let is_retimed = source.leg.block != leg.block && source.leg.flight() == leg.flight();
+        let Some(now) = self.stored(source) else {
+            if is_retimed {
+                merge.warn_redated(&source.leg, leg, Carried::Deletion);
+            }
+            return merge.tally.kept_cancelled();
+        };
+
+        // Another flight number or day of origin alone does not overrule a planner's times.
         let mut base = source.leg;
         base.designator.flight = leg.designator.flight;
+        base.designator.day_of_origin = leg.designator.day_of_origin;
         let mut result = now.leg.with_filed_change(&base, leg);
         result.designator.flight = leg.designator.flight;
+        if now.leg.has_flight_and_day_of(&source.leg) {
+            result.designator.day_of_origin = leg.designator.day_of_origin;
+        }
+
+        if is_retimed && differs(&result, leg) {
+            merge.warn_redated(&source.leg, leg, Carried::Edit);
+        }
         merge.tally.merge_matched(&now.leg, &result, leg, true, has_new_attributes);
         if result == now.leg {
             merge.confirmed.push(*now);

@@ -30,6 +30,7 @@ mod message_notices;
 mod messages;
 mod moves;
 mod options;
+mod retiming;
 mod rotation;
 #[cfg(test)]
 mod tests;
@@ -59,6 +60,7 @@ use rotabase_ssim::{
 };
 use rotation::{RotationLegChange, replan};
 use violations::ViolationCounter;
+use warnings::Input;
 
 use crate::state::node::copy_progress::Entry;
 use crate::state::node::leg_ids::LegIdSource;
@@ -151,7 +153,9 @@ pub(crate) fn load(
     if output.effects.may_read(Target::Legs) {
         let warnings =
             [loaded.tally.deleted_warning(summary.legs), loaded.tally.filed_edits_warning()];
-        for warning in warnings.into_iter().flatten().chain(loaded.tally.warnings.into_errors()) {
+        for warning in
+            warnings.into_iter().flatten().chain(loaded.tally.warnings.into_errors(Input::File))
+        {
             output.notice(Severity::Warning, warning);
         }
     }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use rotabase_engine::schedule::{Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_ssim::is_retimed_across_midnight;
 
 use super::counts::differs;
 use super::coverage::{FlightDate, dates_of};
@@ -164,9 +165,13 @@ pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegW
     for (id, &now) in &stored.moved {
         let Some(&before) = stored.origins.get(id) else { continue };
         let filings = by_id.get(id).map_or(&[][..], Vec::as_slice);
+        let is_former = |filed: &Leg| {
+            let is_agreed = day(filed) == day(&now) || filed.block == now.block;
+            day(filed) == day(&before) || (is_retimed_across_midnight(&before, filed) && !is_agreed)
+        };
         match *filings {
             [] => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
-            [&filed] if day(&filed) == day(&before) && differs(&filed, &before) => {
+            [&filed] if is_former(&filed) && differs(&filed, &before) => {
                 warnings.push(&LegWarning::ChangeSkipped { now, filed });
             }
             [_] => {}

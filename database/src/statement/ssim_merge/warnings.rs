@@ -1,18 +1,37 @@
-//! The warnings about legs for which a file has two plausible readings.
+//! The warnings about legs for which a file or messages have an unexpected result, or two plausible readings.
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::Leg;
-use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_engine::schedule::{DayOfOrigin, Leg};
+use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_queries::types::wording::first_lines;
+use rotabase_ssim::SuppressedChange;
 
 use crate::state::sqlstate::{date, describe};
 
 /// The maximum number of lines in a warning's detail.
 const LINES_MAX: usize = 20;
 
-/// A result that a planner should review. `now` is the stored leg before the import.
+/// The maximum number of listed changes that ASMs suppress. No relation shows them, and each needs a decision.
+const SUPPRESSED_LINES_MAX: usize = 1000;
+
+/// The kind of input, which decides the remedy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Input {
+    File,
+    Messages,
+}
+
+/// The deviation from the basic schedule that a retimed leg takes to its new day.
 #[derive(Clone, Copy, Debug)]
+pub(super) enum Carried {
+    Edit,
+    Deletion,
+    Asm,
+}
+
+/// A result that a planner should review. `now` is the stored leg before the import.
+#[derive(Clone, Debug)]
 pub(super) enum LegWarning {
     /// The file cancels the flight and day that a leg has left.
     CancellationSkipped { now: Leg, filed: Leg },
@@ -32,6 +51,12 @@ pub(super) enum LegWarning {
     CancelledAtBoundary(Leg),
     /// The file adds or changes a leg of a flight and day of which another leg stays deleted.
     Incomplete { changed: Leg, deleted: Leg },
+    /// A retiming across local midnight gives a leg the day of origin `day`.
+    Redated { leg: Leg, day: DayOfOrigin, carried: Carried },
+    /// A retiming has put a leg and the ASM of another flight on one day of origin.
+    SharesAdHocDay(Leg),
+    /// An ASM takes precedence over a change.
+    Suppressed(SuppressedChange),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,6 +64,8 @@ enum Topic {
     Move,
     Boundary,
     Deletion,
+    Midnight,
+    Precedence,
 }
 
 impl LegWarning {
@@ -53,6 +80,8 @@ impl LegWarning {
             | Self::Doubled { .. }
             | Self::CancelledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
+            Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
+            Self::Suppressed(_) => Topic::Precedence,
         }
     }
 
@@ -93,18 +122,39 @@ impl LegWarning {
             Self::Incomplete { changed, deleted } => {
                 (changed, format!("follows the file, but {} stays deleted", deleted.label()))
             }
+            Self::Redated { leg, day, carried } => {
+                let result = match carried {
+                    Carried::Edit => "keeps its edits",
+                    Carried::Deletion => "stays deleted",
+                    Carried::Asm => "keeps its ASM",
+                };
+                (leg, format!("{result} as the flight of {}", date(day.0)))
+            }
+            Self::SharesAdHocDay(leg) => {
+                (leg, "shares its day with an ASM, which suppresses later changes".to_owned())
+            }
+            Self::Suppressed(change) => return change.to_string(),
         };
         format!("{} {result}.", describe(leg))
     }
 }
 
 impl Topic {
-    fn warning(self) -> SqlError {
+    fn lines_max(self) -> usize {
+        if self == Self::Precedence { SUPPRESSED_LINES_MAX } else { LINES_MAX }
+    }
+
+    fn warning(self, input: Input) -> SqlError {
         let (message, hint) = match self {
             Self::Move => (
                 "the file conflicts with legs that a planner has moved to another day or flight",
                 "A moved leg belongs to its new day and flight number. \
                  Compare these flights with filed_legs, and edit the legs that should follow the file.",
+            ),
+            Self::Boundary if input == Input::Messages => (
+                "flights may have been retimed across the boundary of the messages' periods",
+                "Check these legs, or undo the import \
+                 and apply the messages for the old and the new dates together.",
             ),
             Self::Boundary => (
                 "flights may have been retimed across the boundary of the file's period",
@@ -116,12 +166,31 @@ impl Topic {
                 "These flights may be incomplete. \
                  Compare them with filed_legs, and add or delete legs as needed.",
             ),
+            Self::Midnight => (
+                "a retiming across midnight takes edits or ASMs to another day of origin",
+                "They stay with the flight of the same night. \
+                 Edit the legs if they were meant for the calendar day.",
+            ),
+            Self::Precedence if input == Input::Messages => (
+                "ASMs take precedence over changes in the SSMs",
+                "To accept a change, repeat its SSM for that date with XASM after the action.",
+            ),
+            Self::Precedence => (
+                "ASMs take precedence over changes in the file",
+                "To accept the change of one date, apply it as an SSM with NEW XASM or CNL XASM. \
+                 To accept all, add OVERWRITE, which reverts the other ASMs and planners' edits too.",
+            ),
         };
-        SqlError::new(SqlState::WARNING, message).with_hint(hint)
+
+        let warning = SqlError::new(SqlState::WARNING, message).with_hint(hint);
+        if (self, input) == (Self::Precedence, Input::File) {
+            return warning.with_remedy(Remedy::WithdrawAdHoc);
+        }
+        warning
     }
 }
 
-/// The first [`LINES_MAX`] lines of each topic, and the number of all its lines.
+/// The first lines of each topic, and the number of all its lines.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct LegWarnings(BTreeMap<Topic, (Vec<String>, usize)>);
 
@@ -129,13 +198,13 @@ impl LegWarnings {
     pub(super) fn push(&mut self, warning: &LegWarning) {
         let (lines, count) = self.0.entry(warning.topic()).or_default();
         *count += 1;
-        if lines.len() < LINES_MAX {
+        if lines.len() < warning.topic().lines_max() {
             lines.push(warning.line());
         }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
-        self.0.is_empty()
+    pub(super) fn concern_boundary(&self) -> bool {
+        self.0.contains_key(&Topic::Boundary)
     }
 
     pub(super) fn add(&mut self, other: Self) {
@@ -143,13 +212,15 @@ impl LegWarnings {
             let (lines, count) = self.0.entry(topic).or_default();
             *count += more;
             lines.extend(more_lines);
-            lines.truncate(LINES_MAX);
+            lines.truncate(topic.lines_max());
         }
     }
 
     /// Returns one warning per topic.
-    pub(super) fn into_errors(self) -> impl Iterator<Item = SqlError> {
+    pub(super) fn into_errors(self, input: Input) -> impl Iterator<Item = SqlError> {
         let topics = self.0.into_iter();
-        topics.map(|(topic, (lines, count))| topic.warning().with_detail(first_lines(lines, count)))
+        topics.map(move |(topic, (lines, count))| {
+            topic.warning(input).with_detail(first_lines(lines, count))
+        })
     }
 }

@@ -4,29 +4,33 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{AggregateId, AirportCode, DayOfOrigin, FlightId, Leg};
 
+use super::batch::Batch;
 use super::clock::{local_date, utc_date};
 use super::dates::period_line;
 use super::days::{
     DATE_DISTANCE_MAX, FlightDay, FlightDays, PlannedLeg, Selection, departures, first_leg,
-    inherit_sources, is_displaced, select,
+    first_legs, inherit_sources, is_displaced, select,
 };
 use super::edits::EditFinder;
 use super::error::{Cause, MessageErrorKind};
 use super::instruction::{Action, DatePeriod, Element, Kind, LegLine, Route};
 use super::moves::DistantMoves;
+use super::retiming::is_retimed_across_midnight;
 use super::routing::{Router, overlap_text};
+use super::schedule::SourceLeg;
+use super::suppressed::SuppressedChange;
 use crate::leg_id::leg_id;
 use crate::series;
 use crate::value::{self, TimeMode};
 
 /// A departure that an instruction refers to.
 #[derive(Clone, Copy)]
-struct Target<'a> {
+pub(super) struct Target<'a> {
     /// The flight's date in the message's time mode.
-    date: i32,
-    selection: Selection,
+    pub(super) date: i32,
+    pub(super) selection: Selection,
     /// The elements of the period line.
-    elements: &'a [Element],
+    pub(super) elements: &'a [Element],
 }
 
 /// Two legs that a TIM has made overlap. A later instruction of the same message can still separate them.
@@ -57,6 +61,8 @@ impl Overlap {
 pub(super) struct Editor<'a> {
     pub(super) router: Router<'a>,
     pub(super) flights: &'a mut BTreeMap<FlightId, FlightDays>,
+    pub(super) sources: &'a [SourceLeg],
+    pub(super) batch: Option<&'a Batch>,
     pub(super) edits: EditFinder<'a>,
     pub(super) moves: &'a mut DistantMoves,
     pub(super) overlaps: Vec<Overlap>,
@@ -148,7 +154,7 @@ impl<'a> Editor<'a> {
         Ok(())
     }
 
-    fn day(&mut self, flight: FlightId, day: i32) -> &mut FlightDay {
+    pub(super) fn day(&mut self, flight: FlightId, day: i32) -> &mut FlightDay {
         self.flights.entry(flight).or_default().entry(day).or_default()
     }
 
@@ -162,13 +168,9 @@ impl<'a> Editor<'a> {
         let last = days.keys().copied().rfind(is_writable).unwrap_or(0) + DATE_DISTANCE_MAX;
         let (mut targets, mut absent, mut is_known) = (Vec::new(), Vec::new(), false);
         for (date, period) in dates(&it.periods, first, last) {
-            let mut found = select(days, date, it.kind, it.mode);
+            let mut found = self.select(date);
             if found.is_empty() && it.kind == Kind::Ssm {
-                let mut ad_hoc = select(days, date, Kind::Asm, it.mode);
-                // A repeated CNL XASM must spare the flight that was delayed into its date.
-                let is_scheduled =
-                    |day: i32| days[&day].dates(Kind::Asm).values().any(|it| *it == date);
-                ad_hoc.retain(|found| it.mode == TimeMode::Local || is_scheduled(found.day));
+                let ad_hoc = self.select_ad_hoc(date);
                 is_known |= !ad_hoc.is_empty();
                 if it.withdraws_ad_hoc {
                     found = ad_hoc;
@@ -185,10 +187,6 @@ impl<'a> Editor<'a> {
                     self.router
                         .remark_once(format!("the flight that departs on {date} is that of {day}"));
                 }
-            }
-            if (it.kind, it.mode) == (Kind::Asm, TimeMode::Utc) && is_displaced(days, &found, date)
-            {
-                self.router.report.add_ambiguous_date(it, DayOfOrigin(date));
             }
             let sets_times = matches!(it.action, Action::Tim | Action::Rpl | Action::Rev);
             if found.iter().any(|other| other.day != found[0].day)
@@ -209,20 +207,76 @@ impl<'a> Editor<'a> {
             }));
         }
         for target in targets.iter().filter(|_| it.withdraws_ad_hoc) {
-            days.entry(target.selection.day).or_default().withdraw_ad_hoc();
+            self.resume_renumbering(target.selection.day);
+            self.day(it.flight, target.selection.day).withdraw_ad_hoc();
         }
         Ok((targets, absent, is_known))
     }
 
+    /// Returns the departures that a date denotes, and records the choice between two readings.
+    fn select(&mut self, date: i32) -> Vec<Selection> {
+        let it = self.router.instruction;
+        let days = self.flights.entry(it.flight).or_default();
+        let mut found = select(days, date, it.kind, it.mode);
+
+        let reading = if let Some(day) = self.batch.and_then(|batch| batch.current_day(it, date)) {
+            let present = departures(days[&day].visible(it.kind));
+            let variation = present.iter().find(|it| present.len() > 1 && *it.1 == date);
+            found = vec![Selection { day, variation: variation.map(|it| *it.0) }];
+            "moved into that date, because the input does not fit the one scheduled on it"
+        } else if (it.kind, it.mode) == (Kind::Asm, TimeMode::Utc)
+            && is_displaced(days, &found, date)
+        {
+            "scheduled on that date, not the one moved into it"
+        } else {
+            return found;
+        };
+
+        let location = format!("message {}, line {}", it.message, it.line);
+        let text = format!("{location}: {} denotes the flight {reading}", DayOfOrigin(date));
+        self.day(it.flight, date).findings().ambiguous_dates.push(text);
+        found
+    }
+
+    /// Returns the ad hoc departures on a date of an SSM that has no basic one. Records that they outlast CNL and FLT.
+    fn select_ad_hoc(&mut self, date: i32) -> Vec<Selection> {
+        let it = self.router.instruction;
+        let days = self.flights.entry(it.flight).or_default();
+        let mut found = select(days, date, Kind::Asm, it.mode);
+        // A repeated CNL XASM must spare the flight that was delayed into its date.
+        found.retain(|found| it.mode == TimeMode::Local || days[&found.day].is_scheduled_on(date));
+
+        for selection in found.iter().filter(|found| it.mode == TimeMode::Utc || found.day == date)
+        {
+            let day = days.entry(selection.day).or_default();
+            if !day.basic.is_empty() || day.former_basic.is_some() {
+                continue;
+            }
+
+            day.former_basic = Some(Vec::new());
+            if matches!(it.action, Action::Cnl | Action::Flt) {
+                let flight = it.renumbered.map(|(flight, _)| flight);
+                let legs = values(day.effective()).into_iter();
+                day.findings()
+                    .suppressed
+                    .extend(legs.map(|leg| SuppressedChange::removal(leg, flight)));
+            }
+        }
+        found
+    }
+
     /// Removes the legs of a departure from the layer that the instruction changes, and returns them in flight order.
-    fn take(&mut self, selection: Selection) -> Vec<PlannedLeg> {
+    pub(super) fn take(&mut self, selection: Selection) -> Vec<PlannedLeg> {
         let it = self.router.instruction;
         let day = self.flights.entry(it.flight).or_default().entry(selection.day).or_default();
         // A leg that a planner entered in place of a deleted one is continued, so that the flight does not get both.
         let is_replaceable = |planned: &PlannedLeg| {
             it.states_operation() && !it.legs.is_empty() && self.edits.is_removed(planned)
         };
+        // After a planner's swap of two numbers, the stored legs belong to the other flight.
+        let is_swapped = it.action == Action::Flt && self.edits.are_renumbered(day.effective());
         let is_whole = matches!(it.action, Action::Cnl | Action::Skd | Action::Flt)
+            && !is_swapped
             && (it.routes().is_empty() || (it.kind, it.action) == (Kind::Ssm, Action::Cnl));
         let is_filed = |day: &FlightDay, airport| {
             day.effective()
@@ -252,7 +306,7 @@ impl<'a> Editor<'a> {
 
     /// Adds the legs of one departure to a day, under an itinerary variation that the day does not have yet. An ASM
     /// records `dates`, the scheduled dates by the legs' present variations.
-    fn insert(
+    pub(super) fn insert(
         &mut self,
         flight: FlightId,
         day: i32,
@@ -287,8 +341,20 @@ impl<'a> Editor<'a> {
     fn add_flight(&mut self) -> Result<(), Cause> {
         let it = self.router.instruction;
         let mut replaced = Vec::new();
+        let mut added = Vec::new();
         for (date, period) in dates(&it.periods, 0, 0) {
             let legs = self.router.legs(date, &period.elements, &[])?;
+            if let Some(selection) = self.retimed_by_new(date, &legs) {
+                if it.withdraws_ad_hoc {
+                    self.day(it.flight, selection.day).withdraw_ad_hoc();
+                }
+                self.take(selection);
+                replaced.push(date);
+            }
+            added.push((date, legs));
+        }
+
+        for (date, legs) in added {
             if self.put(date, legs) {
                 replaced.push(date);
             }
@@ -301,6 +367,20 @@ impl<'a> Editor<'a> {
             );
         }
         Ok(())
+    }
+
+    /// Returns the departure on another day of origin that an SSM in UTC replaces with `legs`.
+    fn retimed_by_new(&self, date: i32, legs: &[PlannedLeg]) -> Option<Selection> {
+        let it = self.router.instruction;
+        let batch = self.batch.filter(|_| (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc))?;
+        let new = on_local_date(first_leg(legs).filter(|first| utc_date(first) == date)?);
+        let days = self.flights.get(&it.flight)?;
+        let [selection] = select(days, date, it.kind, it.mode)[..] else { return None };
+
+        let present = first_legs(days[&selection.day].visible(it.kind));
+        let is_retimed = present.iter().any(|old| is_retimed_across_midnight(old, &new));
+        // Earlier releases add the new departure before they remove the old one.
+        (is_retimed && !batch.is_removed_later(it, [date, selection.day])).then_some(selection)
     }
 
     /// Schedules a departure for the flight date `date`. Returns whether it replaces one.
@@ -354,7 +434,7 @@ impl<'a> Editor<'a> {
         let mut dates = self.day(it.flight, day).selected_dates(it.kind, target.selection);
         let mut legs = self.take(target.selection);
         self.edits.record(it, target.date, &legs);
-        let was_on_its_day = first_leg(&legs).is_some_and(|first| local_date(first) == day);
+        let old = first_leg(&legs).copied();
         let (mut missing, mut overlaps) = (it.routes(), Vec::new());
         missing.retain(|route| legs.iter().all(|it| it.route() != *route));
         let before = values(&legs);
@@ -385,12 +465,8 @@ impl<'a> Editor<'a> {
             _ => self.set_details(target, &mut legs),
         };
         self.moves.record(it, &before, &legs);
-        // In UTC, new times can put a series on other local dates. An ASM keeps the day of origin, as a delay does.
-        let may_move =
-            was_basic && was_on_its_day && (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc);
-        let first = first_leg(&legs).filter(|first| may_move && utc_date(first) == target.date);
         let new_day =
-            first.map(local_date).filter(|new_day| self.day(it.flight, *new_day).ad_hoc.is_none());
+            old.zip(first_leg(&legs)).and_then(|(old, new)| self.new_day(target, &old, new));
         let (flight, date, kind, new_day) =
             (it.flight, target.date, it.kind, new_day.unwrap_or(day));
         self.overlaps.extend(overlaps.into_iter().map(|legs| Overlap {
@@ -413,6 +489,19 @@ impl<'a> Editor<'a> {
             self.day(it.flight, day).ad_hoc = None;
         }
         Ok(is_applied)
+    }
+
+    /// Returns the day of origin for a departure whose first leg changes from `old` to `new`, if it follows the times. In
+    /// UTC, an SSM can put a series on other local dates. An ASM keeps the day of origin, as a delay does.
+    fn new_day(&mut self, target: Target<'_>, old: &Leg, new: &Leg) -> Option<i32> {
+        let it = self.router.instruction;
+        let days = [target.selection.day, local_date(new)];
+        let follows = (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc)
+            && local_date(old) == days[0]
+            && utc_date(new) == target.date
+            && (is_retimed_across_midnight(old, &on_local_date(new))
+                || days.iter().all(|day| self.day(it.flight, *day).ad_hoc.is_none()));
+        follows.then_some(days[1])
     }
 
     fn cancel_or_reinstate(&mut self, selection: Selection, legs: &mut Vec<PlannedLeg>) -> bool {
@@ -517,68 +606,8 @@ impl<'a> Editor<'a> {
         true
     }
 
-    /// Applies FLT.
-    fn renumber(&mut self, targets: &[Target<'_>]) -> Result<(), Cause> {
-        let it = self.router.instruction;
-        let Some((flight, days)) = it.renumbered else { return Ok(()) };
-        let mut taken = Vec::with_capacity(targets.len());
-        for target in targets {
-            let dates =
-                self.day(it.flight, target.selection.day).selected_dates(it.kind, target.selection);
-            let legs = self.take(target.selection);
-            self.edits.record(it, target.date, &legs);
-            if let Some(ad_hoc) = self
-                .day(it.flight, target.selection.day)
-                .ad_hoc
-                .as_mut()
-                .filter(|_| it.kind == Kind::Asm)
-            {
-                // The cancelled legs keep the date ad hoc, even if a later SSM cancels its basic legs.
-                ad_hoc
-                    .cancelled
-                    .extend(legs.iter().map(|it| PlannedLeg { source: None, ..it.clone() }));
-            }
-            taken.push((target, legs, dates));
-        }
-        for (target, ..) in &taken {
-            let day = target.selection.day + days;
-            let other = self.day(flight, day);
-            if it.withdraws_ad_hoc {
-                other.withdraw_ad_hoc();
-            }
-            if !other.visible(it.kind).is_empty() {
-                let text = format!(
-                    "flight {} already operates on {}",
-                    AggregateId::Flight(flight),
-                    DayOfOrigin(day)
-                );
-                return Err(Cause(MessageErrorKind::FlightExists, text));
-            }
-        }
-        for (target, mut legs, mut dates) in taken {
-            if days != 0 {
-                legs = self.copied(&legs, target.date, target.date + days)?;
-                for date in dates.values_mut() {
-                    *date += days;
-                }
-            }
-            for planned in &mut legs {
-                self.router.set_elements(planned, it.elements.iter().chain(target.elements));
-                planned.is_named = true;
-            }
-            let day = target.selection.day + days;
-            if let Some(ad_hoc) =
-                self.day(flight, day).ad_hoc.as_mut().filter(|_| it.kind == Kind::Asm)
-            {
-                ad_hoc.cancelled.clear();
-            }
-            self.insert(flight, day, legs, dates);
-        }
-        Ok(())
-    }
-
     /// Returns the legs of the flight date `from` on the date `to`, at the same times in the message's time mode.
-    fn copied(
+    pub(super) fn copied(
         &mut self,
         legs: &[PlannedLeg],
         from: i32,
@@ -633,6 +662,13 @@ impl<'a> Editor<'a> {
         }
         Ok(())
     }
+}
+
+/// Returns a first leg with the local date of its departure as the day of origin.
+fn on_local_date(first: &Leg) -> Leg {
+    let mut leg = *first;
+    leg.designator.day_of_origin = DayOfOrigin(local_date(first));
+    leg
 }
 
 fn values(legs: &[PlannedLeg]) -> Vec<Leg> {

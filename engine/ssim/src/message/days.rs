@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use rotabase_engine::schedule::{AirportCode, Leg};
 
 use super::clock::{local_date, utc_date};
+use super::findings::MessageFindings;
 use super::instruction::{Kind, Route};
 use crate::attributes::SsimAttributes;
 use crate::value::TimeMode;
@@ -47,6 +48,16 @@ pub(super) struct AdHocLegs {
     pub(super) dates: BTreeMap<i32, i32>,
 }
 
+impl AdHocLegs {
+    pub(super) fn is_empty(&self) -> bool {
+        self.operating.is_empty() && self.cancelled.is_empty()
+    }
+
+    pub(super) fn legs_mut(&mut self) -> impl Iterator<Item = &mut PlannedLeg> {
+        self.operating.iter_mut().chain(&mut self.cancelled)
+    }
+}
+
 /// The legs of one flight and day of origin.
 #[derive(Clone, Debug, Default)]
 pub(super) struct FlightDay {
@@ -56,6 +67,10 @@ pub(super) struct FlightDay {
     pub(super) manual: Vec<PlannedLeg>,
     /// The UTC date of the first departure before the messages.
     pub(super) original_date: Option<i32>,
+    /// The basic legs before the SSMs that name this day, until those are [settled](super::retiming::settle).
+    pub(super) former_basic: Option<Vec<PlannedLeg>>,
+    /// The findings are part of the day, so that skipping a message discards them too.
+    pub(super) findings: Option<Box<MessageFindings>>,
 }
 
 /// The days of one flight, by day of origin.
@@ -96,6 +111,13 @@ pub(super) fn first_leg<'l>(legs: impl IntoIterator<Item = &'l PlannedLeg>) -> O
     legs.into_iter().map(|it| &it.leg).min_by_key(|leg| leg.block.departure())
 }
 
+/// Returns the first leg of each departure.
+pub(super) fn first_legs(legs: &[PlannedLeg]) -> Vec<Leg> {
+    let first =
+        |variation| first_leg(legs.iter().filter(|it| it.leg.itinerary_variation == variation));
+    departures(legs).into_keys().filter_map(first).copied().collect()
+}
+
 /// Returns the itinerary variation and the UTC date of each departure.
 pub(super) fn departures<'l>(legs: impl IntoIterator<Item = &'l PlannedLeg>) -> BTreeMap<i32, i32> {
     let mut dates = BTreeMap::new();
@@ -107,6 +129,20 @@ pub(super) fn departures<'l>(legs: impl IntoIterator<Item = &'l PlannedLeg>) -> 
 }
 
 impl FlightDay {
+    pub(super) fn findings(&mut self) -> &mut MessageFindings {
+        self.findings.get_or_insert_default()
+    }
+
+    /// Returns whether a departure has this scheduled date.
+    pub(super) fn is_scheduled_on(&self, date: i32) -> bool {
+        self.scheduled_dates().values().any(|it| *it == date)
+    }
+
+    /// Returns whether a departure operates on this UTC date.
+    pub(super) fn departs_on(&self, date: i32) -> bool {
+        departures(self.visible(Kind::Asm)).values().any(|it| *it == date)
+    }
+
     /// Returns the filed legs that are in effect.
     pub(super) fn effective(&self) -> &[PlannedLeg] {
         self.ad_hoc.as_ref().map_or(&self.basic, |it| &it.operating)
@@ -128,6 +164,7 @@ impl FlightDay {
     /// Returns the layer that a message of this kind changes, and creates it if necessary.
     pub(super) fn layer(&mut self, kind: Kind) -> &mut Vec<PlannedLeg> {
         if kind == Kind::Ssm {
+            self.former_basic.get_or_insert_with(|| self.basic.clone());
             return &mut self.basic;
         }
         let copy = || AdHocLegs { operating: self.basic.clone(), ..AdHocLegs::default() };
@@ -152,10 +189,15 @@ impl FlightDay {
         let Some(ad_hoc) = self.ad_hoc.take() else { return };
         inherit_sources(&mut self.basic, &ad_hoc.operating);
         self.basic.iter_mut().for_each(|it| it.is_named = true);
+
+        if let Some(former) = &mut self.former_basic {
+            inherit_sources(former, &ad_hoc.operating);
+        }
+        self.findings().suppressed.clear();
     }
 
     /// Returns the legs that a message of this kind can refer to, including the cancelled ones.
-    fn known(&self, kind: Kind) -> impl Iterator<Item = &PlannedLeg> {
+    pub(super) fn known(&self, kind: Kind) -> impl Iterator<Item = &PlannedLeg> {
         let ad_hoc = self.ad_hoc.as_ref().filter(|_| kind == Kind::Asm);
         self.visible(kind).iter().chain(ad_hoc.into_iter().flat_map(|it| &it.cancelled))
     }
@@ -274,13 +316,12 @@ pub(super) fn select(days: &FlightDays, date: i32, kind: Kind, mode: TimeMode) -
 /// Returns whether the flight departs on a UTC date only from other days of origin than the `selected` ones. A sender
 /// that writes current dates means one of those.
 pub(super) fn is_displaced(days: &FlightDays, selected: &[Selection], date: i32) -> bool {
-    let departs =
-        |day: &FlightDay| departures(day.visible(Kind::Asm)).values().any(|it| *it == date);
-    !selected.iter().any(|it| departs(&days[&it.day])) && near(days, date).any(|it| departs(it.1))
+    !selected.iter().any(|it| days[&it.day].departs_on(date))
+        && near(days, date).any(|it| it.1.departs_on(date))
 }
 
 /// Returns the days that a date can denote.
-fn near(days: &FlightDays, date: i32) -> impl Iterator<Item = (&i32, &FlightDay)> {
+pub(super) fn near(days: &FlightDays, date: i32) -> impl Iterator<Item = (&i32, &FlightDay)> {
     days.range(date.saturating_sub(DATE_DISTANCE_MAX)..=date.saturating_add(2))
 }
 

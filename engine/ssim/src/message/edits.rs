@@ -59,6 +59,12 @@ impl<'a> EditFinder<'a> {
         matches!(self.edit(planned), Some(PlannerEdit::Deleted | PlannerEdit::Renumbered(_)))
     }
 
+    /// Returns whether there are `legs`, and a planner has moved all of them to other flights.
+    pub(super) fn are_renumbered(&self, legs: &[PlannedLeg]) -> bool {
+        !legs.is_empty()
+            && legs.iter().all(|it| matches!(self.edit(it), Some(PlannerEdit::Renumbered(_))))
+    }
+
     /// Records the edits of those `legs` of the flight date `date` that the instruction refers to.
     pub(super) fn record(&mut self, it: &Instruction, date: i32, legs: &[PlannedLeg]) {
         if it.states_operation() {

@@ -226,6 +226,11 @@ impl Instruction {
         Some((self.flight, first, periods().filter_map(|it| it.to).max()?))
     }
 
+    /// Returns the first and last dates of the periods, apart from open ends, in days since 2000-01-01.
+    pub fn period_ends(&self) -> impl Iterator<Item = i32> {
+        self.periods.iter().flat_map(|it| [it.from, it.to]).flatten()
+    }
+
     /// Returns whether the action states that its legs operate, which overrules a planner's cancellation.
     pub(super) fn states_operation(&self) -> bool {
         matches!(self.action, Action::New | Action::Rpl | Action::Rrt | Action::Rin)

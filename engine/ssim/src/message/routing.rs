@@ -41,24 +41,9 @@ pub struct MessageReport {
     pub remarks: Vec<String>,
     /// The number of all such differences.
     pub remark_count: usize,
-    /// The first [`ERRORS_MAX`] UTC dates of ASMs that are one flight's scheduled date and another's current date.
-    pub ambiguous_dates: Vec<String>,
-    /// The number of all such dates.
-    pub ambiguous_date_count: usize,
 }
 
 impl MessageReport {
-    pub(super) fn add_ambiguous_date(&mut self, instruction: &Instruction, date: DayOfOrigin) {
-        self.ambiguous_date_count += 1;
-        if self.ambiguous_dates.len() < ERRORS_MAX {
-            self.ambiguous_dates.push(format!(
-                "message {}, line {}: {date} denotes the flight scheduled on that date, \
-                 not the one moved into it",
-                instruction.message, instruction.line
-            ));
-        }
-    }
-
     pub(super) fn remark(&mut self, instruction: &Instruction, text: &str) {
         self.remark_count += 1;
         if self.remarks.len() < ERRORS_MAX {
@@ -193,18 +178,7 @@ impl Router<'_> {
         date: i32,
         known: &[PlannedLeg],
     ) -> Result<ResolvedCall, Cause> {
-        let days = match call.day {
-            CallDay::Unspecified => 0,
-            CallDay::Variation(days) => days,
-            CallDay::OfMonth(day) => {
-                let found =
-                    DAYS_OF_MONTH.into_iter().find(|it| DayOfOrigin(date + it).calendar().2 == day);
-                found.ok_or_else(|| {
-                    Cause::syntax(format!("day {day} of the month is not near the flight's date"))
-                })?
-            }
-        };
-        let written = clock::midnight(date + days) + i64::from(call.minutes);
+        let written = written_time(call, date)?;
         let is_utc = self.instruction.mode == TimeMode::Utc;
         let minutes =
             if is_utc { Some(written) } else { clock::to_utc(self.offsets, call.airport, written) };
@@ -448,6 +422,22 @@ impl Router<'_> {
 
 fn ends(legs: &[PlannedLeg]) -> impl Iterator<Item = LegEnd> {
     legs.iter().flat_map(|it| LegEnd::both(&it.leg))
+}
+
+/// Returns the time of a call on the flight date `date`, in the message's time mode.
+pub(super) fn written_time(call: &Call, date: i32) -> Result<i64, Cause> {
+    let days = match call.day {
+        CallDay::Unspecified => 0,
+        CallDay::Variation(days) => days,
+        CallDay::OfMonth(day) => {
+            let found =
+                DAYS_OF_MONTH.into_iter().find(|it| DayOfOrigin(date + it).calendar().2 == day);
+            found.ok_or_else(|| {
+                Cause::syntax(format!("day {day} of the month is not near the flight's date"))
+            })?
+        }
+    };
+    Ok(clock::midnight(date + days) + i64::from(call.minutes))
 }
 
 /// Returns whether any line specifies a day. Some senders never do, and their legs follow each other as closely as

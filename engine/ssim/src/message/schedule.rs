@@ -8,12 +8,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{AirportCode, FilingLayer, FlightId, Leg};
 
 use super::actions::{Editor, Overlap};
+use super::batch::Batch;
 use super::clock::{UtcOffsets, utc_date};
 use super::days::{FlightDay, FlightDays, PlannedLeg, first_leg, inherit_sources};
 use super::edits::{EditFinder, PlannerEdit};
 use super::error::{Cause, MessageError, MessageErrorKind};
-use super::instruction::{Instruction, Kind};
+use super::findings::MessageFindings;
+use super::instruction::{Action, Instruction, Kind};
 use super::moves::DistantMoves;
+use super::retiming::settle;
 use super::routing::{MessageReport, Router};
 use crate::attributes::SsimAttributes;
 
@@ -66,6 +69,8 @@ pub struct MessageSchedule {
     sources: Vec<SourceLeg>,
     /// The planner's edit of each source.
     edits: Vec<Option<PlannerEdit>>,
+    /// The conclusions from the whole input, if the caller has supplied it.
+    batch: Option<Batch>,
     report: MessageReport,
     moves: DistantMoves,
     /// The number of dated legs that the instructions so far describe.
@@ -118,6 +123,12 @@ impl MessageSchedule {
             day.ad_hoc.get_or_insert_default().dates.insert(leg.itinerary_variation, date);
         }
         day.original_date = first_leg(day.visible(Kind::Asm)).map(utc_date);
+    }
+
+    /// Supplies all instructions of the input, after the legs and before any is applied. They decide which flight a UTC
+    /// date denotes if it fits two days of origin.
+    pub fn look_ahead(&mut self, instructions: &[Instruction]) {
+        self.batch = Some(Batch::new(instructions, &self.flights));
     }
 
     /// Applies one instruction. After an error the schedule only serves to find further errors.
@@ -211,6 +222,14 @@ impl MessageSchedule {
                 "a leg does not depart from the arrival station of the previous leg",
             );
         }
+
+        // These actions refer to the flights that the earlier SSMs have left on their days.
+        if instruction.kind == Kind::Asm || instruction.action == Action::Flt {
+            for flight in instruction.flights() {
+                settle(self.flights.entry(flight).or_default());
+            }
+        }
+
         let router = Router {
             instruction,
             offsets,
@@ -221,6 +240,8 @@ impl MessageSchedule {
         let mut editor = Editor {
             router,
             flights: &mut self.flights,
+            sources: &self.sources,
+            batch: self.batch.as_ref(),
             edits: EditFinder::new(&self.edits),
             moves: &mut self.moves,
             overlaps: Vec::new(),
@@ -235,15 +256,26 @@ impl MessageSchedule {
     }
 
     /// Returns the new filings.
-    pub fn finish(mut self) -> MessageOutcome {
+    pub fn finish(self) -> MessageOutcome {
+        self.finish_with_findings().0
+    }
+
+    /// Returns the new filings, and the findings about their days.
+    pub fn finish_with_findings(mut self) -> (MessageOutcome, MessageFindings) {
+        self.flights.values_mut().for_each(settle);
         self.claim_sources();
         self.match_by_date(|leg| leg.designator.day_of_origin.0);
         // A UTC message can move a flight to another day of origin.
         self.match_by_date(utc_date);
+
+        let mut findings = MessageFindings::default();
         let mut filings = BTreeMap::new();
         for (flight, days) in self.flights {
             let mut legs = Vec::new();
             for mut day in days.into_values() {
+                if let Some(found) = day.findings.take() {
+                    findings.add(*found);
+                }
                 day.store_dates();
                 let layers = match day.ad_hoc {
                     None => vec![(FilingLayer::Basic, day.basic)],
@@ -269,7 +301,7 @@ impl MessageSchedule {
             }
             filings.insert(flight, legs);
         }
-        MessageOutcome { filings, sources: self.sources, report: self.report }
+        (MessageOutcome { filings, sources: self.sources, report: self.report }, findings)
     }
 
     /// Marks the sources that legs in effect continue. Only the first of several legs continues a source.

@@ -238,7 +238,8 @@ fn check_successive_exports(seed: u64) {
         // Exports omit the day of a departure on the flight's date, even if the leg has moved far.
         let mut warnings = notices.lines().filter(|line| line.contains("WARNING"));
         assert!(
-            warnings.all(|line| line.contains("moved by more than 12 hours")),
+            warnings.all(|line| line.contains("moved by more than 12 hours")
+                || line.contains("retimed across the boundary")),
             "seed {seed}, round {round}: {notices}\n{messages}"
         );
         let sent = legs_with_details(&sender, &format!("SET rotabase.as_of = '{until}';"));

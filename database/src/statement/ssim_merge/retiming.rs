@@ -1,0 +1,70 @@
+//! Finds the flights that a file retimes across local midnight, and that therefore change their day of origin.
+//!
+//! The pairs depend only on the departures, so they are the same in local time and in UTC. The time mode only decides
+//! whether the former date is inside the file's period. If it is not, the flight must stay, and gets a warning.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::Leg;
+use rotabase_ssim::is_retimed_across_midnight;
+
+use super::coverage::{FlightDate, first_legs};
+use super::filing::FileLeg;
+use super::known::StoredFlight;
+
+/// The first leg of each flight, by its date.
+pub(super) type Departures = BTreeMap<FlightDate, Leg>;
+
+/// The new date of each retimed flight, by its filed date.
+pub(super) type Retimings = BTreeMap<FlightDate, FlightDate>;
+
+pub(super) fn departures<'l>(legs: impl IntoIterator<Item = &'l FileLeg>) -> Departures {
+    let mut departures = Departures::new();
+    for leg in first_legs(legs.into_iter().map(|it| &it.leg)) {
+        let first = departures.entry(FlightDate::of(leg)).or_insert(*leg);
+        if leg.block.departure() < first.block.departure() {
+            *first = *leg;
+        }
+    }
+    departures
+}
+
+/// Returns the departures of one day of origin.
+pub(super) fn departures_on(departures: &Departures, day: i32) -> impl Iterator<Item = &Leg> {
+    let [first, last] = [i32::MIN, i32::MAX].map(|utc| FlightDate { day, utc });
+    departures.range(first..=last).map(|(_, leg)| leg)
+}
+
+/// Pairs the `filed` departures that a file lacks with the `stated` ones that are new, regardless of its period.
+pub(super) fn retimings(
+    filed: &Departures,
+    stated: &Departures,
+    stored: &StoredFlight,
+) -> Retimings {
+    let mut pairs = Retimings::new();
+    if stored.is_mirrored {
+        return pairs;
+    }
+
+    // A planner who has anticipated the retiming has already put a leg on the new date.
+    let is_anticipated = |date: FlightDate| {
+        stored.legs.iter().map(|row| &row.leg).any(|leg| {
+            leg.leg_sequence == 1
+                && leg.designator.day_of_origin.0 == date.day
+                && FlightDate::of(leg) == date
+                && stored.filed.iter().any(|it| it.leg.id == leg.id)
+        })
+    };
+
+    for (date, old) in filed.iter().filter(|(date, _)| !stated.contains_key(date)) {
+        let neighbours =
+            [-1, 1].map(|step| FlightDate { day: date.day.saturating_add(step), ..*date });
+        let new = neighbours.into_iter().find(|it| {
+            !filed.contains_key(it)
+                && stated.get(it).is_some_and(|new| is_retimed_across_midnight(old, new))
+                && !is_anticipated(*it)
+        });
+        pairs.extend(new.map(|new| (*date, new)));
+    }
+    pairs
+}
