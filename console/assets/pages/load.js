@@ -94,6 +94,7 @@ class ImportForm {
         const fields = new FormData(this.form);
         fields.set('type', this.selectedType);
         fields.set('replace', String(this.type.value === 'ssim' && fields.has('replace')));
+        if (this.type.value !== 'ssim') fields.delete('revert');
         this.options.disabled = !isPreview;
         if (!isPreview) this.remembered.hidden = true;
         this.outcome.toggleAttribute('inert', true);
@@ -335,7 +336,7 @@ function queryOf(fields, more) {
     const text = (/** @type {string} */ name) => String(fields.get(name) ?? '').trim();
     const type = text('type');
     const query = new URLSearchParams(FORMATS.includes(type) ? { format: type } : { format: 'csv', table: type });
-    for (const name of ['update', 'overwrite', 'skip']) query.set(name, String(fields.has(name)));
+    for (const name of ['update', 'overwrite', 'revert', 'skip']) query.set(name, String(fields.has(name)));
     const texts = ['note', 'horizon', 'sent_on', 'seen', 'time_mode', 'date_order', 'carrier', 'date', 'replace'].map(
         name => [name, text(name)],
     );

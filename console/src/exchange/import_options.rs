@@ -35,6 +35,8 @@ pub(crate) struct ImportOptions {
     update: bool,
     /// Whether to update rows that have changed since the file was exported.
     overwrite: bool,
+    /// Whether an SSIM file reverts planners' edits and ASMs.
+    revert: bool,
     /// The last day of open-ended periods.
     horizon: String,
     /// The day on which messages were sent.
@@ -93,7 +95,9 @@ impl ImportOptions {
             Some(format!("ON_AMBIGUITY {}", if self.ask { "stop" } else { "warn" })),
         ];
         match format {
-            Format::Ssim => options.push(flag(self.replace, "REPLACE")),
+            Format::Ssim => {
+                options.extend([flag(self.replace, "REPLACE"), flag(self.revert, "OVERWRITE")]);
+            }
             Format::Messages => options.push(
                 date_literal("sent_on", &self.sent_on)?.map(|date| format!("SENT_ON {date}")),
             ),

@@ -102,6 +102,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                 }
                 div.checks {
                     label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
+                    label data-for="ssim" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
                     label data-for="table" { input type="checkbox" name="update" checked; " Update existing rows" }
                     label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
                     label data-for="messages table" {

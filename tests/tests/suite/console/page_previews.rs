@@ -206,6 +206,19 @@ fn an_import_names_its_file_and_previews_the_edits_that_it_overrules() {
 }
 
 #[test]
+fn an_import_previews_the_changes_that_an_asm_suppresses_and_can_accept_them() {
+    let (server, client) = shuttle();
+    client.submit_form(IMPORT, &mondays(&[1, 2]));
+    client.submit_form("/data/load?format=messages", "ASM\nLT\nEQT\nXY002/09NOV26\nJ 321 Y\n");
+    client
+        .submit_form(&format!("{IMPORT}&preview=true"), &mondays(&[1]))
+        .shows(&["XY2/09NOV26 FRA-MUC is not cancelled.", "Revert edits and ASMs"]);
+
+    client.submit_form(&format!("{IMPORT}&revert=true"), &mondays(&[1]));
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs WHERE carrier = 'XY'"), "2");
+}
+
+#[test]
 fn the_sql_page_shows_the_output_of_copy() {
     let (_server, client) = shuttle();
     let page = client
