@@ -28,6 +28,10 @@ pub(super) struct Report {
     pub(super) moves: String,
     /// The detail of the warning about the boundary of the period.
     pub(super) boundary: String,
+    /// The detail of the warning about edits that change their day.
+    pub(super) midnight: String,
+    /// The detail of the warning about the changes that ASMs suppress.
+    pub(super) suppressed: String,
 }
 
 pub(super) struct Database {
@@ -60,20 +64,40 @@ impl Database {
     }
 
     pub(super) async fn import(&self, file: &str, options: &str) -> Report {
-        let loaded = self.client.copy(&format!("COPY ssim FROM STDIN {options}"), file).await;
-        loaded.unwrap_or_else(|error| panic!("{error:?}\n{file}"));
+        self.copy(&format!("COPY ssim FROM STDIN {options}"), file).await
+    }
+
+    pub(super) async fn send(&self, messages: &str, options: &str) -> Report {
+        self.copy(&format!("COPY schedule_messages FROM STDIN {options}"), messages).await
+    }
+
+    async fn copy(&self, statement: &str, input: &str) -> Report {
+        let loaded = self.client.copy(statement, input).await;
+        loaded.unwrap_or_else(|error| panic!("{error:?}\n{input}"));
 
         let notices = self.client.notices();
         let mut clauses = notices.iter().flat_map(|it| it.message().split("; "));
         let count = clauses.find_map(|it| it.strip_suffix(" with planners' edits overruled"));
-        let [moves, boundary] = ["moved to another day", "across the boundary"].map(|topic| {
+        let topics = [
+            "moved to another day",
+            "across the boundary",
+            "across midnight",
+            "take precedence over",
+        ];
+        let [moves, boundary, midnight, suppressed] = topics.map(|topic| {
             let warnings = notices.iter().filter(|it| it.severity() == "WARNING");
             warnings
                 .filter(|it| it.message().contains(topic))
                 .filter_map(|it| it.detail())
                 .collect()
         });
-        Report { overruled: count.map_or(0, |it| it.parse().unwrap()), moves, boundary }
+        Report {
+            overruled: count.map_or(0, |it| it.parse().unwrap()),
+            moves,
+            boundary,
+            midnight,
+            suppressed,
+        }
     }
 
     pub(super) async fn export(&self, clauses: &str) -> String {

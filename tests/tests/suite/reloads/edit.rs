@@ -60,6 +60,23 @@ impl Edit {
         Self { number, days, action }
     }
 
+    /// Returns a retiming across local midnight, if `timetable` has a flight near it on these days.
+    pub(super) fn across_midnight(
+        random: &SplitMix,
+        timetable: &Timetable,
+        (from, to): Dates,
+    ) -> Option<Self> {
+        let time = |leg: &Leg| (leg.times[0] + leg.offsets[0] + DAY / 2) % DAY - DAY / 2;
+        let firsts = timetable.0.iter().map(|it| &it[0]);
+        let near: Vec<_> =
+            firsts.filter(|it| time(it).abs() <= 30 && (from..=to).contains(&it.day)).collect();
+        let first = *near.get(random.index(near.len()))?;
+
+        let days = *random.pick(&[(first.day, first.day), (first.day, to + 1), (from - 1, to + 1)]);
+        let target = if time(first) < 0 { 10 } else { -10 };
+        Some(Self { number: first.number, days, action: Action::Delay(target - time(first)) })
+    }
+
     pub(super) fn sql(&self, carrier: &str) -> String {
         let number = self.number;
         let days = format!(

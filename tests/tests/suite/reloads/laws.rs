@@ -38,12 +38,16 @@ pub(super) struct Airline {
     pub(super) timetable: Timetable,
     /// The maximum number of edits between two files.
     pub(super) edits_max: i64,
+    /// Whether the carrier often retimes flights across local midnight, in files and ASMs.
+    pub(super) retimes_nights: bool,
     pub(super) violations: Vec<String>,
     /// The steps so far, for the report of a violation.
     pub(super) steps: Vec<String>,
     /// The previous week's file and its options.
     last_file: Option<(String, &'static str)>,
     absences: Absences,
+    /// The first legs that can be filed beneath an ASM, where `filed_legs` does not show them.
+    hidden: BTreeSet<Leg>,
 }
 
 /// The legs before an import.
@@ -61,6 +65,8 @@ impl Airline {
             random,
             timetable,
             edits_max: 3,
+            retimes_nights: false,
+            hidden: BTreeSet::new(),
             violations: Vec::new(),
             steps: Vec::new(),
             last_file: None,
@@ -144,6 +150,9 @@ impl Airline {
         if self.random.chance(200) {
             self.send_message(days).await;
         }
+        if self.retimes_nights && self.random.chance(400) {
+            self.send_night_message(days).await;
+        }
         self.change_timetable(days);
 
         let mode = self.mode();
@@ -176,7 +185,7 @@ impl Airline {
         self.check_edits(&before, &after, counted).await;
 
         // The laws conflict if a retiming crosses the boundary. A warning must then name the flight.
-        let mut crossing = before.retimed_across(&self.timetable, mode, split);
+        let mut crossing = before.retimed_across(&self.timetable, &self.hidden, mode, split);
         crossing.retain(|it| warned.contains(&format!("{}{it}/", self.database.carrier)));
         self.steps.push(format!("warned: {warned:?}"));
         let crossing = before.with_former_numbers(crossing);
@@ -187,8 +196,27 @@ impl Airline {
         self.require_same("law 3: two periods equal one", &together, &separately);
 
         self.database.load(&file, options).await;
-        self.require_unchanged("law 3: twice equals once", &after).await;
+        self.require_legs("law 3: twice equals once", &after).await;
         self.last_file = Some((file, options));
+
+        let ad_hoc: BTreeSet<i64> = self.hidden.iter().map(|it| it.number).collect();
+        let firsts = self.timetable.0.iter().map(|it| &it[0]);
+        self.hidden.extend(firsts.filter(|it| ad_hoc.contains(&it.number)).cloned());
+    }
+
+    /// Law 6 after all edits so far, for a file that has the old and the new dates in both time modes.
+    pub(super) async fn check_time_modes(&mut self, days: Dates) {
+        self.retime_night(days);
+        let [local, utc] =
+            [Mode::Local, Mode::Utc].map(|mode| self.file(mode, &[(days.0 - 9, days.1 + 9)]));
+
+        self.database.run("BEGIN").await;
+        self.database.load(&local, "(REPLACE)").await;
+        let legs = self.database.legs().await;
+        self.database.run("ROLLBACK").await;
+
+        self.database.load(&utc, "(REPLACE)").await;
+        self.require_legs("law 6: UTC equals local time", &legs).await;
     }
 
     /// Law 4 for the previous file. Its only effect is that returned legs get the changes that they have missed.
@@ -230,7 +258,7 @@ impl Airline {
         let file = self.database.export(&clauses).await;
         self.database.run("BEGIN").await;
         self.database.load(&file, options).await;
-        self.require_unchanged("law 1: an export changes no leg", legs).await;
+        self.require_legs("law 1: an export changes no leg", legs).await;
         self.database.run("ROLLBACK").await;
     }
 
@@ -244,11 +272,16 @@ impl Airline {
             let filed = before.firsts[1]
                 .iter()
                 .filter(|(it, _)| own.map_or(it.has_day_of(leg), |own| own == *it));
-            let mut dates = filed.map(|(_, it)| it).chain([first]).map(|it| mode.date(it));
+            let hidden = self.hidden.iter().filter(|it| it.has_day_of(leg));
+            let has_date_inside = filed
+                .map(|(_, it)| it)
+                .chain(hidden)
+                .chain([first])
+                .any(|it| is_inside(mode.date(it)));
             let is_agreed = own
                 .is_none_or(|it| !it.moves_like(leg) || before.firsts[1][it] != *first)
                 && after.get(id).is_some_and(|it| it.moves_like(leg));
-            if !dates.any(is_inside) && !is_agreed {
+            if !has_date_inside && !is_agreed {
                 self.violate("law 2: other dates stay", &(leg, after.get(id)));
             }
         }
@@ -304,11 +337,27 @@ impl Airline {
         } else {
             format!("EQT\n{flight}\nJ 333 Y")
         };
-        self.steps.push(format!("ASM {action:?}"));
+        self.send_ad_hoc(number, &format!("ASM\nLT\n{action}\n")).await;
+    }
 
-        let copy = "COPY schedule_messages FROM STDIN (ON_ERROR ignore)";
-        self.database.client.copy(copy, &format!("ASM\nLT\n{action}\n")).await.unwrap();
-        self.database.client.notices();
+    /// Sends an ASM that cancels or changes a night flight, or retimes it across midnight.
+    async fn send_night_message(&mut self, days: Dates) {
+        let edit = Edit::across_midnight(&self.random, &self.timetable, days);
+        let Some(Edit { number, days, action: Action::Delay(minutes) }) = edit else { return };
+        let is_edited = |it: &&Vec<Leg>| it[0].number == number && it[0].day >= days.0;
+        let flight = self.timetable.0.iter().find(is_edited).expect("the edit has a flight");
+
+        let retimed = |leg: &Leg| Leg { times: leg.times.map(|it| it + minutes), ..leg.clone() };
+        let action = *self.random.pick(&["CNL", "EQT", "TIM"]);
+        let legs: Vec<Leg> = flight.iter().filter(|_| action == "TIM").map(retimed).collect();
+        self.send_ad_hoc(number, &self.asm(Mode::Utc, action, &flight[0], &legs)).await;
+    }
+
+    async fn send_ad_hoc(&mut self, number: i64, message: &str) {
+        let firsts = Before::read(&self.database).await.firsts.into_iter();
+        self.hidden.extend(firsts.flat_map(BTreeMap::into_values).filter(|it| it.number == number));
+        self.steps.push(format!("{message:?}"));
+        self.database.send(message, "(ON_ERROR ignore)").await;
     }
 
     pub(super) async fn edit(&mut self, edit: &Edit) {
@@ -316,7 +365,18 @@ impl Airline {
         self.database.run(&edit.sql(&self.database.carrier)).await;
     }
 
+    fn retime_night(&mut self, days: Dates) {
+        if let Some(edit) = Edit::across_midnight(&self.random, &self.timetable, days)
+            && edit.apply(&mut self.timetable)
+        {
+            self.steps.push(format!("carrier: {edit:?}"));
+        }
+    }
+
     pub(super) fn change_timetable(&mut self, days: Dates) {
+        if self.retimes_nights && self.random.chance(500) {
+            self.retime_night(days);
+        }
         for _ in 0..between(&self.random, (1, self.edits_max)) {
             let edit = Edit::random(&self.random, &self.timetable, days);
             if edit.apply(&mut self.timetable) {
@@ -325,7 +385,7 @@ impl Airline {
         }
     }
 
-    fn mode(&self) -> Mode {
+    pub(super) fn mode(&self) -> Mode {
         *self.random.pick(&[Mode::Local, Mode::Utc])
     }
 
@@ -340,7 +400,7 @@ impl Airline {
         self.file(mode, &[(from - 4, to + 4)])
     }
 
-    async fn require_unchanged(&mut self, law: &str, legs: &Legs) {
+    pub(super) async fn require_legs(&mut self, law: &str, legs: &Legs) {
         let found = self.database.legs().await;
         self.require_same(law, &Vec::from_iter(legs), &Vec::from_iter(&found));
     }
@@ -380,15 +440,27 @@ impl Before {
         self.filed.iter().find(|it| it.0 == id && it.1.number == leg.number).map(|it| &it.1)
     }
 
-    /// Returns the numbers of the flights of which one day of origin has dates on both sides of the end of `split`, in
-    /// the legs, the filing or `timetable`. A move changes the day of origin too, so it does not count.
-    fn retimed_across(&self, timetable: &Timetable, mode: Mode, split: i64) -> BTreeSet<i64> {
-        let known = self.firsts.iter().flat_map(BTreeMap::values);
+    /// Returns the numbers of the flights of which one day of origin or night has dates on both sides of the end of
+    /// `split`, in the legs, the filing or `timetable`. A move changes the day of origin too, so it does not count.
+    fn retimed_across(
+        &self,
+        timetable: &Timetable,
+        hidden: &BTreeSet<Leg>,
+        mode: Mode,
+        split: i64,
+    ) -> BTreeSet<i64> {
+        let known = self.firsts.iter().flat_map(BTreeMap::values).chain(hidden);
         let mut sides: BTreeMap<_, BTreeSet<bool>> = BTreeMap::new();
         for first in known.chain(timetable.0.iter().map(|it| &it[0])) {
             let departure = if mode == Mode::Utc { mode.date(first) } else { first.local_date() };
             let dates = [mode.date(first), departure];
             sides.entry((first.number, first.day)).or_default().extend(dates.map(|it| it > split));
+        }
+
+        for new in timetable.0.iter().map(|it| &it[0]).filter(|it| (it.day - split).abs() < 3) {
+            for old in self.firsts[1].values().chain(hidden).filter(|it| it.has_night_of(new)) {
+                sides.entry((old.number, old.day)).or_default().insert(mode.date(new) > split);
+            }
         }
 
         // A flight also changes its date if it loses or regains its first leg.

@@ -6,12 +6,15 @@ mod database;
 mod edit;
 mod laws;
 mod moves;
+mod nights;
 mod scenarios;
 mod timetable;
 
 use std::ops::Range;
+use std::panic::AssertUnwindSafe;
 
 use database::Database;
+use futures::FutureExt as _;
 use laws::Airline;
 use rotabase_test_size::sized;
 use rotabase_tests::files::{in_repository, read};
@@ -22,24 +25,41 @@ use timetable::{SEASON, Timetable};
 /// An export reads the history of all legs, so a server slows down with each seed.
 const SEEDS_PER_SERVER: usize = 10;
 
-/// Checks all laws for each seed, and fails with every violation.
-async fn check_seeds(seeds: Range<u64>) {
-    let mut violations = Vec::new();
-    for seeds in seeds.collect::<Vec<_>>().chunks(SEEDS_PER_SERVER) {
-        let server = Server::start();
-        for seed in seeds {
-            let found = check_seed(&server, *seed).await;
-            violations.extend(found.iter().map(|it| format!("seed {seed}: {it}")));
-        }
-    }
-    assert!(violations.is_empty(), "{}", violations.join("\n"));
+/// The flights that a seed generates.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Flights {
+    AnyTime,
+    /// One flight departs near local midnight, and the carrier often retimes it across.
+    Night,
 }
 
-async fn check_seed(server: &Server, seed: u64) -> Vec<String> {
+/// Checks all laws for each seed, with night flights in the odd ones. Prints every violation, and lists the failed seeds.
+async fn check_seeds(seeds: Range<u64>) {
+    let mut failed = Vec::new();
+    for seeds in seeds.collect::<Vec<_>>().chunks(SEEDS_PER_SERVER) {
+        let mut server = Server::start();
+        for &seed in seeds {
+            let flights = if seed % 2 == 1 { Flights::Night } else { Flights::AnyTime };
+            let checked = AssertUnwindSafe(check_seed(&server, seed, flights)).catch_unwind().await;
+            if checked.is_err() {
+                failed.push(seed);
+                // The seed can have left a scenario behind, or have stopped the server.
+                server = Server::start();
+            }
+        }
+    }
+    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+}
+
+async fn check_seed(server: &Server, seed: u64, flights: Flights) {
     let random = SplitMix::new(seed);
     let database = Database::new(server, &format!("R{}", seed % 10)).await;
     let timetable = Timetable::generate(&random);
     let mut airline = Airline::new(database, random, timetable);
+    if flights == Flights::Night {
+        airline.timetable.add_night_flight(&airline.random);
+        airline.retimes_nights = true;
+    }
 
     airline.start_afresh().await;
     airline.check_agreement(SEASON).await;
@@ -47,7 +67,14 @@ async fn check_seed(server: &Server, seed: u64) -> Vec<String> {
     for _ in 0..2 {
         airline.check_week(SEASON).await;
     }
-    airline.violations
+
+    if flights == Flights::Night {
+        airline.check_time_modes(SEASON).await;
+        airline.check_night_retiming().await;
+    } else {
+        airline.check_renumbering().await;
+    }
+    assert!(airline.violations.is_empty(), "seed {seed}: {}", airline.violations.join("\n"));
 }
 
 #[tokio::test]
@@ -58,31 +85,31 @@ async fn the_laws_hold_for_a_few_seeds() {
 /// In this seed, a flight loses its first leg, and the remainder shares its day of origin with another flight.
 #[tokio::test]
 async fn a_leg_does_not_continue_another_flight_from_its_own_airport() {
-    check_seeds(400..401).await;
+    check_seed(&Server::start(), 400, Flights::AnyTime).await;
 }
 
 /// In this seed, a planner deletes a first leg, and a file adds another flight to that day of origin.
 #[tokio::test]
 async fn a_leg_does_not_continue_another_filed_flight() {
-    check_seeds(971..972).await;
+    check_seed(&Server::start(), 971, Flights::AnyTime).await;
 }
 
 /// In this seed, the first leg returns in one period, and the later legs are filed in the next one.
 #[tokio::test]
 async fn a_flight_that_regains_its_first_leg_across_a_boundary_causes_a_warning() {
-    check_seeds(681..682).await;
+    check_seed(&Server::start(), 681, Flights::AnyTime).await;
 }
 
 /// In this seed, a leg returns to a day on which a file has agreed with another flight.
 #[tokio::test]
 async fn a_returned_leg_does_not_become_a_leg_of_another_flight() {
-    check_seeds(373..374).await;
+    check_seed(&Server::start(), 373, Flights::AnyTime).await;
 }
 
 /// In this seed, two legs swap their numbers back after a file has agreed with the swap.
 #[tokio::test]
 async fn a_leg_that_regains_its_number_does_not_take_over_a_filing() {
-    check_seeds(780..781).await;
+    check_seed(&Server::start(), 780, Flights::AnyTime).await;
 }
 
 #[tokio::test]

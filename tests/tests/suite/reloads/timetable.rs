@@ -43,6 +43,13 @@ impl Leg {
         (self.number, self.day) == (other.number, other.day)
     }
 
+    /// Returns whether two first legs are on different sides of one local midnight, as law 6 requires.
+    pub(super) fn has_night_of(&self, other: &Self) -> bool {
+        (self.number, Mode::Utc.date(self)) == (other.number, Mode::Utc.date(other))
+            && (self.day - other.day).abs() == 1
+            && (self.times[0] - other.times[0]).abs() < DAY / 2
+    }
+
     pub(super) fn moves_like(&self, other: &Self) -> bool {
         (self.number, &self.airports, self.times) == (other.number, &other.airports, other.times)
     }
@@ -55,23 +62,40 @@ pub(super) enum Mode {
 }
 
 impl Mode {
+    /// Returns the name of the mode in a message.
+    pub(super) fn code(self) -> &'static str {
+        if self == Self::Utc { "UTC" } else { "LT" }
+    }
+
     /// Returns the date of the flight with this first leg.
     pub(super) fn date(self, first: &Leg) -> i64 {
         if self == Self::Utc { first.times[0].div_euclid(DAY) } else { first.day }
     }
 }
 
+fn offset(airport: &str, time: i64) -> i64 {
+    let winter = match airport {
+        "JFK" => -300,
+        "ORD" => -360,
+        "LHR" => 0,
+        _ => 60,
+    };
+    if time < CLOCK_CHANGE * DAY + 60 { winter + 60 } else { winter }
+}
+
+/// Returns the time at which a day starts at the first airport of a route.
+pub(super) fn midnight(route: &str, day: i64) -> i64 {
+    let airport = &route[..3];
+    day * DAY - offset(airport, day * DAY - offset(airport, day * DAY))
+}
+
+/// Returns a random route from an airport whose midnight is not that of UTC.
+pub(super) fn night_route(random: &SplitMix) -> &'static str {
+    random.pick::<&str>(&["FRA-MUC", "JFK-ORD", "FRA-LHR-JFK", "JFK-ORD-FRA"])
+}
+
 /// Returns a flight that first departs at `departure`. Each leg takes two hours, and each stop one.
 pub(super) fn flight(number: i64, route: &str, departure: i64) -> Vec<Leg> {
-    let offset = |airport: &str, time: i64| {
-        let winter = match airport {
-            "JFK" => -300,
-            "ORD" => -360,
-            "LHR" => 0,
-            _ => 60,
-        };
-        if time < CLOCK_CHANGE * DAY + 60 { winter + 60 } else { winter }
-    };
     let airports: Vec<&str> = route.split('-').collect();
     let day = (departure + offset(airports[0], departure)).div_euclid(DAY);
 
@@ -116,6 +140,15 @@ impl Timetable {
             timetable.0.append(&mut flights);
         }
         timetable
+    }
+
+    /// Replaces flight 1 with one that departs ten minutes before or after local midnight.
+    pub(super) fn add_night_flight(&mut self, random: &SplitMix) {
+        let (route, time) = (night_route(random), *random.pick(&[-10, 10]));
+        self.0.retain(|it| it[0].number != 1);
+        for day in (SEASON.0..=SEASON.1).filter(|_| random.chance(850)) {
+            self.0.push(flight(1, route, midnight(route, day + i64::from(time < 0)) + time));
+        }
     }
 
     /// Returns a series that departs at the same UTC time on some UTC dates.
