@@ -194,9 +194,11 @@ fn opposite_gaps(
     for (flight, mut own) in flights {
         own.retain(|it| it.is_inner || it.has_whole_stay);
         if own.iter().filter(|it| it.is_inner).count() < 2 {
-            let is_regular_visit =
-                regular.contains(&flight) && !trips.is_base(airport, own[0].other_airport);
-            own.retain(|it| is_regular_visit && it.is_inner && it.has_whole_stay);
+            own.retain(|it| {
+                let is_regular_visit =
+                    regular.contains(&flight) && !trips.is_base(airport, it.other_airport);
+                is_regular_visit && it.is_inner && it.has_whole_stay
+            });
         }
         gaps.append(&mut own);
     }

@@ -188,6 +188,11 @@ fn single_opposite_gaps_are_found_but_a_seasonal_night_stop_is_not() {
 }
 
 #[test]
+fn a_season_can_begin_and_end_away_from_the_base() {
+    assert_findings(&daily(&[(OUT, "06-08", "06-27"), (BACK, "06-07", "06-26")]), "", &[]);
+}
+
+#[test]
 fn a_triangle_is_not_blamed_for_a_missing_return() {
     let text = timetable("09");
     let without_hub = text[..text.find("X1200").unwrap()].replace("15:00,16:20", "12:00,13:20");
