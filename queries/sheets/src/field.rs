@@ -17,7 +17,7 @@ use crate::values::dates::{self, Calendar};
 use crate::values::days::{self, DAYS};
 use crate::values::durations::{BLOCK_TIMES, GROUND_TIMES};
 use crate::values::offsets::OFFSETS;
-use crate::values::times::{Moment, TIMES, moment};
+use crate::values::times::{Moment, TIMES, has_dotted_clock, moment};
 use crate::values::{codes, is_digits, is_placeholder, whole_number};
 use crate::words::Meaning;
 
@@ -174,6 +174,13 @@ impl<'g> Field<'g> {
     /// Returns whether most values have a date.
     pub(crate) fn is_dated(&self, calendar: &Calendar) -> bool {
         self.is_mostly(|text| any_moment(text, calendar).is_some_and(|it| it.date.is_some()))
+    }
+
+    /// Returns whether most values are timestamps such as `2027-06-07 08.05.00`. A further column of these causes a
+    /// warning instead of a question, so that the files which earlier releases accept still load.
+    pub(crate) fn has_dotted_timestamps(&self, calendar: &Calendar) -> bool {
+        self.texts().next().is_some()
+            && self.is_mostly(|text| has_dotted_clock(text) && any_moment(text, calendar).is_some())
     }
 
     /// Returns whether the values are mostly those of a column.

@@ -303,7 +303,7 @@ impl Matcher<'_> {
                 && matches!(column.kind, Date | DatePart | Days | Route | BlockTime);
             return (!is_needless).then_some(Tier::Loose);
         }
-        if !column.is_imported() || field.fits(column, self.calendar) {
+        if !column.is_imported() || self.cells_match(field, column) {
             let is_fleet = |text: &str| is_national_registration(text) || self.fleet.has(text);
             let is_doubtful = column.kind == Registration
                 && !is_required
@@ -345,7 +345,15 @@ impl Matcher<'_> {
             Kind::Registration if pattern == ["registration"] => Tier::Near,
             _ => return None,
         };
-        field.fits(column, self.calendar).then_some(tier)
+        self.cells_match(field, column).then_some(tier)
+    }
+
+    /// Returns whether the cells support a heading. Dotted timestamps are read only if the heading suffices by itself.
+    fn cells_match(&self, field: &Field<'_>, column: &'static Column) -> bool {
+        let is_timed =
+            matches!(column.kind, Kind::Time(_) | Kind::Date | Kind::Instant | Kind::Clock);
+        field.fits(column, self.calendar)
+            && !(is_timed && field.has_dotted_timestamps(self.calendar))
     }
 
     /// Releases the columns that other columns replace, and those that are useful only with others which the sheet lacks.

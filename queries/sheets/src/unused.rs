@@ -323,11 +323,12 @@ impl Sheet<'_> {
         };
         let marks = || WEEKDAY_COLUMNS.iter().filter_map(|id| self.field(*id));
         let is_mark = |text: &str| marks().any(|it| it.texts().any(|it| it.text() == text));
+        let only_warns = || field.has_dotted_timestamps(calendar) || self.is_mere_record(field);
         let (what, kinds): (&str, &[Kind]) = match field.role {
             Role::Unused(Some(column)) => {
                 ("values that may matter", std::slice::from_ref(&column.kind))
             }
-            _ if field.is_mostly(is_timed) && self.is_mere_record(field) => {
+            _ if field.is_mostly(is_timed) && only_warns() => {
                 let name = field.name();
                 return self.doubt(|| {
                     format!("{name} is ignored, but has dates or times, such as {example}")

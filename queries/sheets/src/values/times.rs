@@ -269,6 +269,16 @@ fn dotted_clock(text: &str) -> Option<(i64, &str)> {
     Some((time, &text[text.len() - rest.len()..]))
 }
 
+/// Returns whether the time in a timestamp is written with points, as in `2027-06-07 08.05.00`.
+pub(crate) fn has_dotted_clock(text: &str) -> bool {
+    text.match_indices([' ', 'T']).any(|(at, _)| {
+        let after = &text[at + 1..];
+        text[..at].trim_end_matches([',', ' ']).ends_with(char::is_numeric)
+            && clock(after).is_none()
+            && dotted_clock(after).is_some()
+    })
+}
+
 /// Completes a time of day with the `rest` of its cell: a clock such as `Z`, and a number of days such as `+1`.
 fn time_of_day(time: i64, rest: &str) -> Option<Moment> {
     let mut moment = Moment {

@@ -250,6 +250,23 @@ fn dotted_timestamps_and_former_airport_codes_are_read() {
 }
 
 #[test]
+fn a_further_column_of_dotted_timestamps_is_a_warning() {
+    let server = Server::start();
+    for (heading, cell) in [
+        ("Updated", "2027-07-01 10.11.12"),
+        ("Scheduled on", "2027-05-01 10.11.12"),
+        ("Takeoff (UTC)", "2027-06-07 06.15.00"),
+        ("End", "2027-07-07 00.00.00"),
+    ] {
+        let text =
+            format!("Flight,From,To,STD (UTC),STA (UTC),Date,{heading}\n{OUT},2027-06-07,{cell}\n");
+        let loaded = load(&server, &[&text], "", TIMES);
+        assert_eq!(loaded.out, "FRA|Mon 06:00|07:20\n", "{loaded:?}");
+        assert!(loaded.err.contains("is ignored, but has dates or times"), "{loaded:?}");
+    }
+}
+
+#[test]
 fn a_number_after_hours_counts_minutes() {
     let server = Server::start();
     let read = |duration: &str| {
