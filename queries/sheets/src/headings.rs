@@ -3,6 +3,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::sync::LazyLock;
 
 use rotabase_engine::sort::SharedSort as _;
@@ -123,7 +124,8 @@ pub(crate) struct Matcher<'m> {
     pub(crate) fields: &'m [Field<'m>],
     pub(crate) calendar: &'m Calendar,
     pub(crate) fleet: &'m Fleet,
-    pub(crate) has_rows: bool,
+    /// The rows below the headings.
+    pub(crate) rows: Range<usize>,
 }
 
 impl Matcher<'_> {
@@ -170,13 +172,35 @@ impl Matcher<'_> {
             let mut fitting = self.fields.iter().enumerate().filter(|(at, field)| {
                 matches!(roles[*at], Role::Unused(None)) && is_confirmed_as(field, column.id)
             });
-            let (Some((at, _)), None) = (fitting.next(), fitting.next()) else { continue };
+            let (Some((at, field)), None) = (fitting.next(), fitting.next()) else { continue };
             if user_of(roles, column.id).is_none()
-                && (column.id != ColumnId::DepartureDayOffset || lacks_days(roles))
+                && (column.id != ColumnId::DepartureDayOffset
+                    || (lacks_days(roles) && !self.has_own_dates(field, roles)))
             {
                 roles[at] = Role::Used(column);
             }
         }
+    }
+
+    /// Returns whether a row with a day offset has other dates than every first leg of its flight. Its dates may then
+    /// include the offset already.
+    fn has_own_dates(&self, offsets: &Field<'_>, roles: &[Role]) -> bool {
+        use ColumnId::{Day, DayOfOrigin, DaysOfOperation, FlightNumber, Month, PeriodFrom};
+
+        let Some(flights) = self.used(roles, FlightNumber) else { return false };
+        let ids = [DayOfOrigin, Month, Day, PeriodFrom, DaysOfOperation];
+        let fields: Vec<&Field<'_>> =
+            ids.iter().chain(&WEEKDAY_COLUMNS).filter_map(|id| self.used(roles, *id)).collect();
+        let dates = |row: usize| -> Vec<usize> { fields.iter().map(|it| it.id(row)).collect() };
+        let is_later = |row: &usize| whole_number(offsets.value(*row).text()).ends_with(['1', '2']);
+
+        let mut origins: BTreeMap<usize, BTreeSet<Vec<usize>>> = BTreeMap::new();
+        for row in self.rows.clone().filter(|row| !is_later(row)) {
+            origins.entry(flights.id(row)).or_default().insert(dates(row));
+        }
+
+        let mut later = self.rows.clone().filter(is_later);
+        later.any(|row| origins.get(&flights.id(row)).is_some_and(|it| !it.contains(&dates(row))))
     }
 
     /// Returns all matches of a field and a column, with the best first.
@@ -299,7 +323,7 @@ impl Matcher<'_> {
         }
         if field.is_empty() {
             let is_needless = !is_required
-                && self.has_rows
+                && !self.rows.is_empty()
                 && matches!(column.kind, Date | DatePart | Days | Route | BlockTime);
             return (!is_needless).then_some(Tier::Loose);
         }

@@ -70,6 +70,18 @@ fn day_changes_move_a_later_leg() {
 }
 
 #[test]
+fn a_day_change_counts_once_if_the_date_includes_it() {
+    let server = Server::start();
+    let dated = timetable("02").replace("Leg", "DC out").replace("40,1\n", "40,0\n");
+    let dated = dated.replace("16:30,2", "16:30,1");
+    let weekly = timetable("01").replace("1,77X,1,1", "2,77X,1,1");
+    for text in [dated.replace("07,DOH", "08,DOH"), dated, weekly] {
+        let loaded = load(&server, &[&text], "", TIMES);
+        assert!(loaded.out.starts_with("DOH|Tue 00:40|08:30\n"), "{loaded:?}");
+    }
+}
+
+#[test]
 fn a_column_that_contradicts_the_order_of_legs_is_a_warning_under_any_heading() {
     let server = Server::start();
     assert_warns(&server, &timetable("01").replace("DC out", "Q"), "column \"Q\" suggests");
