@@ -12,7 +12,7 @@ type FiledLeg = (Leg, SsimAttributes);
 /// A change to one leg of the basic schedule that an ASM suppresses. It is displayed as a sentence.
 #[derive(Clone, Debug)]
 pub struct SuppressedChange {
-    /// The new leg of the basic schedule, or the ad hoc leg that outlasts a cancellation or renumbering.
+    /// The new basic leg with its present destination, or the ad hoc leg that outlasts a cancellation or renumbering.
     leg: Leg,
     change: Change,
 }
@@ -99,7 +99,9 @@ impl SuppressedChange {
             let values: Vec<String> =
                 Field::ALL.into_iter().filter(is_new).map(|it| it.describe(&new.0)).collect();
             if !values.is_empty() {
-                changes.push(Self { leg: new.0, change: Change::Values(values) });
+                let arrival_airport = flown.or(old).unwrap_or(new).0.arrival_airport;
+                let leg = Leg { arrival_airport, ..new.0 };
+                changes.push(Self { leg, change: Change::Values(values) });
             }
         }
 
