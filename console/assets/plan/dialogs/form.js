@@ -212,8 +212,9 @@ export class Form {
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
             const content = [...warnings, ...warningsOf(effects), ...breachesOf(answer), ...details];
             this.#show('', factsOf(effects), content, drawn);
-            // The user must see cancellations and new breaches before confirming them.
-            const needsReview = change.warning || counts.legs.cancelled || answer.breaches?.added.count;
+            // The user must see cancellations, new breaches and unchecked rules before confirming them.
+            const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
+            const needsReview = change.warning || counts.legs.cancelled || mayBreach;
             if (this.#isWanted && !needsReview) this.#submit();
         } catch (error) {
             if (signal.aborted) return;
