@@ -43,6 +43,7 @@ impl Binder<'_> {
         {
             let mut binder =
                 Binder::new(self.catalog, self.settings, self.budget, StatementText::default());
+            binder.view.only_describes = true;
             // A view whose input is gone has no columns to preserve.
             if let Ok(plan) = binder.bind_view(old, None) {
                 check_replacement(&plan.columns, &columns)?;
