@@ -67,6 +67,7 @@ exec chroot "$1/machine" sh -eu -c '
     stop
     zcat /usr/share/man/man1/rotabase.1.gz | grep -c "rotabase cluster drain"
     grep -o -m 1 rocksdb/LICENSE.leveldb /usr/share/doc/rotabase/THIRD-PARTY-NOTICES
+    cat /usr/share/doc/rotabase/html/guide/tutorial.html
     bash -c "source /usr/share/bash-completion/completions/rotabase && complete -p rotabase"
     dpkg --no-triggers --remove rotabase
     ls /etc/rotabase
@@ -83,8 +84,15 @@ exec chroot "$1/machine" sh -eu -c '
 #[ignore = "needs root"]
 fn the_debian_package_installs_serves_and_leaves_the_data() {
     let directory = tempfile::tempdir().unwrap();
-    let built =
-        tool::run(Command::new(package("debian/build")).arg(binary()).arg(directory.path()), "");
+    // Two files replace the rendered manual, so that the test does not need mdBook.
+    let manual = directory.path().join("manual");
+    std::fs::create_dir_all(manual.join("guide")).unwrap();
+    std::fs::write(manual.join("index.html"), "<h1>Manual</h1>\n").unwrap();
+    std::fs::write(manual.join("guide/tutorial.html"), "<h1>Tutorial</h1>\n").unwrap();
+
+    let mut build = Command::new(package("debian/build"));
+    build.arg(binary()).arg(directory.path()).env("RENDERED_MANUAL", &manual);
+    let built = tool::run(&mut build, "");
     let deb = built.expect_success().trim().to_owned();
     let machine = directory.path().join("machine");
     std::fs::create_dir(&machine).unwrap();
@@ -98,6 +106,7 @@ fn the_debian_package_installs_serves_and_leaves_the_data() {
         "/etc/rotabase/rotabase.toml",
         "INSERT 0 1",
         "rocksdb/LICENSE.leveldb",
+        "<h1>Tutorial</h1>",
         "rotabase.toml",
         "FRA",
         "The database in /var/lib/rotabase and its user were kept. To delete them permanently:",
