@@ -6,7 +6,23 @@ use std::path::PathBuf;
 use super::page::{Page, files, root};
 
 /// The top-level directories that hold source code.
-const SOURCE_DIRECTORIES: [&str; 6] = ["benches", "engine", "queries", "raft", "tests", "wire"];
+const SOURCE_DIRECTORIES: [&str; 12] = [
+    ".ci",
+    "benches",
+    "console",
+    "database",
+    "engine",
+    "packaging",
+    "python",
+    "queries",
+    "raft",
+    "scripts",
+    "tests",
+    "wire",
+];
+
+/// The top-level files that cite the manual, besides the README.
+const CITING_FILES: [&str; 2] = ["Cargo.toml", "CHANGELOG.md"];
 
 /// The maximum length of a page.
 const PAGE_WORDS_MAX: usize = 3500;
@@ -80,23 +96,95 @@ fn source_paths_in_the_manual_exist() {
     assert!(missing.is_empty(), "paths that do not exist:\n{}", missing.join("\n"));
 }
 
+/// A reference to the manual in a message, a console page or a comment.
+#[derive(Debug)]
+struct Citation {
+    /// The path from the repository root. Without one, any page can have the anchor.
+    path: Option<String>,
+    anchor: Option<String>,
+}
+
+impl Citation {
+    fn resolves(&self, pages: &[Page]) -> bool {
+        let Some(anchor) = &self.anchor else {
+            return self.path.as_ref().is_some_and(|path| root().join(path).exists());
+        };
+        let is_cited = |page: &Page| self.path.as_ref().is_none_or(|path| *path == page.name);
+        pages.iter().any(|page| is_cited(page) && has_anchor(page, anchor))
+    }
+}
+
+/// Splits a text at the characters that cannot be part of a path with an anchor.
+fn paths(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|it: char| !it.is_alphanumeric() && !"/._-#".contains(it));
+    words.map(|word| word.trim_matches(['.', '/'])).filter(|word| !word.is_empty())
+}
+
+/// Finds the paths of pages, and the quoted headings that precede the word "in" and either a path or "the manual".
+fn citations(source: &str) -> Vec<Citation> {
+    // A citation can span the lines of a comment or of a string literal.
+    let words = source
+        .split_whitespace()
+        .filter(|word| !["//", "///", "//!", "#", "*", "\\"].contains(word));
+    let text = words.collect::<Vec<_>>().join(" ").replace(['“', '”'], "\"");
+
+    let mut found = Vec::new();
+    for link in paths(&text).filter(|path| path.starts_with("docs/")) {
+        let mut parts = link.split('#').map(str::to_owned);
+        found.push(Citation { path: parts.next(), anchor: parts.next() });
+    }
+
+    let parts: Vec<&str> = text.split('"').collect();
+    for (heading, following) in parts.iter().zip(parts.iter().skip(1)) {
+        let Some(target) = following.strip_prefix(" in ") else { continue };
+        let path = paths(target).next().filter(|path| path.starts_with("docs/"));
+        if path.is_some() || target.starts_with("the manual") {
+            found.push(Citation { path: path.map(str::to_owned), anchor: Some(anchor(heading)) });
+        }
+    }
+    found
+}
+
 #[test]
-fn manual_pages_named_in_the_source_exist() {
+fn pages_and_headings_cited_in_the_source_exist() {
+    let pages = Page::all();
+    let sources = SOURCE_DIRECTORIES.iter().flat_map(|directory| files(&root().join(directory)));
+    let sources = sources.chain(CITING_FILES.map(|name| root().join(name)));
+
     let (mut missing, mut checked) = (Vec::new(), 0);
-    for file in SOURCE_DIRECTORIES.iter().flat_map(|directory| files(&root().join(directory))) {
+    // This file has dead citations as test cases.
+    for file in sources.filter(|file| !file.ends_with("manual/links.rs")) {
         // Skips binary test data.
         let Ok(text) = std::fs::read_to_string(&file) else { continue };
-        let words = text.split(|it: char| !it.is_alphanumeric() && !"/._-".contains(it));
-        let paths = words.map(|word| word.trim_matches(['.', '/']));
-        for path in paths.filter(|path| path.starts_with("docs/")) {
+        if !text.contains("docs/") && !text.contains("manual") {
+            continue;
+        }
+
+        for citation in citations(&text) {
             checked += 1;
-            if !root().join(path).exists() {
-                missing.push(format!("{}: {path}", file.display()));
+            if !citation.resolves(&pages) {
+                missing.push(format!("{}: {citation:?}", file.display()));
             }
         }
     }
-    assert!(checked > 10, "found only {checked} references");
-    assert!(missing.is_empty(), "pages that do not exist:\n{}", missing.join("\n"));
+    assert!(checked > 10, "found only {checked} citations");
+    assert!(missing.is_empty(), "pages or headings that do not exist:\n{}", missing.join("\n"));
+}
+
+#[test]
+fn dead_citations_are_detected_in_every_form() {
+    let pages = Page::all();
+    let resolves = |text: &str| citations(text).iter().all(|citation| citation.resolves(&pages));
+    for (form, valid, dead) in [
+        ("See docs/guide/NAME.md.", "console", "deleted"),
+        ("See docs/guide/console.md#NAME.", "users", "laws"),
+        ("/// See \"NAME\" in\n/// `docs/guide/console.md`.", "Logging in", "Laws"),
+        ("\"See \\\"NAME\\\" in the \\\n manual.\"", "Logging in", "No such heading"),
+        ("See “NAME” in the manual.", "Logging in", "No such heading"),
+    ] {
+        assert!(resolves(&form.replace("NAME", valid)), "{form}");
+        assert!(!resolves(&form.replace("NAME", dead)), "{form}");
+    }
 }
 
 #[test]
