@@ -10,6 +10,7 @@ use rotabase_database::{Connection, Database, Result, SqlState, Uuid};
 #[cfg(feature = "dates")]
 mod dates;
 mod former_names;
+mod reexports;
 
 #[expect(unused_variables, reason = "the example only shows how to read a column")]
 #[rustfmt::skip]
