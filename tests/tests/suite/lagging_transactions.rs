@@ -1,9 +1,10 @@
-//! The steps of a transaction that need a read barrier. They run on a member that receives no entries, where a barrier
+//! Transactions whose snapshot is outdated. Most run on a member that receives no entries, where a read barrier
 //! ends in a timeout.
 
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{leg, shift, uuid};
+use rotabase_tests::server::Server;
 
 use super::freshness::{fill_learners_disk, leader_and_learner};
 
@@ -59,4 +60,28 @@ async fn commit_looks_up_only_generated_ids_that_the_client_can_know() {
     let second = leg(Some(&uuid(1)), 5, 22, "MUC", "FRA");
     begin_with(&cluster, "SELECT 1").await.run_all(&[&insert, &second, "COMMIT"]).await;
     assert_eq!(cluster.node(1).run("SELECT count(*) FROM legs").trim(), "4");
+}
+
+#[tokio::test]
+async fn statement_on_a_snapshot_that_an_overlap_held_back_does_not_commit() {
+    let server = Server::start();
+    let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
+    let rotation = uuid(1);
+    let insert = |flight, hour| leg(Some(&rotation), flight, hour, "FRA", "MUC");
+    other.run(&format!("INSERT INTO rotations (id) VALUES ('{rotation}')")).await;
+
+    for rolls_back in [false, true] {
+        other.run("DELETE FROM legs").await;
+        one.run_all(&["BEGIN", &insert(1, 6), "SAVEPOINT early", &insert(2, 8)]).await;
+        other.run_all(&[&insert(3, 8), &insert(4, 12)]).await;
+        one.run("DELETE FROM legs WHERE flight_number = 4").await;
+        other.run("DELETE FROM legs WHERE flight_number = 3").await;
+
+        if rolls_back {
+            one.run_all(&["ROLLBACK TO early", "COMMIT"]).await;
+        } else {
+            one.refused("COMMIT", "40001").await;
+        }
+    }
+    assert_eq!(other.rows("SELECT flight_number FROM legs ORDER BY 1").await, ["1", "4"]);
 }

@@ -155,7 +155,9 @@ impl CommitRequest {
                 }
             }
         }
-        Ok(())
+
+        // The refusal's cause is gone, but the statements in between may have missed acknowledged rows.
+        self.stalled_by.map_or(Ok(()), |id| Err(conflict_error(Conflict::Aggregate(id), snapshot)))
     }
 
     /// Checks the properties on which the conversion of events into commands relies.

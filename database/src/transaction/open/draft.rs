@@ -57,6 +57,8 @@ pub(super) struct Draft {
     indexed: usize,
     held: BTreeMap<AggregateId, PartialAggregate>,
     held_bytes: usize,
+    /// The index of the first event that a newer snapshot has refused, so that a statement ran on an outdated one.
+    first_refused: Option<usize>,
     bytes: usize,
 }
 
@@ -77,6 +79,14 @@ pub(super) struct RequirementCounts {
     pinned: usize,
 }
 
+/// The reason why an aggregate's events cannot move to a newer snapshot.
+enum ReplayFailure {
+    /// The command of the event at this index is refused.
+    Refused(usize),
+    /// A command has another effect, which COMMIT may accept.
+    Different,
+}
+
 /// The contents of a [`Draft`] at commit.
 #[derive(Debug)]
 pub(crate) struct DraftContents {
@@ -91,6 +101,8 @@ pub(crate) struct DraftContents {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
+    /// An aggregate whose refusal of a write has kept a statement on an outdated snapshot.
+    pub(crate) stalled_by: Option<AggregateId>,
 }
 
 impl Draft {
@@ -139,7 +151,7 @@ impl Draft {
     /// Rebases the events onto the snapshot `base`, and returns each aggregate whose base version changed, with its old
     /// version.
     ///
-    /// Returns `None` and changes nothing if another transaction has changed one of the same rows, or if an event is no
+    /// Returns `None` and moves nothing if another transaction has changed one of the same rows, or if an event is no
     /// longer valid. `commits` are the events since the old base, if they are known.
     pub(super) fn move_to(
         &mut self,
@@ -165,8 +177,12 @@ impl Draft {
                 return Ok(None);
             }
             match self.replay(id, &written.indexes, base)? {
-                Some(held) => moved.push((*id, version, held)),
-                None => return Ok(None),
+                Ok(held) => moved.push((*id, version, held)),
+                Err(ReplayFailure::Refused(index)) => {
+                    self.first_refused = self.first_refused.into_iter().chain([index]).min();
+                    return Ok(None);
+                }
+                Err(ReplayFailure::Different) => return Ok(None),
             }
         }
 
@@ -186,22 +202,25 @@ impl Draft {
         Ok(Some(before))
     }
 
-    /// Replays an aggregate's events on a new base. Returns `None` if their commands would produce different events
-    /// there.
+    /// Replays an aggregate's events on a new base.
     fn replay(
         &self,
         id: &AggregateId,
         indexes: &[usize],
         base: &Snapshot,
-    ) -> Result<Option<PartialAggregate>> {
+    ) -> Result<Result<PartialAggregate, ReplayFailure>> {
         let mut held = PartialAggregate::load(id, base)?;
         for index in indexes {
             match held.decide(&self.revisions.command(*index, &self.events), base)?.as_deref() {
                 Ok([event]) if *event == self.events[*index].2 => held.apply(event),
-                Ok(_) | Err(_) => return Ok(None),
+                // COMMIT may send another command for an assignment, which adds it to concurrent ones.
+                Err(_) if !matches!(self.events[*index].2, Event::RotationAssigned { .. }) => {
+                    return Ok(Err(ReplayFailure::Refused(*index)));
+                }
+                Ok(_) | Err(_) => return Ok(Err(ReplayFailure::Different)),
             }
         }
-        Ok(Some(held))
+        Ok(Ok(held))
     }
 
     /// Evicts the cached states of aggregates without own events, which are stale after the base changes.
@@ -387,6 +406,8 @@ impl Draft {
             self.revert(&id, leg);
         }
         self.undone.retain(|(before, _)| *before < events);
+        // The statements that ran on the outdated snapshot followed the refused event, so they are discarded with it.
+        self.first_refused = self.first_refused.filter(|index| *index < events);
         unwritten
     }
 
@@ -414,6 +435,7 @@ impl Draft {
         let pinned = self.pinned.into_keys().collect();
         let undone = self.undone.into_iter().map(|(_, change)| change).collect();
         DraftContents {
+            stalled_by: self.first_refused.map(|index| self.events[index].0),
             undone,
             required: required.collect(),
             events: self.events,

@@ -150,6 +150,8 @@ pub(crate) struct CommitRequest {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
+    /// An aggregate whose refusal of a write has kept a statement on an outdated snapshot.
+    pub(crate) stalled_by: Option<AggregateId>,
     /// The reads to validate.
     pub(crate) reads: ReadSet,
     /// The reads from which `reads` were selected.
@@ -544,7 +546,7 @@ impl OpenTransaction {
         let first = self.view.first();
         let base = self.view.base().cloned();
         let recorded = self.recorded_reads().clone();
-        let draft::DraftContents { events, revisions, bases, required, pinned, undone } =
+        let draft::DraftContents { events, revisions, bases, required, pinned, undone, stalled_by } =
             self.draft.finish();
         for (id, version) in &bases {
             recorded.clamp(id, *version);
@@ -567,6 +569,7 @@ impl OpenTransaction {
             required,
             pinned,
             undone,
+            stalled_by,
             reads,
             recorded,
             first,

@@ -233,6 +233,7 @@ impl OpenTransaction {
             required: Vec::new(),
             pinned: BTreeSet::from([id]),
             undone: Vec::new(),
+            stalled_by: None,
             reads: ReadSet::default(),
             recorded: RecordedReads::default(),
             first: base.positions().clone(),
