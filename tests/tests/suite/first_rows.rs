@@ -202,14 +202,14 @@ async fn pages_do_not_read_whole_groups() {
     }
 
     for direction in ["ASC", "DESC"] {
-        let week = format!(
+        let month = format!(
             "SELECT l.id FROM airplanes p JOIN @ l USING (rotation_id) WHERE registration = 'D-R1'
-             AND departure_time BETWEEN '2026-02-02' AND '2026-02-09' ORDER BY departure_time {direction}"
+             AND departure_time BETWEEN '2026-02-02' AND '2026-03-02' ORDER BY departure_time {direction}"
         );
-        let expected = client.rows(&week.replace('@', "(SELECT * FROM legs OFFSET 0)")).await;
-        assert_eq!(client.rows(&week.replace('@', "legs")).await, expected);
+        let expected = client.rows(&month.replace('@', "(SELECT * FROM legs OFFSET 0)")).await;
+        assert_eq!(client.rows(&month.replace('@', "legs")).await, expected);
 
-        let (read, plan) = rows_read(&client, &week.replace('@', "legs")).await;
+        let (read, plan) = rows_read(&client, &month.replace('@', "legs")).await;
         assert!(read <= 2 * expected.len() && !plan.contains("Sort"), "{plan}");
     }
 }
