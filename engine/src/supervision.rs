@@ -1,4 +1,5 @@
-//! Reports a panic in background work to the database that owns the work (decision 59).
+//! Reports a panic in background work to the database that owns the work.
+//! See "Panics" in `docs/internals/failures.md`.
 //!
 //! A database opens under its [`Supervisor`]. Supervised tasks and threads run under the same one, so the work that they
 //! start inherits it. A statement runs under none, and its panic fails only that statement. A component that a statement

@@ -220,7 +220,7 @@ impl Leg {
 
 impl LegId {
     /// A version 8 UUID encodes the leg's day of origin in 20 bits. The upper 12 follow the version field, and the
-    /// lower 8 follow the variant field (`docs/internals/decisions/0018-structured-ssim-leg-ids.md`).
+    /// lower 8 follow the variant field ("Leg ids" in `docs/internals/imports.md`).
     const DAY_HIGH: u128 = 0xfff << 64;
     const DAY_LOW: u128 = 0xff << 54;
 

@@ -1,5 +1,5 @@
 //! Derives leg ids from SSIM records, so that a leg has the same id in every file
-//! (`docs/internals/decisions/0018-structured-ssim-leg-ids.md`).
+//! ("Leg ids" in `docs/internals/imports.md`).
 //!
 //! An id is a UUID version 8 that encodes the leg's identity. Ids therefore cannot collide, and the legs of one flight
 //! are adjacent in id order:

@@ -2,7 +2,7 @@
 //!
 //! A leader can be deposed without noticing. A response that depends on its state therefore needs evidence, gathered
 //! after the request arrived, that no later leader had been elected. [`Shard::prove_leadership`] is the only source of
-//! that evidence. `docs/internals/decisions/0061-proof-of-leadership.md` has the safety argument.
+//! that evidence. "Proof of leadership" in `docs/internals/replication.md` has the safety argument.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -4,7 +4,7 @@
 //! 2. Once a replica has applied an entry of a later leadership, the bound one can commit nothing more.
 //! 3. The write is then stored if, and only if, an effective entry in between has its transaction id.
 //!
-//! `docs/internals/decisions/0072-lost-responses.md` has the safety argument.
+//! "Lost responses" in `docs/internals/log.md` has the safety argument.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;

@@ -63,7 +63,7 @@ struct Milliseconds {
 /// Builds openraft's configuration.
 ///
 /// Leader restore stays off, so a restarted leader starts as a follower
-/// (`docs/internals/decisions/0006-no-leader-restore.md`).
+/// ("Elections" in `docs/internals/replication.md`).
 #[expect(deprecated, reason = "released programs can select `Patient`")]
 pub fn raft_config(timing: Timing) -> Arc<Config> {
     let timing = match timing {

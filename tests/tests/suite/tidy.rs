@@ -152,7 +152,8 @@ const HOMES: &[(&[&str], &[&str])] = &[
 ];
 
 /// The calls that block their thread, and the only paths in the asynchronous crates that may contain them. The code at
-/// these paths runs on a thread of its own, is offloaded, or runs before a node serves (decision 60).
+/// these paths runs on a thread of its own, is offloaded, or runs before a node serves.
+/// See "Threads" in `docs/internals/failures.md`.
 const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
     // The load driver paces its requests on a blocking thread.
     (&["thread::sleep"], &["wire/src/cli/workload/scale/run.rs"]),
@@ -552,7 +553,8 @@ const UNSUPERVISED_SPAWNS: &[(&str, usize, &str)] = &[
     ("wire/src/protocol/server.rs", 1, "a client connection"),
 ];
 
-/// A panic in a task or thread without a supervisor would leave the node running without that work (decision 59).
+/// A panic in a task or thread without a supervisor would leave the node running without that work.
+/// See "Panics" in `docs/internals/failures.md`.
 #[test]
 fn background_work_is_supervised() {
     for (path, text) in MAY_USE.iter().flat_map(|(name, _)| sources_of(name)) {

@@ -1,2 +1,3 @@
 //! An empty dev-dependency of every workspace member. Its manifest lists all external dependencies, so `cargo test -p`
-//! and `cargo build -p` resolve the features of the whole workspace and reuse its compiled crates (decision 4).
+//! and `cargo build -p` resolve the features of the whole workspace and reuse its compiled crates.
+//! See "Build profiles" in `docs/internals/contributing.md`.

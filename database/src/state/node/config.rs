@@ -42,7 +42,7 @@ pub const HISTORY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 360
 const IDEMPOTENCY_KEY_RETENTION_DEFAULT: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The default shard count of a single-node database. With one shard, concurrent commands share one log entry
-/// (`docs/internals/decisions/0019-one-shard-for-one-node.md`).
+/// ("Batching" in `docs/internals/log.md`).
 pub const SHARDS_OF_ONE_NODE: u16 = 1;
 
 /// The default shard count of a cluster, large enough to spread leadership evenly over several nodes.

@@ -5,7 +5,7 @@
 //!
 //! Before a change is acknowledged, its positions are stored in the system shard, so every later lease includes them.
 //! They are then sent to all members. If one does not confirm them, the change waits until that member's lease is over.
-//! `docs/internals/decisions/0063-proofs-of-freshness.md` gives the reasons and the limits.
+//! "Time zones" in `docs/internals/replication.md` gives the reasons and the limits.
 
 use std::sync::Arc;
 use std::time::Duration;

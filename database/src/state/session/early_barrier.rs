@@ -1,6 +1,6 @@
 //! The read barrier that a `strong` query takes before it is bound, at the same time as the catalog's barrier.
 //!
-//! `docs/internals/decisions/0075-concurrent-barriers.md` has the safety argument.
+//! "Read barriers" in `docs/internals/replication.md` has the safety argument.
 
 use std::sync::Arc;
 

@@ -2,7 +2,7 @@
 //!
 //! Such a leg belongs to its current day. If another moved leg has left that day, it takes over that leg's filing. A
 //! daily series that has moved by a day thus amounts to one leg that has moved from the first day to the last.
-//! `docs/internals/decisions/0021-three-way-ssim-merge.md` has the reasons.
+//! "Moved legs" in `docs/internals/imports.md` has the reasons.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

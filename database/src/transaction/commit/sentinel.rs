@@ -1,7 +1,7 @@
 //! Chooses the [sentinels](Sentinel) that a commit holds. Each shard has one.
 //!
 //! A commit that compares predicates or coarse reads with concurrent changes holds them all, so it overlaps no other commit
-//! that holds any. `docs/internals/decisions/0020-row-level-conflicts.md` has the safety argument.
+//! that holds any. "Sentinels" in `docs/internals/concurrency.md` has the safety argument.
 //!
 //! # Read guards
 //!
