@@ -48,6 +48,9 @@
 //! Items that are hidden from this documentation serve the server. They keep their names and signatures, but their
 //! types can gain fields and variants.
 //!
+//! These promises cover every item that the manual's guide to embedding has named in any release. `.ci/api` and
+//! `.ci/dependent` check them.
+//!
 //! The module [`unstable`] is exempt from these promises.
 //!
 //! The other `rotabase-*` crates are internal, apart from the types that this crate exposes. So are the modules `cli`,

@@ -16,6 +16,10 @@
 //!
 //! A seed determines the statements and their planned interleaving. The server's timing and the ids that it generates
 //! vary between runs, so a race may need several replays.
+//!
+//! The deployments range from one shard on one node to 16 shards on three. The model omits explicit UTC offsets,
+//! `version`, the history rows of assignments, periods and rules, `plan_season`, `chain_open_legs`,
+//! `assign_open_rotations`, fixes, repairs and positive delays in `delay_leg`.
 
 mod client;
 pub mod concurrent;

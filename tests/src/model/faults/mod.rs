@@ -7,6 +7,32 @@
 //!
 //! Each round has one fault, and ends with a snapshot from which the next one starts. The checks use only the measured
 //! times of requests and responses, so a slow host causes more errors but no wrong answer.
+//!
+//! A fault is a kill, a pause, a partition, a full disk (`disk_reserve`), or a new node that replaces an old one. The
+//! other nodes then change rows, and a time zone, a role or a view, while the failed server's clients read and write
+//! them. The test omits write nodes, subscriptions, position tokens, passwords, grants and simultaneous faults.
+//!
+//! # Checks
+//!
+//! A serial order that respects real time must explain the stored writes. Every other response must be a retryable
+//! error, or match a state of such an order:
+//!
+//! | Response | The state includes |
+//! | --- | --- |
+//! | Refusal, write without an effect, `strong` read | Every write acknowledged before the request |
+//! | Derived UTC offset | Every such write that changed the zone |
+//! | `session` read | Every write that this server has acknowledged in the round |
+//! | Login | The same, and every write acknowledged before the server joined |
+//! | `eventual` read | Any writes that began before the response |
+//! | `eventual` read after `/readyz?max_lag=1` returned 200 | Every write acknowledged a second earlier |
+//! | `AS OF` | Every write acknowledged before the timestamp, and none that began after it |
+//!
+//! Reads outside a transaction are checked row by row. If their bound lies before the round, any earlier version of a
+//! row passes. A wrong response is printed with the writes of its round, and the run continues.
+//!
+//! The other nodes must respond to writes during every fault, and the failed server to a `strong` read afterwards. A
+//! run also fails if it stored no write during some kind of fault, or if 30 faults leave a kind of request without any
+//! response.
 
 mod check;
 mod definition;
