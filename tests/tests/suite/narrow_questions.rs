@@ -272,6 +272,32 @@ async fn a_label_selects_one_branch_of_a_union() {
 }
 
 #[tokio::test]
+async fn a_join_looks_up_its_legs_in_a_house_rule() {
+    const RULES: &str = "CREATE VIEW house_rule_plain AS
+            SELECT id AS leg_id, day_of_origin::text AS message FROM legs;
+        CREATE VIEW house_rule_ranked AS
+            SELECT id AS leg_id, (rank() OVER (ORDER BY departure_time))::text AS message FROM legs;
+        CREATE TEMP TABLE few AS SELECT id FROM legs WHERE rotation_id = md5('7')::uuid";
+
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    client.run(IMPORT).await;
+    client.run(RULES).await;
+
+    for rule in ["plain", "ranked"] {
+        let view = format!("house_rule_{rule}");
+        let branch = format!("(SELECT * FROM rule_breaches WHERE rule = '{rule}') b");
+        for query in [
+            "SELECT message FROM RULE JOIN few ON id = leg_id ORDER BY id",
+            "SELECT message FROM few LEFT JOIN RULE ON id = leg_id AND message <> '' ORDER BY id",
+        ] {
+            let faster = query.replace("RULE", &view);
+            assert_equivalent(&client, &query.replace("RULE", &branch), &faster).await;
+        }
+    }
+}
+
+#[tokio::test]
 async fn the_newest_rows_of_an_object_are_the_only_ones_built() {
     let server = Server::start();
     let client = TestClient::to(&server).await;

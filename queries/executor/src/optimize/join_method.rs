@@ -127,7 +127,8 @@ impl Attempt<'_> {
         }
         let mut plan = self.inner.clone();
         references::add_levels(&mut plan, 1);
-        let plan = pushdown::push(plan, conditions(), budget);
+        let mut plan = pushdown::push(plan, conditions(), budget);
+        pushdown::push_keys_into_rules(&mut plan, budget);
         if !is_scan && !restricts_scan(&plan, 0) {
             return None;
         }

@@ -147,14 +147,12 @@ fn single_input(
     conditions: Vec<Expr>,
     budget: &PlanningBudget,
 ) -> Plan {
-    let (mut down, up) = passing(&node, conditions, budget);
-    if let Some(rule) = rule_boundary::enclosed(&mut node) {
-        let admitted: Vec<Expr> = down.extract_if(.., |it| rule_boundary::admits(it)).collect();
-        if !admitted.is_empty() {
-            *rule = push(shape::take(rule), admitted, budget);
-        }
+    if let Some(rule) = rule_boundary::enclosed_mut(&mut node) {
+        let rest = push_into_rule(rule, conditions, rule_boundary::admits, budget);
+        return filter(Plan { node, columns }, rest);
     }
 
+    let (down, up) = passing(&node, conditions, budget);
     match &mut node {
         PlanNode::ProjectSet { input, .. }
         | PlanNode::Aggregate { input, .. }
@@ -176,6 +174,38 @@ fn single_input(
     }
     merge_aggregate_input(&mut node);
     filter(Plan { node, columns }, up)
+}
+
+/// Pushes the admitted conditions into the plan of a house rule, and returns the others.
+fn push_into_rule(
+    rule: &mut Plan,
+    conditions: Vec<Expr>,
+    admits: fn(&Expr) -> bool,
+    budget: &PlanningBudget,
+) -> Vec<Expr> {
+    let (admitted, rest): (Vec<Expr>, Vec<Expr>) = conditions.into_iter().partition(admits);
+    if !admitted.is_empty() {
+        *rule = push(shape::take(rule), admitted, budget);
+    }
+    rest
+}
+
+/// Moves the keys of a lookup, which [`push`] leaves above each house rule, into that rule.
+pub(super) fn push_keys_into_rules(plan: &mut Plan, budget: &PlanningBudget) {
+    if let PlanNode::Filter { input, predicate } = &mut plan.node
+        && let Some(rule) = rule_boundary::enclosed_mut(&mut input.node)
+    {
+        let conditions = walk::conjuncts(predicate.clone());
+        let rest = push_into_rule(rule, conditions, rule_boundary::admits_lookup, budget);
+        plan.node = filter(shape::take(input), rest).node;
+        return;
+    }
+
+    walk::inputs_mut(&mut plan.node, &mut |input, deeper| {
+        if deeper == 0 {
+            push_keys_into_rules(input, budget);
+        }
+    });
 }
 
 /// Splits predicates into those that can move below `node`, rewritten over its input, and those that must stay above

@@ -26,14 +26,18 @@ pub(crate) fn rule_of(cte_name: &str) -> Option<&str> {
 }
 
 /// Returns the plan of the rule, if `node` is a boundary.
-pub(crate) fn enclosed(node: &mut PlanNode) -> Option<&mut Plan> {
+pub(crate) fn enclosed(node: &PlanNode) -> Option<&Plan> {
     let PlanNode::With { ctes, body } = node else { return None };
     let PlanNode::CteScan { cte, name, .. } = &body.node else { return None };
-    let [(number, plan)] = ctes.as_mut_slice() else { return None };
-    if *number != *cte || rule_of(name).is_none() {
-        return None;
-    }
-    Some(Arc::make_mut(plan))
+    let [(number, plan)] = ctes.as_slice() else { return None };
+    (number == cte && rule_of(name).is_some()).then_some(&**plan)
+}
+
+/// Like [`enclosed`], with mutable access.
+pub(crate) fn enclosed_mut(node: &mut PlanNode) -> Option<&mut Plan> {
+    enclosed(node)?;
+    let PlanNode::With { ctes, .. } = node else { return None };
+    ctes.first_mut().map(|(_, plan)| Arc::make_mut(plan))
 }
 
 /// Whether a reader's condition moves into a rule. One on `leg_id` can use an index there. One that depends on other
@@ -42,6 +46,13 @@ pub(crate) fn admits(condition: &Expr) -> bool {
     let is_dependent = |it: &Expr| matches!(it, Expr::Outer { .. } | Expr::Subquery(_));
     references::columns(condition).into_iter().eq([0_usize])
         && !walk::any_expression(condition, is_dependent)
+}
+
+/// Whether a join's condition moves into a rule for lookups, which the join chooses only if they cost less.
+pub(crate) fn admits_lookup(condition: &Expr) -> bool {
+    references::columns(condition).into_iter().eq([0_usize])
+        && references::uses_enclosing_row(condition)
+        && !references::has_subquery(condition)
 }
 
 /// Adds the name of a rule to its error. A cancellation keeps its message, which clients recognise.

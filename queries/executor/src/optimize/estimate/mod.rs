@@ -22,7 +22,9 @@ use selectivity::restrict;
 use super::lateral::Side;
 use super::neighbours::NeighbourLookup;
 use super::predicate::{Compared, flat_conjuncts};
-use crate::plan::{Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, references, walk};
+use crate::plan::{
+    Expr, JoinKind, Plan, PlanNode, ScanAccess, SetOperationKind, references, rule_boundary, walk,
+};
 
 /// The assumed row count of functions and other inputs of unknown size.
 const UNKNOWN_ROWS: f64 = 100.0;
@@ -64,6 +66,10 @@ pub(super) fn of(plan: &Plan, outer: OuterRows<'_>) -> Estimate {
         }
         PlanNode::Values(rows) => unknown(float(rows.len())),
         PlanNode::CteScan { rows, .. } => unknown(rows.unwrap_or(UNKNOWN_ROWS)),
+        PlanNode::With { body, .. } => {
+            let input = rule_boundary::enclosed(&plan.node).unwrap_or(body);
+            above(plan, of(input, outer), outer)
+        }
         PlanNode::FunctionScan { calls, .. } => {
             let rows = calls.iter().map(|call| values::set_rows(call).unwrap_or(UNKNOWN_ROWS));
             unknown(rows.fold(0.0, f64::max))
@@ -78,7 +84,6 @@ pub(super) fn of(plan: &Plan, outer: OuterRows<'_>) -> Estimate {
         | PlanNode::Limit { input, .. }
         | PlanNode::Distinct { input, .. }
         | PlanNode::SetOperation { left: input, .. }
-        | PlanNode::With { body: input, .. }
         | PlanNode::RecursiveUnion { start: input, .. } => above(plan, of(input, outer), outer),
     }
 }
