@@ -1,5 +1,5 @@
-//! Runs the manual's shell walkthroughs as printed: every line of a section that starts with a shell prompt,
-//! `$ ` or `> `.
+//! Runs the manual's shell walkthroughs as printed: every line of a page or section that starts with a shell
+//! prompt, `$ ` or `> `.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -31,14 +31,31 @@ pub struct WalkthroughOutput {
     pub logs: String,
 }
 
-/// Runs one section of a page in a temporary directory, then kills its servers. `page` is relative to the repository
-/// root.
+/// Runs the commands of one section of a page with [`run_commands`].
+pub fn walk(page: &str, section: &str) -> WalkthroughOutput {
+    run_commands(&section_commands(page, section))
+}
+
+/// Returns the commands of a page from top to bottom. `page` is relative to the repository root.
+pub fn page_commands(page: &str) -> String {
+    commands(&read_page(page))
+}
+
+/// Returns the commands below a second-level heading of a page.
+pub fn section_commands(page: &str, section: &str) -> String {
+    let text = read_page(page);
+    let heading = format!("\n## {section}\n");
+    let (_, rest) = text.split_once(&heading).unwrap_or_else(|| panic!("no section {section}"));
+    commands(rest.split("\n## ").next().unwrap_or_default())
+}
+
+/// Runs shell commands in a temporary directory until one fails, then kills the servers that have a `.pid` file there.
 ///
 /// The shell's environment contains only `PATH`. The commands run unchanged and without pauses, as if they were pasted, in
 /// a network namespace of their own. Without the privilege to create one, free ports replace the printed ones and a
 /// loopback address replaces the wildcard address.
-pub fn walk(page: &str, section: &str) -> WalkthroughOutput {
-    let script = script(&section_of_page(page, section));
+pub fn run_commands(commands: &str) -> WalkthroughOutput {
+    let script = format!("set -e\n{commands}");
     let is_isolated = can_create_network_namespace();
     let script = if is_isolated { script } else { for_shared_network(&script) };
     let directory = working_directory();
@@ -71,11 +88,8 @@ fn root() -> PathBuf {
     Path::new(&std::env::var("CARGO_MANIFEST_DIR").expect("cargo sets it")).join("..")
 }
 
-fn section_of_page(page: &str, section: &str) -> String {
-    let text = std::fs::read_to_string(root().join(page)).expect("the page exists");
-    let heading = format!("\n## {section}\n");
-    let (_, rest) = text.split_once(&heading).unwrap_or_else(|| panic!("no section {section}"));
-    rest.split("\n## ").next().unwrap_or_default().to_owned()
+fn read_page(page: &str) -> String {
+    std::fs::read_to_string(root().join(page)).expect("the page exists")
 }
 
 fn can_create_network_namespace() -> bool {
@@ -112,9 +126,9 @@ fn with_free_ports(script: &str) -> String {
     script.split_inclusive(is_separator).map(replace).collect()
 }
 
-fn script(text: &str) -> String {
+fn commands(text: &str) -> String {
     let lines = text.lines().filter_map(|line| line.strip_prefix("$ ").or(line.strip_prefix("> ")));
-    std::iter::once("set -e").chain(lines).flat_map(|line| [line, "\n"]).collect()
+    lines.flat_map(|line| [line, "\n"]).collect()
 }
 
 fn files(directory: &Path, extension: &str) -> Vec<PathBuf> {

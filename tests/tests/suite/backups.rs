@@ -1,4 +1,4 @@
-//! Backups, point-in-time restores, and recovery from a surviving node; includes the manual's walkthroughs.
+//! Backups, point-in-time restores, and recovery from a surviving node.
 
 use std::io::{BufRead as _, BufReader};
 use std::path::PathBuf;
@@ -11,7 +11,6 @@ use rotabase_tests::command::{back_up, restore, rotabase};
 use rotabase_tests::load::WriteLog;
 use rotabase_tests::server::{DEADLINE, Server, binary, make_sharded};
 use rotabase_tests::tool;
-use rotabase_tests::walk::{WalkthroughOutput, walk};
 use tempfile::TempDir;
 
 /// Queries that dump the whole schedule, including its events.
@@ -54,31 +53,6 @@ fn change(server: &Server, name: &str) {
          UPDATE rotations SET name = name || ' changed' WHERE name LIKE '{name} %';"
     );
     server.run(&script);
-}
-
-fn walked(page: &str, section: &str) {
-    let WalkthroughOutput { printed, logs } = walk(page, section);
-    assert!(printed.success, "{section}: {}\n{}\n{logs}", printed.out, printed.err);
-}
-
-#[test]
-fn backup_and_restore_walkthrough_works() {
-    walked("docs/operations/backup.md", "Back up and restore");
-}
-
-#[test]
-fn deleted_rows_recovery_walkthrough_works() {
-    walked("docs/operations/recovery.md", "Copy deleted rows from a backup");
-}
-
-#[test]
-fn replica_promotion_walkthrough_works() {
-    walked("docs/operations/recovery.md", "Promote a read replica");
-}
-
-#[test]
-fn quorum_loss_walkthrough_works() {
-    walked("docs/operations/recovery.md", "Recover from quorum loss");
 }
 
 /// Every relation matches its state at the target time, and events keep their positions and versions.

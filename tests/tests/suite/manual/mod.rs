@@ -10,4 +10,5 @@ mod page;
 mod programs;
 mod readme;
 mod reference;
+mod runbooks;
 mod walkthroughs;

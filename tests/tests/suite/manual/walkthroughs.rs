@@ -1,41 +1,35 @@
-//! Runs shell walkthroughs of the manual. `backups.rs`, `cluster.rs` and `start_stop.rs` run the others.
+//! Runs shell walkthroughs of the manual. `runbooks.rs`, `cluster.rs`, `start_stop.rs` and `write_nodes` run the others.
 
-use rotabase_tests::walk::{WalkthroughOutput, walk};
+use rotabase_tests::walk::{WalkthroughOutput, page_commands, run_commands, section_commands};
 
-/// Runs a walkthrough and returns its standard output.
-fn run(page: &str, section: &str) -> String {
-    let WalkthroughOutput { printed, logs } = walk(page, section);
-    assert!(printed.success, "{page}: {}\n{}\n{logs}", printed.out, printed.err);
+/// Runs shell commands, which must succeed, and returns their standard output.
+pub(super) fn run(commands: &str) -> String {
+    let WalkthroughOutput { printed, logs } = run_commands(commands);
+    assert!(printed.success, "{commands}\n{}\n{}\n{logs}", printed.out, printed.err);
     printed.out
 }
 
 #[test]
-fn three_nodes_start_with_tls() {
-    let output = run("docs/operations/security.md", "Set up three nodes with TLS");
+fn a_server_and_then_three_nodes_start_with_tls() {
+    let output = run(&page_commands("docs/operations/security.md"));
     assert!(output.ends_with("FRA\n"), "{output}");
 }
 
 #[test]
 fn a_read_replica_serves_the_primarys_rows() {
-    let output = run("docs/operations/replicas.md", "Start a replica");
+    let output = run(&page_commands("docs/operations/replicas.md"));
     assert!(output.ends_with("FRA|t\n"), "{output}");
 }
 
 #[test]
 fn a_point_in_time_restore_omits_later_changes() {
-    let output = run("docs/operations/backup.md", "Restore to a point in time");
-    assert!(output.ends_with("\nFRA\n"), "{output}");
-}
-
-#[test]
-fn a_stopped_node_is_restored_to_the_time_before_a_change() {
-    let output = run("docs/operations/recovery.md", "A change cannot be applied");
-    assert!(output.ends_with("\nFRA\n"), "{output}");
+    let output = run(&page_commands("docs/operations/backup.md"));
+    assert!(output.contains("\nDELETE 1\n") && output.ends_with("\nFRA\n"), "{output}");
 }
 
 #[test]
 fn pgbench_runs_the_shipped_scripts() {
-    let output = run("docs/guide/load-testing.md", "Run pgbench");
+    let output = run(&section_commands("docs/guide/load-testing.md", "Run pgbench"));
     assert_eq!(output.matches("\nnumber of failed transactions: 0 ").count(), 2, "{output}");
     assert!(output.contains("violations \n------------\n          0\n"), "{output}");
 }
