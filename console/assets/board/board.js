@@ -9,6 +9,7 @@ import { readSchedule } from './lines.js';
 import { button, makeParts } from './page.js';
 import { Past } from './past.js';
 import { Reading } from './reading.js';
+import { Retries } from './retries.js';
 import { show } from './reveal.js';
 import { Rows } from './rows.js';
 import { LEVEL, Scale, levelOf } from './scale.js';
@@ -85,6 +86,7 @@ export class Board extends EventTarget {
     constructor(element) {
         super();
         this.parts = makeParts(element);
+        this.retries = new Retries(this.parts.outdated);
         this.reading = new Reading(this);
         this.layout = new BoardLayout(this);
         this.sheet = new Sheet(this.parts.sheet, this);
@@ -266,7 +268,7 @@ export class Board extends EventTarget {
     }
 
     /**
-     * Shows the message, detail and hint of an error in the status bar.
+     * Shows the error of a user's command in the status bar. Background reads use `retries` instead.
      * @param {ApiError} error
      */
     fail(error) {

@@ -41,7 +41,7 @@ export class Days {
         for (const id of missing) this.#asked.add(id);
         try {
             const question = { rotations: missing, from: isoTime(from), to: isoTime(to + DAY) };
-            this.#put(await (await this.remote.ask('days', question)).arrayBuffer());
+            this.#put(await this.remote.bytes('days', question));
             this.arrived(missing);
         } catch (error) {
             for (const id of missing) this.#asked.delete(id);

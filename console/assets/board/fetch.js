@@ -44,6 +44,15 @@ export class ApiError extends Error {
     }
 }
 
+/**
+ * Throws the error for a missing or incomplete response.
+ * @param {Error} error @returns {never}
+ */
+function connectionLost(error) {
+    if (error.name === 'AbortError') throw error;
+    throw new ApiError(0, { message: 'The server cannot be reached.' });
+}
+
 /** The time after which a pending request shows the waiting indicator, in milliseconds. */
 const LATE_AFTER = 400;
 
@@ -101,10 +110,7 @@ export class Remote {
         if (body) request.body = JSON.stringify(this.asOf ? { as_of: this.asOf, ...body } : body);
         if (signal) request.signal = signal;
         const early = takeEarly(path, body ? String(request.body) : undefined);
-        const answer = await this.#watch(early ?? fetch(`${BASE}/api/${path}`, request)).catch(error => {
-            if (error.name === 'AbortError') throw error;
-            throw new ApiError(0, { message: 'The server cannot be reached.' });
-        });
+        const answer = await this.#watch(early ?? fetch(`${BASE}/api/${path}`, request)).catch(connectionLost);
         if (!answer.ok) throw new ApiError(answer.status, await answer.json().catch(() => ({})));
         this.follow(answer.headers.get('Rotabase-Position'));
         return answer;
@@ -112,7 +118,12 @@ export class Remote {
 
     /** @param {string} path @param {object|null} [body] @param {AbortSignal} [signal] @returns {Promise<any>} */
     async json(path, body = null, signal) {
-        return (await this.ask(path, body, signal)).json();
+        return (await this.ask(path, body, signal)).json().catch(connectionLost);
+    }
+
+    /** @param {string} path @param {object} body @param {AbortSignal} [signal] */
+    async bytes(path, body, signal) {
+        return (await this.ask(path, body, signal)).arrayBuffer().catch(connectionLost);
     }
 
     /**
@@ -233,8 +244,7 @@ export class Reader {
         const open = keys[0] === OPEN;
         const question = { rotations: open ? [] : keys, open, filter: open ? this.filter : [], from: isoTime(from), to: isoTime(to) };
         try {
-            const answer = await this.remote.ask('legs', question, controller.signal);
-            const buffer = await answer.arrayBuffer();
+            const buffer = await this.remote.bytes('legs', question, controller.signal);
             if (!this.#running.includes(running)) return;
             this.store.put(buffer, keys, first, last);
             this.#running.splice(this.#running.indexOf(running), 1);

@@ -54,7 +54,7 @@ export class History {
         const history = button(SCENARIO ? 'History in the plan' : 'History', () => this.toggle(), 'H');
         history.hidden = !this.board.me?.grants.history;
         const buttons = make('div', { class: 'row links' }, history, ...this.board.me?.superuser ? [button('SQL', () => this.#toggleSql())] : []);
-        if (leg.rotation && (leg.isShared || this.#isWrong(leg))) this.#readCauses(leg, causes).catch(error => this.board.fail(error));
+        if (leg.rotation && (leg.isShared || this.#isWrong(leg))) this.#readCauses(leg, causes).catch(error => showFailure(causes, 'The causes of the violations', error));
         if (this.#isOpen) this.#read(leg);
         else if (this.#isSql) this.#showSql(leg);
         return make('div', {}, causes, buttons, this.#place);
@@ -102,7 +102,7 @@ export class History {
             const rows = await this.board.remote.rows(HISTORY, [leg.id]);
             place.replaceChildren(make('ol', {}, ...rows.map(row => this.#entry(row))));
         } catch (error) {
-            this.board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
+            showFailure(place, 'The history', /** @type {Error} */ (error));
         }
     }
 
@@ -164,4 +164,12 @@ export function copyButton(text, shown) {
         }
     });
     return copy;
+}
+
+/**
+ * Shows an error in place of the missing content. A save reloads the card, and its outcome needs the status bar.
+ * @param {HTMLElement} place @param {string} subject @param {Error} error
+ */
+function showFailure(place, subject, error) {
+    place.replaceChildren(make('p', { class: 'quiet' }, `${subject} could not be loaded: ${error.message}`));
 }

@@ -40,12 +40,13 @@ export function makeParts(main) {
         status: make('div', { class: 'status' }),
         said: make('span', { class: 'said', role: 'status', 'aria-live': 'polite' }),
         saidActions: make('span', { class: 'said-actions' }),
-        waiting: make('span', { class: 'quiet', hidden: '' }, 'Waiting for the database…'),
+        waiting: make('span', { class: 'quiet overdue', hidden: '' }, 'Waiting for the database…'),
         state: make('span', { class: 'state' }),
+        outdated: make('span', { class: 'outdated', role: 'alert' }),
     };
     parts.card.append(parts.commands);
     parts.panel.append(parts.card, parts.actions);
-    parts.status.append(parts.said, parts.saidActions, parts.waiting, parts.state);
+    parts.status.append(parts.said, parts.saidActions, parts.waiting, parts.state, parts.outdated);
     main.replaceChildren(make('h1', { class: 'unseen' }, 'Board'), parts.tools, parts.season, parts.sheet, parts.panel, parts.status);
     return parts;
 }

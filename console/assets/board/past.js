@@ -93,10 +93,12 @@ export class Past {
         this.board = board;
         this.place = make('div', { class: 'past', hidden: '' });
         // Update the comparison when the schedule changes.
-        board.addEventListener('findings', () => {
-            const { comparedWith } = this;
-            if (comparedWith) this.#read(comparedWith).then(() => board.redraw(), error => board.fail(error));
-        });
+        const update = async () => {
+            if (!this.comparedWith) return;
+            await this.#read(this.comparedWith);
+            board.redraw();
+        };
+        board.addEventListener('findings', () => void board.retries.run('comparison', update));
     }
 
     /** Builds the toolbar's Compare menu. */

@@ -55,6 +55,8 @@ const ROTATIONS = `SELECT id, name, floor(extract(epoch FROM first_departure) * 
 export class Reading {
     #asking = 0;
     #resting = 0;
+    /** The latest load of daily totals. */
+    #daysRead = Promise.resolve();
     /** The sequence numbers of the latest request for lines and of the response on display. */
     #lines = { asked: 0, shown: 0 };
     /** The latest load of the season's violations, and whether it is still queued behind the previous one. */
@@ -90,8 +92,12 @@ export class Reading {
     /** @param {Board} board */
     constructor(board) {
         this.board = board;
+        const readView = () => {
+            this.look();
+            return Promise.all([this.reader.settled(), this.#daysRead]);
+        };
         /** @param {import('./fetch.js').ApiError} error */
-        const failed = error => board.fail(error);
+        const failed = error => board.retries.add('legs', error, readView);
         this.reader = new Reader(board.remote, board.store, (keys, from, to) => this.#arrived(keys, from, to), failed);
         this.days = new Days(board.remote, rotations => this.renew(rotations), failed);
         this.unassigned = new Unassigned(board);
@@ -123,7 +129,7 @@ export class Reading {
         const seen = keys(first, first + count);
         const around = keys(first - count / 2, first + count * 1.5);
         if (board.isFar) {
-            void this.days.want([...new Set([...seen, ...around])], ...board.season);
+            this.#daysRead = this.days.want([...new Set([...seen, ...around])], ...board.season);
             return;
         }
         // Checking whether a dragged leg fits on a line requires its neighbours there, so load at least that far.
@@ -190,8 +196,8 @@ export class Reading {
         const [start, end] = this.#filtered;
         // Before the first request there is no filtered span that the view could have left.
         const hasLeftSpan = this.#lines.asked > 0 && (from < start || to > end);
-        if (board.filter.length && hasLeftSpan) this.lines(false).catch(error => board.fail(error));
-        this.unassigned.readView().catch(error => board.fail(error));
+        if (board.filter.length && hasLeftSpan) void board.retries.run('lines', () => this.lines(false));
+        void board.retries.run('unassigned', () => this.unassigned.readView());
         board.fold();
         board.layout.arrangePool(false);
         board.sheet.heads.renew(null);
@@ -290,7 +296,7 @@ export class Reading {
         try {
             await Promise.all([this.#readPool(), this.#readLastDay(), this.unassigned.read(), board.findings.read(board.remote)]);
         } catch (error) {
-            return board.fail(/** @type {import('./fetch.js').ApiError} */ (error));
+            return board.retries.add('findings', /** @type {import('./fetch.js').ApiError} */ (error), () => this.findings());
         }
         board.findings.isRead = true;
         if (!board.remote.asOf) showViolations(board.findings.count);
@@ -303,10 +309,15 @@ export class Reading {
     }
 
     /**
-     * Reloads changed data and resolves once it is drawn.
+     * Reloads changed data and resolves once it is drawn. After a failure, it resolves and schedules a full reload.
      * @param {Note} [note] everything if not given
      */
-    async refresh(note) {
+    refresh(note) {
+        return this.#reload(note).catch(error => this.board.retries.add('everything', error, () => this.#reload()));
+    }
+
+    /** @param {Note} [note] */
+    async #reload(note) {
         const { board } = this;
         board.remote.follow(note?.position);
         if (!note?.keepsEntries) board.past.outdateEntries();

@@ -28,7 +28,7 @@ export class Table {
         board.addEventListener('rest', () => {
             if (this.place.hidden || this.#view === this.#shown) return;
             this.#first = 0;
-            this.#show(false).catch(error => board.fail(error));
+            void board.retries.run('table', async () => this.place.hidden || this.#show(false));
         });
         this.place.addEventListener('keydown', event => {
             if (event.key !== 'Escape' && event.key.toLowerCase() !== 'l') return;

@@ -154,14 +154,15 @@ export class Changes {
             if (answer?.outdated === null) return answer;
 
             const isDifferent = answer?.outdated === statements.length;
-            const states = await this.#states(change.moves);
-            const isUnmoved = isAsSeen(change.moves, states);
+            // The refusal is definite even if this read fails.
+            const states = await this.#states(change.moves).catch(() => null);
+            const isUnmoved = states !== null && isAsSeen(change.moves, states);
             if (!hasConflict && !isDifferent && isUnmoved) continue;
 
             await this.board.refresh();
             this.draft.drop(change.moves);
             report(this.board, 'error', `${title} · not saved: another change has affected these legs.`);
-            if (change.onOutdated || !change.moves.length || isUnmoved) change.onOutdated?.();
+            if (change.onOutdated || !states?.length || isUnmoved) change.onOutdated?.();
             else withDialogs(this.board, dialogs => dialogs.showConflict(this.board, this, change, states));
             return null;
         }
@@ -247,13 +248,7 @@ export class Changes {
         const read = effects?.reload ? { rotations: effects.reload, kinds: ['open'] } : undefined;
         // Prevent the live notification of this change from reloading the same data.
         if (read && position) this.onRead?.({ ...read, position });
-        try {
-            await this.board.refresh(read);
-        } catch (error) {
-            if (!isRefusal(error)) throw error;
-            const reload = { name: 'Reload', run: () => location.reload() };
-            report(this.board, 'warning', `The change is saved, but the board is out of date: ${error.message}`, [reload]);
-        }
+        await this.board.refresh(read);
         this.board.dispatchEvent(new Event('saved'));
     }
 

@@ -2,9 +2,7 @@
 
 import { font, widthOf } from '../board/bar.js';
 import { BASE, SCENARIO } from '../board/early.js';
-import { ApiError } from '../board/fetch.js';
 import { look } from '../board/theme.js';
-import { report } from './messages.js';
 import { since } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
@@ -104,9 +102,7 @@ export class Others {
             state.textContent = 'no connection: changes by other users are not shown';
             if (await this.#isLoggedOut()) {
                 state.textContent = 'logged out';
-                // Keep the more useful message about a change that failed because the login expired.
-                if (this.board.subject instanceof ApiError && this.board.subject.status === 401) return;
-                return report(this.board, 'error', 'Your login has expired. The board may be out of date.', [{ name: 'Log in', run: () => location.reload() }]);
+                return this.board.retries.requireLogin();
             }
             setTimeout(() => this.listen(), this.#pause);
             this.#pause = Math.min(PAUSE_MAX, this.#pause * 2);
@@ -152,7 +148,6 @@ export class Others {
             && Object.keys(rotations).every(id => it.rotations.includes(id)) && kinds.every(kind => it.kinds.includes(kind)));
     }
 
-    /** Reloads changed data until no notifications are pending. */
     /**
      * Waits, unless a colleague edits the scenario.
      * @param {number} milliseconds
@@ -162,6 +157,7 @@ export class Others {
         while (performance.now() < until && !this.#waiting?.by) await new Promise(done => setTimeout(done, REST_STEP));
     }
 
+    /** Reloads changed data until no notifications are pending. */
     async #read() {
         this.#isReading = true;
         try {
@@ -176,10 +172,6 @@ export class Others {
                 this.#mark(before, note);
                 if (SCENARIO && note.reload && !note.by) await this.#rest(RESTS_FOR * (performance.now() - started));
             }
-        } catch (error) {
-            this.board.fail(/** @type {ApiError} */ (error));
-            // Reload everything on the next notification.
-            this.#waiting = { ...this.#waiting, reload: true };
         } finally {
             this.#isReading = false;
         }

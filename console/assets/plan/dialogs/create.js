@@ -66,8 +66,11 @@ export const addition = (board, title, statements) => ({
     title,
     statements,
     moves: [],
-    onSaved: ({ effects }) =>
-        void (effects?.legs[0] && board.show({ leg: effects.legs[0].id }).catch(error => board.fail(error))),
+    onSaved: ({ effects }) => {
+        const leg = effects?.legs[0]?.id;
+        // A later attempt only reloads, because the user may have selected another leg by then.
+        if (leg) board.show({ leg }).catch(error => board.retries.add('everything', error, () => board.refresh()));
+    },
 });
 
 /**

@@ -8,7 +8,7 @@ use rotabase_tests::server::Server;
 use serde_json::json;
 
 use super::forms::shuttle;
-use super::{Client, DAY, FORM, asked, bar, demo_as, look, said};
+use super::{Client, DAY, FORM, asked, bar, demo_as, look, said, with_board};
 
 const FLIGHT: &str = "FROM legs WHERE flight_number = 870 AND day_of_origin = '2026-11-03'";
 
@@ -40,6 +40,34 @@ fn a_season_is_retimed_once_though_the_answer_is_lost() {
     browser.chord(&[key::CONTROL], 'z');
     said(&browser, "undone");
     assert_eq!(departure(&server), "10:00");
+}
+
+#[test]
+#[ignore = "slow"]
+fn failed_reads_are_repeated_and_keep_the_outcome_of_a_save() {
+    const LEG: &str =
+        "SELECT id FROM legs WHERE flight_number = 100 AND day_of_origin = '2026-11-02'";
+    let (server, browser) = with_board(shuttle().0, "from=2026-11-02T00:00");
+    let leg = asked(&server, LEG);
+    browser.click_at(bar(&browser, &leg).middle());
+    browser.keys("t");
+    browser.wait("document.querySelector('dialog[open]')");
+    browser.keys("+5");
+    browser.wait_for_text("06:05");
+
+    browser.run(
+        "window.send = window.fetch;
+         window.fetch = (path, request) => path === '/api/change'
+            ? window.send(path, request) : Promise.resolve(new Response('', { status: 502 }))",
+    );
+    browser.keys(&key::ENTER.to_string());
+    browser.wait_for_text("The board may be out of date");
+    said(&browser, "· saved");
+
+    browser.run("window.fetch = window.send");
+    browser.wait("document.querySelector('#board .outdated:empty')");
+    browser.wait("document.querySelector('#board .card').innerText.includes('06:05')");
+    said(&browser, "· saved");
 }
 
 #[test]
