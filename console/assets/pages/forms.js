@@ -1,8 +1,11 @@
 // Submits the forms that write. A form keeps its input and its key until the server has responded.
 
-import { fill } from './parts.js';
+import { fill, showCountsOf } from './parts.js';
 import { KEY_FIELD, UNKNOWN, UnknownOutcome, fieldsOf, newKey, post, resend } from './resend.js';
 import { tellTimes } from './times.js';
+
+/** Matches the error with which the server has rejected a form. */
+const REJECTION = 'main div.error:not(.unsaved)';
 
 /**
  * Shows the state of a submission near its form.
@@ -27,12 +30,27 @@ function showPage(form, page, address) {
     for (const it of next.querySelectorAll('form[method=post]:not([action])')) it.setAttribute('action', address);
     current.replaceWith(next);
     document.title = page.title;
+    showCountsOf(page);
     tellTimes(next);
     fill(next);
 
     const field = next.querySelector('[autofocus]');
     if (field instanceof HTMLElement) field.focus({ preventScroll: true });
     scrollTo(0, 0);
+
+    const [error, row] = [next.querySelector(REJECTION), field?.closest('tr')];
+    if (error && row && form.querySelector('[name=revision]')) showAbove(row, error);
+}
+
+/**
+ * Moves an error to the edited row, which can be far down its table, and scrolls to both.
+ * @param {HTMLTableRowElement} row @param {Element} error
+ */
+function showAbove(row, error) {
+    const added = Object.assign(document.createElement('tr'), { className: 'rejection' });
+    Object.assign(added.insertCell(), { colSpan: row.cells.length }).append(error);
+    row.before(added);
+    row.scrollIntoView({ block: 'center' });
 }
 
 /** @param {HTMLFormElement} form @param {HTMLElement | null} submitter */
@@ -42,6 +60,7 @@ async function submit(form, submitter) {
     const isUnknown = (/** @type {unknown} */ error) => {
         if (!(error instanceof UnknownOutcome)) return false;
         wasUnknown = true;
+        for (const it of document.querySelectorAll(`tr.rejection, ${REJECTION}`)) it.remove();
         showState(form, 'notice', 'The server has not confirmed the change yet. Asking again…');
         return true;
     };

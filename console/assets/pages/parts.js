@@ -107,7 +107,14 @@ export function showUnassigned(count) {
 
 /** Reloads the numbers in the navigation bar after a change made without leaving the page. */
 export async function countAgain() {
-    const page = new DOMParser().parseFromString(await (await ask(location.href)).text(), 'text/html');
+    showCountsOf(new DOMParser().parseFromString(await (await ask(location.href)).text(), 'text/html'));
+}
+
+/**
+ * Copies the numbers in the navigation bar from a newer page.
+ * @param {Document} page
+ */
+export function showCountsOf(page) {
     for (const link of ['nav a[href$="/violations"]', '#unassigned']) {
         const now = page.querySelector(link);
         if (now) document.querySelector(link)?.replaceWith(document.importNode(now, true));

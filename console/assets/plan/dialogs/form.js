@@ -31,6 +31,9 @@ const RESTS_AFTER = 120;
 /** The delay before a preview is repeated because the database was unavailable, in milliseconds. */
 const RETRIES_AFTER = 2000;
 
+/** The number of attempts to preview legs that other users change. Some forms read their legs only once. */
+const PREVIEWS_MAX = 4;
+
 /** The interval at which a running preview or save shows its elapsed time, in milliseconds. */
 const TICKS_EVERY = 1000;
 
@@ -178,7 +181,8 @@ export class Form {
         this.#rest = setTimeout(() => void this.#run(), RESTS_AFTER);
     }
 
-    async #run() {
+    /** @param {number} [attempt] */
+    async #run(attempt = 1) {
         this.#asking = new AbortController();
         const { signal } = this.#asking;
         const started = Date.now();
@@ -198,8 +202,7 @@ export class Form {
             const answer = await this.changes.preview(change, signal, true);
             if (signal.aborted) return;
             const { effects } = answer;
-            if (!effects)
-                return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
+            if (!effects) return this.#previewAgain(attempt);
             if (isChange(effects.counts)) this.#previewed = { ...change, previewed: effects.counts };
             this.#key = newId();
             const details = this.options.details?.(effects, answer) ?? changesOf(this.board, effects);
@@ -233,6 +236,23 @@ export class Form {
                 this.#rest = setTimeout(() => void this.#run(), RETRIES_AFTER);
             }
         }
+    }
+
+    /**
+     * Repeats a preview whose legs changed after the form had read them. An earlier Enter no longer confirms it.
+     * @param {number} attempt the number of the failed attempt
+     */
+    #previewAgain(attempt) {
+        this.#isWanted = false;
+        this.#isOutdated = true;
+        if (attempt >= PREVIEWS_MAX) {
+            this.#warn('');
+            return this.#show('refused', 'Another user has changed these legs. Close this dialog and start again.');
+        }
+
+        this.#stop();
+        this.#warn('Another user has changed these legs. Review the new preview.');
+        this.#rest = setTimeout(() => void this.#run(attempt + 1), RESTS_AFTER);
     }
 
     /**

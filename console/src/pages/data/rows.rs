@@ -48,6 +48,8 @@ pub(super) struct PageParams {
     aircraft_type: String,
     /// The id of the change that the user has just saved.
     saved: String,
+    /// Whether the user has just submitted an edit that changes no value.
+    unchanged: bool,
 }
 
 impl PageParams {
@@ -190,7 +192,13 @@ async fn body(
                 (tabs(request, table.name))
                 form.find method="get" { input type="search" name="find" value=(asked.find) placeholder="Find" aria-label="Find"; }
             }
-            @if let Some((error, _)) = refused { (layout::error(error)) } @else { (saved::message(request, &asked.saved).await) }
+            @if let Some((error, _)) = refused {
+                @if view.deleted.is_none() || !view.is_conflict { (layout::error(error)) }
+            } @else if asked.unchanged {
+                p.notice role="status" { "Nothing was saved, because you changed no value." }
+            } @else {
+                (saved::message(request, &asked.saved).await)
+            }
             (view.deletion_notice())
             @if table.name == "airports" && view.rights.insert { (unregistered(request, &address, view.entered("register", "minimum_for_all")).await) }
             @if table.name.starts_with("airplane") && view.rights.insert { (next_step(request).await) }
@@ -301,8 +309,8 @@ impl View<'_> {
     fn deletion_notice(&self) -> Markup {
         html! {
             @if self.deleted.is_some() {
-                p.notice {
-                    "The row was deleted. "
+                p.notice role="alert" {
+                    "The row was deleted, so nothing was saved. "
                     @if self.rights.insert { "Your input is in the first row, where “Add” saves it as a new row." }
                     @else { "Your input was:" @for column in self.table.fields() { " " b { (self.kept(column).unwrap_or_default()) } } }
                 }

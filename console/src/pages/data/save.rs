@@ -62,6 +62,15 @@ async fn statement(
     })
 }
 
+/// Returns whether every field of an edit has the value that its form first showed, in any notation.
+fn is_unchanged(table: &Table, fields: &Fields) -> bool {
+    table.changing().all(|column| {
+        let value = |name: &str| fields.get(name).and_then(|text| given(column.kind, text).ok());
+        let initial = value(&format!("initial_{}", column.name));
+        initial.is_some() && initial == value(column.name)
+    })
+}
+
 /// Saves the form and redirects to `list`, or shows its preview.
 async fn save(
     request: &AuthenticatedRequest,
@@ -76,6 +85,12 @@ async fn save(
         *zone = time_zones::find(request, &airport.to_uppercase(), zone).await?;
     }
     let (sql, parameters) = statement(request, table, &fields).await?;
+
+    // A commit would store the form's key as an empty change.
+    if !sql.is_empty() && sql == table.update && is_unchanged(table, &fields) {
+        return Ok(list.with("unchanged", true).redirect());
+    }
+
     // The next aircraft probably has the same type.
     let is_added = table.name == "airplanes" && sql == table.insert;
     let kept = fields.get("aircraft_type").filter(|_| is_added).cloned().unwrap_or_default();

@@ -162,6 +162,46 @@ fn an_outdated_form_ignores_save_until_it_shows_the_new_preview() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_preview_is_repeated_if_a_colleague_changes_its_leg() {
+    const LEG: &str = "WHERE flight_number = 100 AND day_of_origin = '2026-11-02'";
+    let (server, browser) = with_board(shuttle().0, "from=2026-11-02T00:00");
+    let leg = asked(&server, &format!("SELECT id FROM legs {LEG}"));
+    browser.click_at(bar(&browser, &leg).middle());
+    browser.keys("t");
+    browser.wait("document.querySelector('dialog[open]')");
+    browser.run(
+        "const send = window.fetch;
+         const resumed = new Promise(resume => window.resume = resume);
+         window.fetch = async (path, request) => {
+            if (path === '/api/change') await (window.isHeld = true, resumed);
+            return send(path, request);
+         }",
+    );
+    browser.keys(&format!("+5{}", key::ENTER));
+    browser.wait("window.isHeld");
+
+    asked(&server, &format!("UPDATE legs SET departure_time = '2026-11-02 06:03Z' {LEG}"));
+    browser.run("window.resume()");
+    browser.wait_for_text("06:08");
+    let button =
+        browser.run("return document.querySelector('dialog[open] [type=submit]')?.textContent");
+    assert_eq!(button, "Save");
+}
+
+#[test]
+fn an_edit_with_equal_values_stores_no_change() {
+    const PATH: &str = "/data/airports?edit=FRA";
+    const CHANGES: &str = "SELECT count(*) FROM changes";
+    let (server, client) = shuttle();
+    let before = asked(&server, CHANGES);
+
+    let (_, fields) = client.open(PATH).submission("Save", "minimum_ground_time=0.45");
+    client.submit_form(PATH, &fields).shows(&["you changed no value"]);
+    assert_eq!(asked(&server, CHANGES), before);
+}
+
+#[test]
 fn ground_times_are_read_as_in_sheets_or_refused() {
     let (_server, client) = shuttle();
     let add = |text: &str| {
