@@ -112,7 +112,11 @@ async fn a_join_with_a_small_change_replays_only_its_objects() {
 
     for (history, key, objects) in HISTORIES {
         let alone = format!("SELECT count(*) FROM {history} h");
-        for condition in [format!("changed_at >= '{at}'"), format!("transaction_id = '{id}'")] {
+        for condition in [
+            format!("changed_at >= '{at}'"),
+            format!("transaction_id = '{id}'"),
+            format!("transaction_id IN ('{id}', md5('')::uuid)"),
+        ] {
             let joined = format!("{alone} JOIN ({objects}) o (k) ON {key} = k WHERE {condition}");
             let separate = format!(
                 "{alone} WHERE {condition} AND {key}::text || '' IN (SELECT k::text FROM ({objects}) o (k))"
@@ -181,6 +185,44 @@ async fn a_lateral_function_sees_only_the_rows_of_a_selective_join() {
             let wanted = "(VALUES (7, 'a'), (0, 'b')) w (n, tag)";
             let query = format!("SELECT t FROM {documents} JOIN {wanted} ON {on} {lateral}");
             assert_eq!(client.rows(&query).await, ["a"], "{query}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn a_lateral_function_skips_the_unmatched_rows_that_a_condition_rejects() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let tables = "CREATE TEMP TABLE w AS SELECT 7 AS n, 'a'::text AS tag;
+        CREATE TEMP TABLE d AS SELECT n, CASE n WHEN 7 THEN '[\"a\", \"b\"]' ELSE to_jsonb(n) END AS tags
+        FROM generate_series(1, 30) n";
+    client.run(tables).await;
+
+    for join in [
+        "d LEFT JOIN w USING (n)",
+        "w RIGHT JOIN d ON d.n = w.n",
+        "d FULL JOIN w USING (n)",
+        "(SELECT tag, tags FROM d LEFT JOIN w USING (n) WHERE n > 0) s",
+        "generate_series(1, 30) g LEFT JOIN (d LEFT JOIN w USING (n)) ON g = n",
+    ] {
+        for lateral in [
+            ", jsonb_array_elements_text(tags) t WHERE t = tag",
+            "JOIN jsonb_array_elements_text(tags) t ON t <= tag",
+            "LEFT JOIN jsonb_array_elements_text(tags) t ON true WHERE t = tag",
+            ", unnest(ARRAY[tags]) u, jsonb_array_elements_text(u) t WHERE t = tag",
+        ] {
+            let query = format!("SELECT t FROM {join} {lateral}");
+            assert_eq!(client.rows(&query).await, ["a"], "{query}");
+        }
+
+        // These keep the unmatched rows.
+        for lateral in [
+            ", unnest(ARRAY[tags::text]) t WHERE t <> tag OR tag IS NULL",
+            ", unnest(ARRAY[tags::text]) t WHERE t <> coalesce(tag, '')",
+            "LEFT JOIN unnest(ARRAY[tags::text]) t ON t = tag",
+        ] {
+            let query = format!("SELECT count(*) FROM {join} {lateral}");
+            assert_eq!(client.one(&query).await, "30", "{query}");
         }
     }
 }

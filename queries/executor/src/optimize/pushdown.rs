@@ -8,7 +8,7 @@ use rotabase_values::{Datum, PgType};
 
 use crate::budget::PlanningBudget;
 use crate::optimize::copying::{Replacements, may_copy};
-use crate::optimize::nulls::{is_of, rejects_nulls};
+use crate::optimize::nulls::{self, is_of, rejects_nulls};
 use crate::optimize::shape::{self, filter};
 use crate::optimize::{constants, join_order, lateral_order, sargable, simplify, transitive};
 use crate::plan::{
@@ -305,7 +305,14 @@ fn push_join(
     budget: &PlanningBudget,
 ) -> Plan {
     let left_width = parts.left.columns.len();
-    parts.kind = strengthened(parts.kind, &conditions, left_width);
+    parts.kind = nulls::strengthened(parts.kind, left_width, &conditions, &Some);
+
+    // A condition on both inputs cannot move to the left, but it can spare the right input the null-extended rows.
+    if parts.lateral && parts.kind == JoinKind::Inner {
+        nulls::strengthen_joins(&mut parts.left, &conditions);
+        nulls::strengthen_joins(&mut parts.left, parts.on.as_slice());
+    }
+
     match (parts.kind, parts.lateral) {
         (JoinKind::Inner, false) => {
             let node = PlanNode::Join {
@@ -367,26 +374,6 @@ fn means_unmatched(condition: &Expr, join: &JoinParts) -> bool {
         if relation.schema().columns[columns[of_right]].not_null);
     ty != PgType::Record
         && (is_required || join.on.as_ref().is_some_and(|on| rejects_nulls(on, &|it| it == column)))
-}
-
-/// Returns the simpler join kind that results if `conditions` reject an outer join's null-extended rows.
-fn strengthened(kind: JoinKind, conditions: &[Expr], left_width: usize) -> JoinKind {
-    let rejects = |of_side: &dyn Fn(usize) -> bool| {
-        conditions.iter().any(|condition| rejects_nulls(condition, of_side))
-    };
-    let rejects_left = || rejects(&|column| column < left_width);
-    let rejects_right = || rejects(&|column| column >= left_width);
-    match kind {
-        JoinKind::Left if rejects_right() => JoinKind::Inner,
-        JoinKind::Right if rejects_left() => JoinKind::Inner,
-        JoinKind::Full => match (rejects_left(), rejects_right()) {
-            (true, true) => JoinKind::Inner,
-            (true, false) => JoinKind::Left,
-            (false, true) => JoinKind::Right,
-            (false, false) => JoinKind::Full,
-        },
-        kind => kind,
-    }
 }
 
 /// Pushes predicates into a join that cannot be reordered: an outer, semi, anti or lateral join.
