@@ -155,7 +155,11 @@ impl OverruledScan {
         let is_needed =
             |leg: &Leg| ids.binary_search(&leg.id).is_ok() || designators.contains(&leg.designator);
         let filed_before = self.filed_at(&flights, &is_needed, earlier)?;
-        let filed_after = self.filed_at(&flights, &is_needed, self.timestamp)?;
+
+        // A deleted leg can stay filed under another designator, as after a retiming across midnight.
+        let is_needed_after =
+            |leg: &Leg| is_needed(leg) || filed_before.contains_key(&filed_key(leg));
+        let filed_after = self.filed_at(&flights, &is_needed_after, self.timestamp)?;
 
         let mut rows = self.restored(&added, &filed_before, &filed_after, earlier)?;
         for (id, placed @ (_, edited)) in &before {
