@@ -428,9 +428,21 @@ fn known_variations(
 fn departed_flights(known: &[KnownLeg<'_>]) -> BTreeSet<FlightDate> {
     let matched: BTreeSet<FlightDate> =
         known.iter().filter(|it| it.is_matched).filter_map(|it| it.crossing).collect();
+
+    // A later leg gets a date of its own if a planner splits the itinerary, but an earlier leg still dates the flight.
+    let position =
+        |it: &KnownLeg<'_>| (it.date, it.leg().itinerary_variation, it.leg().leg_sequence);
+    let unmatched = known.iter().filter(|it| it.filed.is_some() && !it.is_matched);
+    let staying: BTreeSet<_> =
+        unmatched.filter(|it| it.now.is_some() && it.crossing.is_none()).map(position).collect();
+    let follows_staying_leg = |it: &KnownLeg<'_>| {
+        let (date, variation, sequence) = position(it);
+        staying.range((date, variation, i32::MIN)..(date, variation, sequence)).next().is_some()
+    };
+
     let departed =
         known.iter().filter(|it| it.crossing.is_some_and(|date| !matched.contains(&date)));
-    departed.map(|it| it.date).collect()
+    departed.filter(|it| !follows_staying_leg(it)).map(|it| it.date).collect()
 }
 
 /// Returns an id for a new leg: its derived id or, if that is taken, the id of another itinerary variation.

@@ -112,6 +112,20 @@ async fn a_leg_that_regains_its_number_does_not_take_over_a_filing() {
     check_seed(&Server::start(), 780, Flights::AnyTime).await;
 }
 
+/// In these seeds, a deletion follows its flight across midnight, and another night's flight takes the former day.
+#[tokio::test]
+async fn a_deletion_that_changes_its_day_is_not_listed_as_overruled() {
+    for seed in [271, 533, 1477] {
+        check_seed(&Server::start(), seed, Flights::Night).await;
+    }
+}
+
+/// In this seed, a planner gives a first leg another itinerary variation, and the second leg departs after the period.
+#[tokio::test]
+async fn a_file_cancels_all_legs_of_a_split_itinerary_at_once() {
+    check_seed(&Server::start(), 1085, Flights::Night).await;
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn the_laws_hold_for_many_seeds() {
