@@ -7,7 +7,7 @@ use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_queries::types::wording::first_lines;
 use rotabase_ssim::SuppressedChange;
 
-use crate::state::sqlstate::{date, describe};
+use crate::state::sqlstate::{date, describe, utc};
 
 /// The maximum number of lines in a warning's detail.
 const LINES_MAX: usize = 20;
@@ -135,6 +135,12 @@ impl LegWarning {
             }
             Self::Suppressed(change) => return change.to_string(),
         };
+
+        // A leg of the input has a provisional id, which can belong to another stored leg.
+        if matches!(self, Self::Straddling(_) | Self::Doubled { .. } | Self::Incomplete { .. }) {
+            let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
+            return format!("{} ({departure} to {arrival}) {result}.", leg.label());
+        }
         format!("{} {result}.", describe(leg))
     }
 }
