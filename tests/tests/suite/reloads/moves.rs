@@ -278,7 +278,9 @@ async fn a_retiming_into_a_utc_period_names_both_legs() {
     let report = it.load(&timetable(&[2], 10), (2, 5), REPLACE).await;
 
     assert_eq!(it.days().await, [2, 2]);
-    assert!(it.legs().await.keys().all(|id| report.boundary.contains(id)), "{report:?}");
+    let (added, outside) = report.boundary.split_once(" is new, and ").expect("a warning");
+    assert!(added.starts_with("RB1/") && !added.contains(" id "), "{report:?}");
+    assert!(it.legs().await.keys().any(|id| outside.contains(id)), "{report:?}");
 }
 
 #[tokio::test]
