@@ -46,6 +46,7 @@ pub(super) struct StoredFlight {
 }
 
 /// A filed or stored leg that a leg of the file can be matched with.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct KnownLeg<'a> {
     /// The date of the filed flight, or else of the stored one.
     pub(super) date: FlightDate,

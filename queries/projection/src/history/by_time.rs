@@ -120,7 +120,7 @@ impl TimeCursor {
             subjects.from = next;
         }
 
-        let mut found = Vec::from_iter(found.into_values());
+        let mut found: Vec<_> = found.into_values().collect();
         if self.direction == Direction::Backward {
             found.reverse();
         }
