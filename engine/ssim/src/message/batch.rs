@@ -3,7 +3,7 @@
 //! The standard names a delayed flight by its scheduled date. Earlier releases name it by its current date, and write all
 //! messages of an export against the state before it. In a daily series, one date can therefore denote two flights. The
 //! legs and times of an ASM usually fit only one of them. Otherwise the carrier's other ASMs decide, if all that show a
-//! convention show the same one. A lone CNL has the same text in both conventions, so it follows the standard.
+//! convention show the same one. A single CNL has the same text in both conventions, so it follows the standard.
 
 use std::collections::{BTreeMap, BTreeSet};
 

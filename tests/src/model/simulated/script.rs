@@ -26,7 +26,7 @@ pub(super) enum Step {
     ReadBesideLock(Statement),
     /// A query of one leg that also reads its revision, as `SELECT *` does.
     ReadWithRevision(Statement),
-    /// Looks up so many absent legs that all rotations and flights count as read.
+    /// Overflows the read set with absent legs, so all rotations and flights count as read.
     OverflowReads,
     /// `SET revision = revision + 1` for a leg.
     BumpRevision(i64),

@@ -174,7 +174,7 @@ impl Scan<'_> {
         let all = total(&**self.relation);
         let mut columns = ColumnEstimate::of_table(self.relation, self.columns);
 
-        // An object is replayed from its first event, whatever the conditions on later index columns.
+        // An object is replayed from its first event, despite any conditions on later index columns.
         let is_replayed = self.replays_objects() && !index_choice::is_range(&choice.access);
         let narrowing =
             choice.conditions(conditions).take(if is_replayed { 1 } else { usize::MAX });
