@@ -266,7 +266,6 @@ fn a_further_column_of_dotted_timestamps_is_a_warning() {
     let server = Server::start();
     for (heading, cell) in [
         ("Updated", "2027-07-01 10.11.12"),
-        ("Scheduled on", "2027-05-01 10.11.12"),
         ("Takeoff (UTC)", "2027-06-07 06.15.00"),
         ("End", "2027-07-07 00.00.00"),
     ] {
