@@ -130,9 +130,9 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
     if (verb, noun) == ("create", "table") {
         return error.with_hint(format!(
             "The tables are fixed: {tables}. Store reference data with CREATE VIEW name (columns) \
-             AS VALUES, and stage a file with CREATE TEMP TABLE. Keep other tables in PostgreSQL, \
-             which can read the schedule through postgres_fdw. For Alembic and dbt's seeds, see \
-             docs/guide/clients.md."
+             AS VALUES, and stage a file in a temporary table with CREATE TEMP TABLE. Keep other \
+             tables in PostgreSQL, which can read the schedule through postgres_fdw. For Alembic \
+             and dbt's seeds, see docs/guide/clients.md."
         ));
     }
     error.with_hint(format!("The tables are fixed: {tables}. Define views with CREATE VIEW. Temporary tables cannot be altered or indexed."))
