@@ -172,6 +172,11 @@ impl Tasks {
         let mut state = self.state();
         state.alive.remove(&life);
         state.paused.remove(&life.node_id);
+
+        // A task that is already released would otherwise take one more step, and could respond to its client.
+        for task in state.tasks.values_mut().filter(|task| task.life == Some(life)) {
+            task.may_continue = false;
+        }
     }
 
     pub(crate) fn is_alive(&self, life: Incarnation) -> bool {
