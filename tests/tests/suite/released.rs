@@ -418,6 +418,22 @@ async fn backup_of_e659bd12_restores_to_its_end_and_to_a_timestamp() {
     check_backup("e659bd12").await;
 }
 
+#[tokio::test]
+async fn restored_directory_of_b0269db4_opens_with_both_timelines() {
+    Fixture::new("b0269db4", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_b0269db4_open() {
+    check_single_nodes("b0269db4").await;
+}
+
+#[tokio::test]
+async fn backup_of_b0269db4_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("b0269db4").await;
+}
+
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
 #[ignore = "slow"]
@@ -426,6 +442,7 @@ async fn clusters_of_all_releases_open() {
     check_clusters("47dd4662").await;
     check_clusters("bf880692").await;
     check_clusters("e659bd12").await;
+    check_clusters("b0269db4").await;
 }
 
 /// Removes `itinerary_variation` from the rows of `flight_series`. That column has the numbers of an export, which
