@@ -1,8 +1,8 @@
 //! The format of a log entry, which holds the events of one batch of commands.
 //!
-//! An entry is encoded once, as its commands are decided. The same bytes then go to the
-//! log, to the other voters and to the feed. `docs/internals/format.md` specifies them. The header and each event
-//! have separate checksums, so that one event can be read and verified without reading the others.
+//! An entry is encoded once, as its commands are decided. The same bytes then go to the log, to the other voters and to
+//! the feed. The header and each event have separate checksums, so that one event can be read and verified without
+//! reading the others.
 //!
 //! ```text
 //! format version   1 byte      1
@@ -13,7 +13,7 @@
 //! metadata bytes   4 bytes     length of the metadata table
 //! event bytes      4 bytes     length of all event records
 //! metadata table               a count, and for each: flags, user, application, [correlation], [transaction], [note],
-//!                              [undoes], [idempotency key]
+//!                              [count and ids of undone transactions], [idempotency key]
 //! step             kinds 1 to 3 only, see [`CommitStep`]
 //! header crc32c    4 bytes     of all preceding bytes
 //! offset table     4 bytes/event, each record's offset from the first record

@@ -14,7 +14,7 @@ use crate::inputs::{files, with_options};
 /// The first byte of an input that is a whole entry. It is the version of the entry format.
 const ENTRY: u8 = 1;
 
-// The offsets of an entry's header fields, as in `docs/internals/format.md`.
+// The offsets of an entry's header fields, as in `engine/src/entry/mod.rs`.
 const KIND_AT: usize = 1;
 const EVENT_COUNT_AT: usize = 18;
 const METADATA_BYTES_AT: usize = 22;
