@@ -9,6 +9,7 @@ const TYPED = {
     '0945': { at: 585, isUtc: false }, '09:45': { at: 585, isUtc: false }, ' 9:45 ': { at: 585, isUtc: false },
     '0945Z': { at: 585, isUtc: true }, '0945 lt': { at: 585, isUtc: false },
     "+45'": { by: 45 }, '+1:75': null, '+1h75': null, '+1.5': null,
+    '+0130': { by: 90 }, '-0100': { by: -60 }, '+045': { by: 45 }, '+05': { by: 5 }, '+130': { by: 130 }, '+0175': null,
     '2400': null, '0960': null, '10': null, '': null, '+': null, 'noon': null, '+1h75x': null,
 };
 

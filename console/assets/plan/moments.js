@@ -8,11 +8,35 @@ import { DAY, HOUR, MINUTE, dayOf, duration } from '../board/time.js';
  * @typedef {{ by: number } | { at: number, isUtc: boolean }} Moment
  */
 
-const BY = /^([+\-−])\s*(?:(\d+)\s*h\s*(?:([0-5]?\d)\s*(?:m|min|')?)?|(\d{1,2}):([0-5]\d)|(\d+)\s*(?:m|min|')?)$/i;
+/** The notations of a duration. A bare number with a leading zero has hours and minutes. */
+const DURATIONS = [
+    /^(?<hours>\d+)\s*h\s*(?:(?<minutes>[0-5]?\d)\s*(?:m|min|')?)?$/i,
+    /^(?<hours>\d{1,2}):(?<minutes>[0-5]\d)$/,
+    /^(?<hours>0\d?)(?<minutes>[0-5]\d)$/,
+    /^(?<minutes>\d+)\s*(?:m|min|')$/i,
+    /^(?<minutes>0?\d|[1-9]\d+)$/,
+];
+const DURATION_MINUTES_MAX = 365 * 24 * 60;
+
+const BY = /^([+\-−])(.*)$/;
 const AT = /^(\d{1,2}):?(\d\d)\s*(z|utc|l|lt)?$/i;
 
 /** The largest shift to another time on the same date. A larger one means the time across midnight. */
 const SAME_DATE_MAX = 16 * HOUR;
+
+/**
+ * Parses a duration (`90`, `1:30`, `0130`, `1h30`) into minutes, or returns null. Each accepted text must have the
+ * same meaning as in the server's `parse_ground_time`.
+ * @param {string} text
+ */
+export function readDuration(text) {
+    const parts = DURATIONS.map(it => it.exec(text.trim())?.groups).find(Boolean);
+    if (!parts) return null;
+
+    const { hours = 0, minutes = 0 } = parts;
+    const size = Number(hours) * 60 + Number(minutes);
+    return size <= DURATION_MINUTES_MAX ? size : null;
+}
 
 /**
  * Parses a shift (`+10`, `-1h`, `+1h30`) or a time (`0945`, `09:45`, `0945Z`). Returns null for invalid input.
@@ -23,9 +47,8 @@ const SAME_DATE_MAX = 16 * HOUR;
 export function readMoment(text, isUtc = false) {
     const by = BY.exec(text.trim());
     if (by) {
-        const [, sign, hours, rest, clockHours, clockMinutes, minutes] = by;
-        const size = Number(hours ?? clockHours ?? 0) * 60 + Number(rest ?? clockMinutes ?? minutes ?? 0);
-        return size <= 525600 ? { by: sign === '+' ? size : -size } : null;
+        const size = readDuration(by[2] ?? '');
+        return size === null ? null : { by: by[1] === '+' ? size : -size };
     }
     const at = AT.exec(text.trim());
     if (!at) return null;

@@ -1,6 +1,7 @@
 // The fields that add a return flight to a new leg.
 
 import { MINUTE, dayOf, duration } from '../../board/time.js';
+import { readDuration } from '../moments.js';
 import { field, fieldRow, textInput, tick } from './fields.js';
 import { flightText, readFlight } from './leg.js';
 import { offsetAt } from './timing.js';
@@ -44,16 +45,11 @@ export class ReturnFlight {
         for (const [at, input] of [this.flight, this.turn, this.block].entries())
             if (!this.#edited.has(input)) input.value = defaults[at] ?? '';
         const flight = readFlight(this.flight);
-        const [turn, block] = [this.turn, this.block].map(({ value }) => {
-            const [, hours, minutes, total] =
-                /^(?:(\d{1,2})[:h]([0-5]\d)|(0|[1-9]\d{0,3})'?)$/.exec(value.trim()) ?? [];
-            return (total ? Number(total) : Number(hours) * 60 + Number(minutes)) * MINUTE;
-        });
+        const [turn, block] = [readDuration(this.turn.value), readDuration(this.block.value)];
         if (!flight) return 'Enter the number of the return flight, such as RB155.';
-        if (turn === undefined || Number.isNaN(turn) || !block)
-            return 'Enter the ground time and the block time as 1:30, or in minutes.';
+        if (turn === null || !block) return 'Enter the ground time and the block time as 1:30, or in minutes.';
         return legs.map(leg => {
-            const [departure, arrival] = [leg.arrival + turn, leg.arrival + turn + block];
+            const [departure, arrival] = [leg.arrival + turn * MINUTE, leg.arrival + (turn + block) * MINUTE];
             const [departureOffset, arrivalOffset] = [
                 offsetAt(stations.of(leg.to), departure),
                 offsetAt(stations.of(leg.from), arrival),
