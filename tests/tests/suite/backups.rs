@@ -182,7 +182,8 @@ fn recovered_database_rejects_old_members_and_replicas() {
     let data = survivor.to_str().unwrap();
     assert!(!rotabase(&["recover", "--data", data]).success, "not without --yes");
     assert!(rotabase(&["promote", "--data", data, "--yes"]).err.contains("rotabase recover"));
-    rotabase(&["recover", "--data", data, "--yes"]).expect_success();
+    let report = rotabase(&["recover", "--data", data, "--yes"]).expect_success();
+    assert!(report.contains(&format!("rotabase start --data {data} --peer ")), "{report}");
     assert!(!rotabase(&["recover", "--data", data, "--yes"]).success, "it is a database now");
     let peer = cluster.peer(3).to_owned();
     let mut recovered = Server::start_on(&survivor, &["--peer", &peer]);

@@ -57,7 +57,8 @@ pub(super) fn promote(arguments: &PromoteArguments) -> Result<(), CliError> {
         archive.as_ref(),
         arguments.yes,
         "the old database and its replicas can no longer connect to it",
-    )
+    )?;
+    print(&format!("start it with: rotabase start --data {}", data.display()))
 }
 
 /// Converts a cluster member into a single-node database after permanent quorum loss.
@@ -80,7 +81,9 @@ pub(super) fn recover(arguments: &RecoverArguments) -> Result<(), CliError> {
         archive.as_ref(),
         arguments.yes,
         "the other members can no longer connect to it; never start them again",
-    )
+    )?;
+    print(&format!("start it with: rotabase start --data {} --peer HOST:PORT", data.display()))?;
+    print("use this node's peer address and omit --join; then add nodes with empty directories")
 }
 
 fn already_a_database(data: &Path) -> CliError {
@@ -149,6 +152,5 @@ fn convert(
         Arc::new(SystemClock),
         &random,
     ))?;
-    print(&format!("\"{}\" is now a single-node database; {consequence}", data.display()))?;
-    print(&format!("start it with: rotabase start --data {}", data.display()))
+    print(&format!("\"{}\" is now a single-node database; {consequence}", data.display()))
 }
