@@ -181,7 +181,7 @@ async fn measure(
         let step =
             Step { replicas: count, speedup: capacity.reads_per_second / of_one, capacity, paced };
         print(&if is_json { step.to_json() } else { step.to_string() })?;
-        for warning in step.warnings() {
+        if let Some(warning) = step.warning() {
             warn(&warning);
         }
     }

@@ -8,7 +8,7 @@ pub(super) const HEADER: &str = "replicas  capacity/s  speedup  offered/s   read
     p50 ms   p95 ms   p99 ms  failed   lag ms  writes/s";
 
 /// The measurements of one run, without its warm-up.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Default, Serialize)]
 pub(super) struct RunResult {
     /// The start of the measurement, in seconds since 1970.
     pub(super) started_at: f64,
@@ -41,19 +41,18 @@ impl Step {
         serde_json::to_string(self).expect("a step has only numbers and texts")
     }
 
-    pub(super) fn warnings(&self) -> Vec<String> {
-        let mut warnings = Vec::new();
-        if self.capacity.driver_saturated || self.paced.driver_saturated {
-            warnings.push(
-                "the load driver was saturated, so this step understates the replicas; \
-                 run it on a host with more free cores"
-                    .to_owned(),
-            );
+    /// Returns the main reason to distrust the step. If a request failed, a faster driver is not the remedy.
+    pub(super) fn warning(&self) -> Option<String> {
+        if let Some(error) = self.capacity.first_error.as_ref().or(self.paced.first_error.as_ref())
+        {
+            return Some(format!("a request failed: {error}"));
         }
 
-        let error = self.capacity.first_error.as_ref().or(self.paced.first_error.as_ref());
-        warnings.extend(error.map(|error| format!("a request failed: {error}")));
-        warnings
+        (self.capacity.driver_saturated || self.paced.driver_saturated).then(|| {
+            "the load driver was saturated, so this step understates the replicas; \
+             run it on a host with more free cores"
+                .to_owned()
+        })
     }
 }
 
@@ -73,5 +72,20 @@ impl fmt::Display for Step {
             capacity.failures.saturating_add(paced.failures),
             paced.writes_per_second,
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_step_with_a_failed_request_does_not_blame_the_driver() {
+        let capacity = RunResult { driver_saturated: true, ..RunResult::default() };
+        let mut step = Step { replicas: 1, speedup: 1.0, capacity, paced: RunResult::default() };
+        assert!(step.warning().is_some_and(|it| it.contains("driver was saturated")));
+
+        step.paced.first_error = Some("connection lost".to_owned());
+        assert_eq!(step.warning().as_deref(), Some("a request failed: connection lost"));
     }
 }
