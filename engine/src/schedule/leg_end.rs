@@ -38,6 +38,13 @@ impl LegEnd {
         (self.airport, self.time)
     }
 
+    /// Returns whether a `new` offset from a known zone is a guess. It is if it differs from 0 while all `former`
+    /// offsets of the leg or flight were 0, because those can be defaults.
+    pub fn is_guessed_offset(new: i32, former: impl IntoIterator<Item = i32>) -> bool {
+        let mut former = former.into_iter().peekable();
+        new != 0 && former.peek().is_some() && former.all(|it| it == 0)
+    }
+
     /// Returns the offset after a move to another airport or time, or `None` if no time zone applies.
     ///
     /// A stored zone always applies. A known zone applies only if the offset matched a zone before, because any other

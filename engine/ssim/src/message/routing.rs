@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 
 use rotabase_engine::schedule::{
-    AirportCode, BlockTime, DAY_MINUTES, DayOfOrigin, FlightDesignator, Leg, LegEnd, LegId,
-    UtcTime, ZoneOffsets,
+    AirportCode, BlockTime, DAY_MINUTES, DayOfOrigin, FieldGroup, FlightDesignator, Leg, LegEnd,
+    LegField, LegId, UtcTime, ZoneOffsets,
 };
 
 use super::clock::{self, UtcOffsets};
@@ -185,10 +185,10 @@ impl Router<'_> {
         let minutes = minutes.unwrap_or(written);
 
         let offset = self.offset(call.airport, clock::timestamp(minutes), known);
-        let had_only_zeros = !known.is_empty() && ends(known).all(|it| it.offset == 0);
+        let is_guessed = |new| LegEnd::is_guessed_offset(new, ends(known).map(|it| it.offset));
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
-        } else if had_only_zeros && offset != Some(0) && !self.has_stored_zone(call.airport) {
+        } else if offset.is_some_and(is_guessed) && !self.has_stored_zone(call.airport) {
             self.report.guessed_zone.get_or_insert(call.airport);
         }
 
@@ -467,9 +467,7 @@ fn keep_equipment(planned: &mut PlannedLeg, replaced: &[PlannedLeg]) {
     let airport = planned.leg.designator.departure_airport;
     let same = replaced.iter().find(|it| it.leg.designator.departure_airport == airport);
     let Some(old) = same.or(replaced.first()) else { return };
-    planned.leg.service_type = old.leg.service_type;
-    planned.leg.aircraft_type = old.leg.aircraft_type;
-    planned.leg.operating_carrier = old.leg.operating_carrier;
+    LegField::of(&[FieldGroup::Service]).for_each(|it| it.copy(&mut planned.leg, &old.leg));
     if same.is_some() && old.leg.arrival_airport == planned.leg.arrival_airport {
         planned.attributes = old.attributes.clone();
     } else {

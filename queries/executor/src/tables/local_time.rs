@@ -113,7 +113,10 @@ pub fn follow_clocks(
         return Ok(None);
     }
 
-    let had_only_zeros = ENDS.iter().all(|end| matches!(old[end.offset], Datum::Int4(0)));
+    let former = ENDS.iter().filter_map(|end| match old[end.offset] {
+        Datum::Int4(offset) => Some(offset),
+        _ => None,
+    });
     let mut missing = None;
     for end in &ENDS {
         let (Some(from), Some(to), &Datum::Int4(offset)) =
@@ -132,7 +135,9 @@ pub fn follow_clocks(
 
         if let Some(minutes) = derived {
             new[end.offset] = Datum::Int4(minutes);
-            if had_only_zeros && minutes != 0 && time_zones.offset(to.0, to.1)?.is_none() {
+            if LegEnd::is_guessed_offset(minutes, former.clone())
+                && time_zones.offset(to.0, to.1)?.is_none()
+            {
                 missing = missing.or_else(|| MissingZone::guessed(to.0));
             }
         } else if is_defaulted || (offset == 0 && from.0 != to.0) {
