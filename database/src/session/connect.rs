@@ -152,7 +152,10 @@ impl Session {
         let mut settings = with_fitting_defaults(stored, &mut notices, settings_with)?;
         if database.replica().is_some() {
             settings.add_replica_settings();
-        } else if database.is_removed() || database.check_data_directory().is_err() {
+        } else if database.is_removed()
+            || database.displaced_by().is_some()
+            || database.check_data_directory().is_err()
+        {
             settings.report_read_only();
         }
         settings.add_server_settings(&shared.running.shown_settings());

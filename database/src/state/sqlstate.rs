@@ -9,7 +9,9 @@ use rotabase_engine::schedule::{
 };
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::exec::{AggregateKind, Settings};
+pub(crate) use rotabase_queries::planning::describe;
 use rotabase_queries::tables::Target;
+pub(crate) use rotabase_queries::types::wording::{date, utc};
 use rotabase_queries::types::{Datum, PgType};
 use rotabase_raft::net::{AddressConflict, Rollback};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
@@ -155,6 +157,20 @@ pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
         .with_hint(rollback.remedy())
 }
 
+/// Returns the error for a write on a member whose clone at `address` has taken its place.
+pub(crate) fn displaced(address: &str) -> SqlError {
+    error!(CANNOT_CONNECT_NOW, "node cannot accept writes: a clone has taken its place")
+        .with_detail(format!("The cluster has adopted the clone at {address}."))
+        .with_hint("Connect to another node. Stop this one, whose data directory is outdated.")
+}
+
+/// Returns the error for a statement that has waited too long for the writes in flight.
+pub(crate) fn slow_writes() -> SqlError {
+    error!(CANNOT_CONNECT_NOW, "timed out waiting for earlier writes to commit")
+        .with_detail("The statement's result depends on their outcome.")
+        .with_hint("Retry. If the error persists, check for large writes or a slow disk.")
+}
+
 /// Returns the serialization failure (40001) for a conflict with a concurrent update.
 pub(crate) fn conflict() -> SqlError {
     error!(SERIALIZATION_FAILURE, "could not serialize access due to concurrent update")
@@ -267,22 +283,6 @@ fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     let error =
         SqlError::new(SqlState::EXCLUSION_VIOLATION, message).with_detail(detail).with_hint(hint);
     with_names(error, "legs", "legs_rotation_id_block_time_excl")
-}
-
-/// Formats a leg as `LH400/29MAR26 FRA-JFK (2026-03-29 08:25:00Z to 2026-03-29 17:05:00Z, id …)`.
-pub(crate) fn describe(leg: &Leg) -> String {
-    let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
-    format!("{} ({departure} to {arrival}, id {})", leg.label(), leg.id)
-}
-
-/// Formats days since 2000-01-01 as a date such as `2026-03-29`.
-pub(crate) fn date(days: i32) -> String {
-    text_of(&Datum::Date(days), PgType::Date)
-}
-
-/// Formats microseconds since 2000-01-01 UTC as a timestamp such as `2026-03-29 08:25:00Z`.
-pub(crate) fn utc(microseconds: i64) -> String {
-    text_of(&Datum::Timestamp(microseconds), PgType::Timestamp) + "Z"
 }
 
 pub(crate) fn text_of(datum: &Datum, ty: PgType) -> String {

@@ -5,6 +5,7 @@ use rotabase_queries::sql::{Isolation, TransactionModes};
 
 use crate::state::session::settings::normalised;
 use crate::state::session::settings::support::ignored_setting;
+use crate::state::sqlstate;
 use crate::transaction::StatementContext;
 use crate::transaction::open::Modes;
 
@@ -234,6 +235,9 @@ pub(crate) fn check_writable(context: &StatementContext, command: &str) -> Resul
     if (is_read_only(context) && !context.database.is_removed())
         || context.transaction.is_pinned_read_only
     {
+        if let Some(clone) = context.database.displaced_by() {
+            return Err(sqlstate::displaced(&clone));
+        }
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }
     Ok(())

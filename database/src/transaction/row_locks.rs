@@ -97,7 +97,7 @@ pub(crate) async fn read_after_locking(
     let shards = rows.iter().map(|(id, _)| node.shard_of(id)).collect();
     let newest =
         statement.wait(Box::pin(node.settled_barrier_in(&shards, COMMAND_DEADLINE))).await?;
-    let newest = newest.map_err(sqlstate::write_error)?;
+    let newest = newest.map_err(|error| context.database.barrier_error(error))?;
     context.visibility.note_seen(&newest);
     context.visibility.wait_for(&newest, statement).await
 }

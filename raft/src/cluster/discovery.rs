@@ -30,7 +30,22 @@ pub struct KnownMembers {
     reachable: Members,
 }
 
+/// An address at which a peer reaches this node's number. That alone is no proof of a clone, because a connection can
+/// outlast a move, and two addresses can lead to one process.
+#[derive(Clone, Debug)]
+pub(super) struct OtherAddress {
+    address: String,
+    /// Whether the process there has responded with the same number and address, which proves that it is a clone.
+    is_confirmed: bool,
+}
+
 impl Cluster {
+    /// Returns the address of a clone that has taken this node's place, while this node has no leader.
+    pub fn displaced_by(&self) -> Option<String> {
+        let other = self.inner.other_address.lock().clone()?;
+        (other.is_confirmed && self.inner.lacks_leader()).then_some(other.address)
+    }
+
     /// Sets the address of a further node that knows the members. Only the first call has an effect.
     pub fn set_seed(&self, address: String) {
         self.inner.seed.get_or_init(|| address);
@@ -55,6 +70,9 @@ impl Inner {
             let mut is_introduced = false;
             loop {
                 tokio::time::sleep(INTERVAL).await;
+                if !self.lacks_leader() {
+                    *self.other_address.lock() = None;
+                }
                 if (!is_introduced || self.lacks_peers()) && !*self.removed.borrow() {
                     is_introduced |= self.exchange_with_all().await;
                 }
@@ -68,21 +86,26 @@ impl Inner {
 
     fn lacks_peers(&self) -> bool {
         let members = self.addresses.lock().members();
-        members.keys().any(|id| !self.reaches(*id)) || self.control.leaderless().next().is_some()
+        members.keys().any(|id| !self.reaches(*id)) || self.lacks_leader()
+    }
+
+    fn lacks_leader(&self) -> bool {
+        self.control.leaderless().next().is_some()
     }
 
     /// Contacts all known addresses. Returns whether a node of this cluster responded.
     async fn exchange_with_all(&self) -> bool {
         let mut addresses = self.addresses.lock().peer_addresses();
         addresses.extend(self.seed.get().filter(|it| **it != self.node_address.address).cloned());
+        addresses.extend(self.other_address.lock().as_ref().map(|it| it.address.clone()));
 
         let request = pack(&AdminRequest::ExchangeMembers(self.known_members()));
         let exchanges = addresses.into_iter().map(|address| {
-            let response = self.network.ask(address, request.clone());
-            async {
+            let response = self.network.ask(address.clone(), request.clone());
+            async move {
                 match response.await.map(|it| unpack::<Result<AdminResponse, String>>(&it)) {
                     Some(Ok(Ok(AdminResponse::Members(known)))) => {
-                        self.warn_of_clone(&known);
+                        self.detect_clone(&address, &known);
                         self.learn_members(known).is_ok()
                     }
                     _ => false,
@@ -92,13 +115,20 @@ impl Inner {
         join_all(exchanges).await.contains(&true)
     }
 
-    /// Warns once if a peer is connected to this node's number at another address. That is no proof of a clone, because
-    /// a connection can outlast a move, and two addresses can lead to one process.
-    fn warn_of_clone(&self, known: &KnownMembers) {
+    /// Records an [`OtherAddress`] in the response from the address `sender`, and warns once.
+    fn detect_clone(&self, sender: &str, known: &KnownMembers) {
         let node = self.node_address.id;
         let Some(other) = known.reachable.get(&node) else { return };
         if known.cluster != self.network.identity().0 || *other == self.node_address.address {
             return;
+        }
+
+        let is_from_clone = sender == other;
+        match &mut *self.other_address.lock() {
+            Some(recorded) if recorded.address == *other => recorded.is_confirmed |= is_from_clone,
+            // A process that no peer reaches has displaced no node.
+            _ if is_from_clone => {}
+            slot => *slot = Some(OtherAddress { address: other.clone(), is_confirmed: false }),
         }
 
         self.clone_warning.call_once(|| {

@@ -129,6 +129,8 @@ struct Inner {
     /// The address of a node that knows the members, even if all those in `addresses` have changed.
     seed: OnceLock<String>,
     clone_warning: Once,
+    /// Another address of this node's number. It is cleared when the system shard has a leader.
+    other_address: Mutex<Option<discovery::OtherAddress>>,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
@@ -177,6 +179,7 @@ impl Cluster {
             addresses: Mutex::new(addresses),
             seed: OnceLock::new(),
             clone_warning: Once::new(),
+            other_address: Mutex::default(),
             node_address,
             network,
             control,

@@ -1,11 +1,14 @@
 //! Checks that an `AS OF` query returns the rows that the same query returned at that time, also after a kill and
 //! after the projections are rebuilt.
 
+use std::process::Command;
+
 use rotabase_tests::client;
 use rotabase_tests::command::rebuild;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::random_edit::random_edit;
 use rotabase_tests::server::{self, Server};
+use rotabase_tests::tool;
 use tokio::runtime::Runtime;
 use tokio_postgres::Client;
 
@@ -175,4 +178,41 @@ fn each_table_reference_can_have_its_own_as_of() {
             assert_eq!(row.get::<_, i64>(0), codes);
         }
     });
+}
+
+/// An `LD_PRELOAD` library that blocks each sync while the file `STALL` exists.
+const STALLED_SYNC: &str = r#"
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+int fdatasync(int file) {
+    while (access(getenv("STALL"), F_OK) == 0) usleep(10000);
+    return syscall(SYS_fdatasync, file);
+}
+"#;
+
+#[test]
+fn a_single_node_names_the_slow_write_that_delays_a_read() {
+    let directory = tempfile::tempdir().unwrap();
+    let [library, stall, data] = ["stall.so", "stall", "data"].map(|it| directory.path().join(it));
+    let mut compiler = Command::new("cc");
+    compiler.args(["-shared", "-fPIC", "-xc", "-", "-o"]).arg(&library);
+    tool::run(&mut compiler, STALLED_SYNC).expect_success();
+
+    let mut program = Command::new(server::binary());
+    program.env("LD_PRELOAD", &library).env("STALL", &stall);
+    let server = Server::try_launch(program, "127.0.0.1", 0, &data, &[]).unwrap();
+    let read = "\\set VERBOSITY verbose\nSELECT code FROM airports FOR SYSTEM_TIME AS OF now();";
+
+    std::fs::write(&stall, "").unwrap();
+    let error = std::thread::scope(|scope| {
+        scope.spawn(|| server.run("INSERT INTO airports (code) VALUES ('FRA');"));
+        // A read succeeds until the INSERT has reached the leader.
+        let failed = (0..100).map(|_| server.psql(read).err).find(|it| !it.is_empty());
+        std::fs::remove_file(&stall).unwrap();
+        failed.unwrap_or_default()
+    });
+    assert!(error.contains("57P03: timed out waiting for earlier writes"), "{error}");
+    assert_eq!(server.run(read), "FRA\n");
 }

@@ -24,7 +24,7 @@ use rotabase_queries::types::context::Cancel;
 use rotabase_queries::undo;
 use rotabase_raft::cluster::Cluster;
 use rotabase_raft::net::{AddressConflict, Traffic};
-use rotabase_raft::{Node, ShardStatus, Subscription, offload};
+use rotabase_raft::{Node, ShardStatus, Subscription, WriteError, offload};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
@@ -302,6 +302,11 @@ impl Database {
         self.shared.membership().is_some_and(Cluster::is_removed)
     }
 
+    /// Returns the address of a clone that has taken this member's place.
+    pub(crate) fn displaced_by(&self) -> Option<String> {
+        self.shared.membership()?.displaced_by()
+    }
+
     /// The rollback of this member's data directory, if one was detected.
     pub(crate) fn rollback(&self) -> Option<&rotabase_raft::net::Rollback> {
         self.shared.membership()?.rollback()
@@ -429,7 +434,7 @@ impl Database {
     /// Returns positions that cover every command that was decided before the call.
     pub(crate) async fn settled_barrier(&self) -> Result<Positions> {
         let barrier = self.shared.node.settled_barrier(COMMAND_DEADLINE).await;
-        barrier.map_err(crate::state::sqlstate::write_error)
+        barrier.map_err(|error| self.barrier_error(error))
     }
 
     /// Returns positions that cover every change with a timestamp up to `instant`, acknowledged or not. Commands
@@ -443,8 +448,19 @@ impl Database {
                     return Err(crate::state::sqlstate::wrong_clock(seconds));
                 }
                 let barrier = self.shared.node.timestamp_barrier(instant, COMMAND_DEADLINE).await;
-                barrier.map_err(sqlstate::write_error)
+                barrier.map_err(|error| self.barrier_error(error))
             }
+        }
+    }
+
+    /// Returns the client error for a barrier that waits for writes in flight. Raft reports its timeout as an unavailable
+    /// shard, because another node may lead by then. A single node that still leads was only slow.
+    pub(crate) fn barrier_error(&self, error: WriteError<Schedule>) -> SqlError {
+        let is_single = self.shared.membership().is_none_or(|it| it.state().members.len() == 1);
+        let leads = is_single && self.node().leaderless().next().is_none();
+        match error {
+            WriteError::Unavailable { .. } if leads => sqlstate::slow_writes(),
+            error => sqlstate::write_error(error),
         }
     }
 
