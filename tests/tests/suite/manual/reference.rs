@@ -5,7 +5,7 @@
 //! several tables. A new row starts with the server's own description. It is added only if its source has one table,
 //! because the server does not know the sections of a page.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 
@@ -203,36 +203,43 @@ fn help_entries(help: &str, section: &str) -> Vec<(String, String)> {
     entries
 }
 
-/// Adds the rows of a command and its subcommands. Options in `inherited` are listed with the parent.
-fn describe(command: &str, summary: &str, inherited: &BTreeSet<String>, sources: &mut Sources) {
+fn help(command: &str) -> String {
     let mut program = Command::new(binary());
     // The usage lines contain the program's name, and `ROTABASE` can name a file with another one.
     program.arg0("rotabase").args(command.split(' ').skip(1)).arg("--help");
-    let help = tool::run(&mut program, "").expect_success();
+    tool::run(&mut program, "").expect_success()
+}
+
+/// Returns the rows of a command and its subcommands.
+fn command_rows(command: &str, summary: &str) -> Vec<Row> {
+    let help = help(command);
     let usage = help.lines().find_map(|line| line.strip_prefix("Usage: ")).expect("a usage line");
-    let row = vec![code(usage), summary.trim().to_owned()];
-    sources.entry("commands".to_owned()).or_default().push(row);
-    let mut options = inherited.clone();
-    for (name, text) in help_entries(&help, "Options:") {
+    let mut rows = vec![vec![code(usage), summary.trim().to_owned()]];
+    for (name, summary) in help_entries(&help, "Commands:") {
+        rows.extend(command_rows(&format!("{command} {name}"), &summary));
+    }
+    rows
+}
+
+fn option_rows(command: &str) -> Vec<Row> {
+    let mut rows = Vec::new();
+    for (name, text) in help_entries(&help(command), "Options:") {
         let tag = |tag: &str| {
             let value = text.split_once(tag).and_then(|(_, rest)| rest.split([']', '=']).next());
             let value = value.unwrap_or_default().trim();
             // A default with spaces is a description, not a literal value.
             if value.contains(' ') { value.to_owned() } else { code(value) }
         };
-        let row = vec![code(&name), tag("[default:"), tag("[env:"), text.trim().to_owned()];
-        if options.insert(name) {
-            sources.entry(format!("options of {command}")).or_default().push(row);
-        }
+        rows.push(vec![code(&name), tag("[default:"), tag("[env:"), text.trim().to_owned()]);
     }
-    for (name, summary) in help_entries(&help, "Commands:") {
-        describe(&format!("{command} {name}"), &summary, &options, sources);
-    }
+    rows
 }
 
 #[test]
 fn command_line_page_is_current() {
-    let mut sources = Sources::new();
-    describe("rotabase", "", &BTreeSet::new(), &mut sources);
-    check("docs/reference/command-line.md", sources);
+    let sources = [
+        ("commands".to_owned(), command_rows("rotabase", "")),
+        ("options of rotabase start".to_owned(), option_rows("rotabase start")),
+    ];
+    check("docs/reference/command-line.md", sources.into());
 }
