@@ -29,9 +29,44 @@ const DELETED_LEGS_MAX: usize = 100_000;
 const SUPERSEDED_EVENTS_MAX: usize = 200_000;
 
 impl Snapshot {
-    /// Returns the flights whose legs or filing may differ from those in `past`, the snapshot at time `at`. The cost
-    /// depends on the number of events since then. The result is incomplete if `stopped` returns true.
+    /// Returns the flights whose legs or filed values may differ from those in `past`, the snapshot at time `at`. The
+    /// cost depends on the number of events since then. The result is incomplete if `stopped` returns true.
+    ///
+    /// A renumbered leg stays in the filing of its former flight, so its filed values can change without an event of
+    /// the leg or its current flight. Those values always come from a filing that has the leg's id. It therefore
+    /// suffices to add the flights of the legs in both versions of each changed filing.
     pub fn flights_changed_since(
+        &self,
+        past: &Self,
+        at: Timestamp,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<BTreeSet<FlightId>> {
+        let written = self.flights_written_since(past, at, stopped)?;
+
+        let mut flights = written.clone();
+        for flight in written.into_iter().take_while(|_| !stopped()) {
+            let filings = [past.filing(flight)?, self.filing(flight)?];
+            if filings[0] == filings[1] {
+                continue;
+            }
+
+            let mut ids = Vec::new();
+            for filing in filings {
+                let runs = filing.effective_legs().map_err(|it| corrupted(&it.to_string()))?;
+                for run in runs {
+                    ids.extend(run.dated().map(|leg| leg.id));
+                }
+            }
+
+            // A leg that had another flight in `past` has an event, so that flight is already included.
+            let rows = self.legs(&ids)?.into_iter().flatten();
+            flights.extend(rows.map(|row| row.leg.designator.flight));
+        }
+        Ok(flights)
+    }
+
+    /// Returns the flights whose own legs or filing have an event after `at`, or an uncommitted change.
+    fn flights_written_since(
         &self,
         past: &Self,
         at: Timestamp,
