@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, DayOfOrigin, FlightId, UtcTime};
 
 use super::clock::{self, UtcOffsets};
-use super::elements::{AIRCRAFT_OWNER, CLASSES_OVERFLOW, NAMED_IN_SEGMENT, NIL, OPERATING_CARRIER};
-use super::instruction::{Action, Cabin, Element, Kind, OVERLAP_REMARK, SegmentLine};
-use super::sent_leg::{SentLeg, is_addressable, is_one_departure, own_segment, stated_operator};
-use super::syntax::{STATIONS_MAX, resembles_registration};
+use super::elements::{AIRCRAFT_OWNER, NAMED_IN_SEGMENT, NIL, OPERATING_CARRIER};
+use super::instruction::{Action, Element, Kind, OVERLAP_REMARK, SegmentLine};
+use super::sent_leg::{SentLeg, is_addressable, is_one_departure, stated_operator};
+use super::syntax::STATIONS_MAX;
 use crate::record::{EQUIPMENT_VARIES, OVERFLOW};
 use crate::value::TimeMode;
 
@@ -152,22 +152,13 @@ impl Notation<'_> {
         Body { lines: vec![line], segments, ..Body::of(action) }
     }
 
-    /// Returns a leg's equipment line. Classes that a receiver would take for a registration move to a segment line.
+    /// Returns a leg's equipment line and its [`SentLeg::classes_segment`].
     fn equipment_line(&self, sent: &SentLeg) -> (String, Option<SegmentLine>) {
-        let Cabin { classes, modifiers, configuration } = &sent.cabin;
-        let part = |separator: &str, text: &str| {
-            if text.is_empty() { String::new() } else { format!("{separator}{text}") }
-        };
-        let cabin = format!("{classes}{}{}", part("/", modifiers), part(".", configuration));
-
         let leg = &sent.leg;
         let aircraft_type = leg.aircraft_type.as_ref().map_or(EQUIPMENT_VARIES, |it| it.as_str());
-        let line = |cabin: &str| format!("{} {aircraft_type} {cabin}", leg.service_type);
-        if resembles_registration(&cabin, self.kind) {
-            (line(OVERFLOW), Some(own_segment(leg, Element::new(CLASSES_OVERFLOW, classes))))
-        } else {
-            (line(&cabin), None)
-        }
+        let classes = sent.classes_segment(self.kind);
+        let cabin = if classes.is_some() { OVERFLOW.to_owned() } else { sent.cabin_text() };
+        (format!("{} {aircraft_type} {cabin}", leg.service_type), classes)
     }
 
     fn whole_flight(&self, action: Action, legs: &[SentLeg]) -> Option<Body> {
@@ -194,6 +185,8 @@ impl Notation<'_> {
                         it.segments.contains(line) && is_addressable(legs, other, line)
                     })
             };
+            let is_repeated = legs[..at].iter().any(|it| it.classes_segment(self.kind) == classes);
+            let classes = classes.filter(|_| !is_repeated);
             let segments = sent.segments.iter().filter(is_needed).chain(&classes);
             body.segments.extend(segments.flat_map(wrapped));
         }

@@ -253,7 +253,14 @@ fn onward_flight(value: &str) -> String {
 
 /// Returns the index of the last leg of a line's segment, if that starts with the leg at index `board` of `routes`. A
 /// flight that returns to the board point starts the segment there.
+///
+/// A line with the route of a leg denotes no longer segment between the same airports. Otherwise no line could change
+/// only that leg, and the result would depend on the order in which the receiver has the other legs.
 pub(super) fn segment_end(routes: &[Route], board: usize, line: &SegmentLine) -> Option<usize> {
+    if let Some(route) = line.board.zip(line.off).filter(|it| routes.contains(it)) {
+        return (routes[board] == route).then_some(board);
+    }
+
     let from = Some(routes[board].0).filter(|from| line.board.is_none_or(|it| it == *from))?;
     let reaches = |route: &Route| line.off.is_none_or(|off| off == route.1);
     let end = board + routes[board..].iter().position(reaches)?;

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AirportCode, Carrier, Leg};
+use rotabase_engine::schedule::{AirportCode, Carrier, Leg, LegField};
 
 use super::elements::{
-    self, AIRCRAFT_OWNER, CREWS, DISCLOSURE_FIELD, JOINT_OPERATION, JOINT_OPERATION_FIELD,
-    NAMED_IN_SEGMENT, NIL, ONWARD_FLIGHT, ONWARD_FLIGHT_FIELD, OPERATING_CARRIER, OWNER_FIELD,
-    SEGMENT_ELEMENT_MIN, TERMINALS, WET_LEASE_CARRIER, get,
+    self, AIRCRAFT_OWNER, CLASSES_OVERFLOW, CREWS, DISCLOSURE_FIELD, JOINT_OPERATION,
+    JOINT_OPERATION_FIELD, NAMED_IN_SEGMENT, NIL, ONWARD_FLIGHT, ONWARD_FLIGHT_FIELD,
+    OPERATING_CARRIER, OWNER_FIELD, SEGMENT_ELEMENT_MIN, TERMINALS, WET_LEASE_CARRIER, get,
 };
-use super::instruction::{Cabin, Element, Route, SegmentLine};
+use super::instruction::{Cabin, Element, Kind, Route, SegmentLine};
 use super::syntax;
 use crate::attributes::SsimAttributes;
 use crate::record::{Field, Line};
@@ -45,7 +45,6 @@ pub(super) struct SentLeg {
     pub(super) segments: Vec<SegmentLine>,
     /// The name and content of each value that messages cannot carry.
     pub(super) unsent: BTreeSet<(&'static str, String)>,
-    has_attributes: bool,
 }
 
 impl SentLeg {
@@ -58,7 +57,6 @@ impl SentLeg {
             elements: Vec::new(),
             segments: Vec::new(),
             unsent: BTreeSet::new(),
-            has_attributes: *attributes != SsimAttributes::blank(),
         };
 
         // As in a file, a planner's operating carrier overrides the filed one.
@@ -172,6 +170,21 @@ impl SentLeg {
         self.operator.iter().map(|it| it.number).find(|number| *number != AIRCRAFT_OWNER)
     }
 
+    /// Formats the cabin as in an equipment line.
+    pub(super) fn cabin_text(&self) -> String {
+        let Cabin { classes, modifiers, configuration } = &self.cabin;
+        let part = |separator: &str, text: &str| {
+            if text.is_empty() { String::new() } else { format!("{separator}{text}") }
+        };
+        format!("{classes}{}{}", part("/", modifiers), part(".", configuration))
+    }
+
+    /// Returns a segment line with the classes, if a receiver would take them for a registration in an equipment line.
+    pub(super) fn classes_segment(&self, kind: Kind) -> Option<SegmentLine> {
+        syntax::resembles_registration(&self.cabin_text(), kind)
+            .then(|| own_segment(&self.leg, Element::new(CLASSES_OVERFLOW, &self.cabin.classes)))
+    }
+
     /// Returns the segment lines with the parts of the cabin that are too long for their fields.
     pub(super) fn cabin_segments(&self) -> impl Iterator<Item = &SegmentLine> {
         self.segments.iter().filter(|it| self.cabin.overflows_into(it.element.number))
@@ -205,7 +218,7 @@ impl SentLeg {
 
     /// Returns whether messages describe both legs alike, apart from their flights.
     pub(super) fn is_like(&self, other: &Self) -> bool {
-        self.route() == other.route()
+        !LegField::planned().any(|it| it.differs(&self.leg, &other.leg))
             && self.has_times_of(other)
             && self.has_equipment_of(other)
             && self.has_elements_of(other)
@@ -217,7 +230,7 @@ fn non_blank(number: u32, value: String) -> Option<Element> {
 }
 
 /// Returns the segment line for an element of a single leg.
-pub(super) fn own_segment(leg: &Leg, element: Element) -> SegmentLine {
+fn own_segment(leg: &Leg, element: Element) -> SegmentLine {
     let (board, off) = (leg.designator.departure_airport, leg.arrival_airport);
     SegmentLine { board: Some(board), off: Some(off), element }
 }
@@ -251,17 +264,10 @@ pub(super) fn are_alike(one: &[SentLeg], other: &[SentLeg]) -> bool {
     one.len() == other.len() && one.iter().zip(other).all(|(one, other)| one.is_like(other))
 }
 
-/// Returns whether `new` are the legs `old` under another flight number. Legs that a planner has renumbered lose their
-/// attributes when the old flight no longer files them.
+/// Returns whether `new` are the legs `old` under another flight number. All other values must be equal, because the
+/// receiver of an FLT keeps them.
 pub(super) fn are_renumbered(old: &[SentLeg], new: &[SentLeg]) -> bool {
-    let is_same = |(old, new): (&SentLeg, &SentLeg)| {
-        if new.has_attributes {
-            old.is_like(new) && old.unsent == new.unsent
-        } else {
-            old.is_like(&SentLeg { leg: new.leg, ..old.clone() })
-        }
-    };
-    old.len() == new.len() && old.iter().zip(new).all(is_same)
+    are_alike(old, new) && old.iter().zip(new).all(|(old, new)| old.unsent == new.unsent)
 }
 
 /// Returns whether an SSIM export writes the legs of a day under one itinerary variation.

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::Leg;
 
 use super::clock::UtcOffsets;
+use super::instruction::Kind;
 use super::sent_leg::{SEGMENT_DATA, SentLeg, is_addressable};
 
 /// A field of SSIM records that exported messages erase or leave outdated at their receiver.
@@ -25,11 +26,19 @@ pub(super) struct UnsentFields(BTreeMap<&'static str, UnsentField>);
 
 impl UnsentFields {
     /// Adds the legs of a day that a message states completely.
-    pub(super) fn add_stated(&mut self, legs: &[SentLeg]) {
+    pub(super) fn add_stated(&mut self, legs: &[SentLeg], kind: Kind) {
         for (at, sent) in legs.iter().enumerate() {
             let omits_line = sent.segments.iter().any(|line| !is_addressable(legs, at, line));
-            let names = sent.unsent.iter().map(|it| it.0).chain(omits_line.then_some(SEGMENT_DATA));
-            self.add(&sent.leg, names.collect());
+            let gets_other_classes = legs.iter().any(|other| {
+                other.route() == sent.route()
+                    && other.cabin != sent.cabin
+                    && other.classes_segment(kind).is_some()
+            });
+
+            let mut names: BTreeSet<&str> = sent.unsent.iter().map(|it| it.0).collect();
+            names.extend(omits_line.then_some(SEGMENT_DATA));
+            names.extend(gets_other_classes.then_some("booking classes"));
+            self.add(&sent.leg, names);
         }
     }
 

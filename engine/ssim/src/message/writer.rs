@@ -354,7 +354,7 @@ impl<'a> MessageWriter<'a> {
             let states_all =
                 |it: &Body| matches!(it.action, Action::New | Action::Rpl | Action::Rrt);
             if described.bodies.iter().any(states_all) {
-                self.unsent.add_stated(&change.after);
+                self.unsent.add_stated(&change.after, change.kind);
             } else {
                 self.unsent.add_kept(&change.before, &change.after);
             }
@@ -394,7 +394,7 @@ impl<'a> MessageWriter<'a> {
                 }
                 return;
             };
-            self.unsent.add_stated(&change.after);
+            self.unsent.add_stated(&change.after, change.kind);
             self.unsent.add_offsets(&change.after, self.offsets);
             additions.push(added);
         }

@@ -132,6 +132,81 @@ fn meals_and_restrictions_survive_or_cause_a_warning() {
 }
 
 #[test]
+fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
+    let (sender, partner) = (with_airports(), with_airports());
+    let period = "02NOV26 03NOV26 12";
+    let send = |message: &str| apply(&sender, message).to_string();
+
+    // The ids of RB100's legs encode that flight. After the FLT, those of RB300 encode RB200.
+    for flight in [100, 200] {
+        send(&format!("SSM|NEW|RB{flight}|{period}|J 320 Y.Y180|FRA0800 MUC0900"));
+    }
+    send(&format!("SSM|FLT|RB200|{period}|RB300"));
+    sender.rows("UPDATE legs SET flight_number = flight_number + 1");
+    load_file(&partner, &copy_out(&sender, EXPORT), "");
+
+    let changes = [
+        (format!("SSM|CON|RB100 6/RB007|{period}|J 320 CY.C12Y150|FRAMUC 99/1"), "684"),
+        (format!("SSM|CON|RB300|{period}|J 320 Y.Y100"), "524"),
+        (format!("SSM|CNL|RB100|{period}"), "200"),
+    ];
+    for (message, seats) in changes {
+        publish(&sender, &partner, || send(&message));
+        assert_agree(&sender, &partner);
+        assert_eq!(partner.rows("SELECT sum(seats) FROM leg_details"), seats, "{message}");
+    }
+}
+
+#[test]
+fn removal_of_all_details_is_sent_with_a_renumbering() {
+    let (sender, partner) = (with_airports(), with_airports());
+    for server in [&sender, &partner] {
+        apply(server, "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y.Y180|FRA0800 MUC0900 6/RB007");
+    }
+
+    publish(&sender, &partner, || {
+        apply(&sender, "SSM|CON|RB100 6/NIL|02NOV26 03NOV26 12|J 320 Y");
+        sender.rows("UPDATE legs SET flight_number = 101")
+    });
+    assert_agree(&sender, &partner);
+}
+
+#[test]
+fn segment_data_of_a_leg_does_not_reach_a_longer_segment_between_its_airports() {
+    let (sender, partner) = (with_airports(), with_airports());
+    let flights = "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y|FRA0800 MUC0900|MUC1000 FCO1130|\
+        |SSM|NEW|RB200|02NOV26 03NOV26 12|J 320 DCBAI|FRA1400 FCO1600|FRAFCO 99/1|FRAFCO 505/ET";
+    apply(&sender, flights);
+    load_file(&partner, &copy_out(&sender, EXPORT), "");
+
+    let join = || sender.rows("UPDATE legs SET flight_number = 100");
+    let amend = || apply(&sender, "SSM|ADM|RB200|02NOV26 03NOV26 12|FRAFCO 99/2").to_string();
+    let changes: [&dyn Fn() -> String; 2] = [&join, &amend];
+    for change in changes {
+        let notices = publish(&sender, &partner, change);
+        assert_agree(&sender, &partner);
+        assert!(!notices.contains("WARNING"), "{notices}");
+    }
+}
+
+#[test]
+fn classes_of_a_repeated_route_arrive_or_cause_a_warning() {
+    let (sender, partner) = (with_airports(), with_airports());
+    // An ASM needs a segment line for DCBAI, which resembles a registration.
+    let schedule_with = |last_classes: &str| {
+        let legs = format!("FRA0800 MUC0900|MUC1000 FRA1100|J 320 {last_classes}|FRA1200 MUC1300");
+        apply(&sender, &format!("SSM|NEW|RB100|02NOV26 02NOV26 1|J 320 DCBAI|{legs}")).to_string()
+    };
+
+    let notices = publish(&sender, &partner, || schedule_with("DCBAI"));
+    assert!(!notices.contains("WARNING"), "{notices}");
+    assert_agree(&sender, &partner);
+
+    let notices = publish(&sender, &partner, || schedule_with("Y"));
+    assert!(notices.contains("booking classes of RB100"), "{notices}");
+}
+
+#[test]
 fn segment_without_its_off_point_causes_a_warning_and_keeps_the_operator() {
     let (sender, partner) = (with_flight(), with_flight());
     for server in [&sender, &partner] {
