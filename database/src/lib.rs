@@ -75,7 +75,7 @@
 //
 // Client sockets, protocol messages, configuration files and the command line belong to the server. The engine's
 // aggregates validate commands, and the queries crate plans and executes SQL. This crate connects the two, and decides
-// which commands a statement or an SSIM import produces.
+// which commands a statement produces.
 
 // A statement's future nests the futures of everything that it awaits, which exceeds the default limit.
 #![recursion_limit = "256"]

@@ -5,6 +5,7 @@ use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::planning::check::{CheckInput, ImportTrace, ScheduleReport, check};
+use rotabase_queries::planning::merge::with_offsets;
 use rotabase_queries::projection::{Count, Snapshot};
 use rotabase_ssim::UtcOffsets;
 
@@ -13,7 +14,6 @@ use crate::state::roles::Privilege;
 use crate::state::session::running;
 use crate::statement::procedures::Filings;
 use crate::statement::read::wait_until_latest;
-use crate::statement::ssim_merge::with_offsets;
 use crate::transaction::{StatementContext, newest_snapshot};
 
 /// The working memory of a check for each leg: its copy, its links, and its entries in the indexes of the rules.

@@ -2,13 +2,13 @@
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, FiledLegs, Leg, OnwardFlight};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::planning::merge::FiledAttributes;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::ScheduleExport;
 use rotabase_ssim::{ExportDefaults, InvalidDefault, SsimAttributes, SsimDetails};
 use rustc_hash::FxHashMap;
 
-use super::ssim_merge::FiledAttributes;
-use crate::state::session::api::Notice;
+use crate::state::session::api::{Notice, Severity};
 
 /// The maximum number of cached results.
 const CACHED_MAX: usize = 1024;
@@ -67,7 +67,7 @@ impl PublishedAttributes {
 
     /// Returns a warning about the renumbered legs whose filed attributes were not found, if there are any.
     pub(super) fn warning(self) -> Option<Notice> {
-        self.filed.warning()
+        self.filed.warning().map(|error| Notice { severity: Severity::Warning, error })
     }
 }
 

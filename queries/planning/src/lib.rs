@@ -1,7 +1,7 @@
 //! The algorithms behind the planning procedures: propagating a delay, chaining open legs into rotations, assigning
 //! airplanes to rotations, and ending violations (`routing`). [`undo`] reverses earlier changes, and [`scenario`]
 //! applies the entries of a scenario. [`check`] finds the faults of imported files, and [`season`] puts a whole
-//! schedule on its fleet.
+//! schedule on its fleet. [`merge`] merges SSIM files and schedule messages with the edits of planners.
 //!
 //! Each one reads a snapshot and returns the proposed changes. The caller stores them.
 //!
@@ -18,6 +18,7 @@ mod delay;
 pub mod filing_history;
 mod ground;
 mod maintenance;
+pub mod merge;
 pub mod missed_changes;
 mod open_legs;
 mod open_rotations;
@@ -27,6 +28,7 @@ mod routing;
 pub mod scenario;
 pub mod season;
 pub mod undo;
+mod wording;
 
 pub use assign::{Assigned, LeftBecause, assign};
 #[expect(deprecated, reason = "the function stays public")]
@@ -42,3 +44,4 @@ pub use routing::{
     REPAIR_DELAY_MAX, REPAIR_SIZE_MAX, Repair, Repaired, Rerouting, RoutingChanges, RoutingWindow,
     Unreachable, fit, fixes_relation, repair, rotation_name, unknown_airplane,
 };
+pub use wording::describe;

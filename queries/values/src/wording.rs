@@ -1,6 +1,9 @@
-//! Formats the counts and shortened lists of messages.
+//! Formats the counts, dates and shortened lists of messages.
 
 use std::fmt::Display;
+
+use crate::context::Settings;
+use crate::{Datum, PgType, text};
 
 /// Formats a count with thousands separators, as in `1,500`.
 pub fn grouped(count: impl Display) -> String {
@@ -37,6 +40,16 @@ pub fn listed(names: impl ExactSizeIterator<Item = impl Display>, limit: usize) 
     let more = and_more(names.len().saturating_sub(limit));
     let first = names.take(limit).map(|it| it.to_string()).collect::<Vec<_>>().join(", ");
     if let Some(more) = more { format!("{first} {more}") } else { first }
+}
+
+/// Formats days since 2000-01-01 as a date such as `2026-03-29`.
+pub fn date(days: i32) -> String {
+    text::to_string(&Datum::Date(days), PgType::Date, &Settings::default())
+}
+
+/// Formats microseconds since 2000-01-01 UTC as a timestamp such as `2026-03-29 08:25:00Z`.
+pub fn utc(microseconds: i64) -> String {
+    text::to_string(&Datum::Timestamp(microseconds), PgType::Timestamp, &Settings::default()) + "Z"
 }
 
 #[cfg(test)]

@@ -22,6 +22,7 @@ const MAY_USE: &[(&str, &[&str])] = &[
     (
         "queries/planning",
         &[
+            "rotabase-airports",
             "rotabase-engine",
             "rotabase-values",
             "rotabase-projection",

@@ -2,12 +2,11 @@
 
 use rotabase_engine::schedule::{Leg, UtcTime};
 use rotabase_queries::error::Result;
+use rotabase_queries::planning::merge::FiledRun;
 use rotabase_queries::relation::Column;
 use rotabase_queries::types::PgType::{self, Int4, Text, TextArray, TimestampTz, Uuid};
 use rotabase_queries::types::datetime::{self, MINUTE};
 use rotabase_queries::types::{ArrayValue, Datum, Interval};
-
-use crate::statement::ssim_merge::FiledRun;
 
 /// A column whose value comes from a filing, and is null for a leg without one.
 struct FiledColumn {

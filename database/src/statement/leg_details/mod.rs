@@ -9,12 +9,11 @@ use std::sync::Arc;
 use rotabase_engine::schedule::LegId;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::ExecContext;
+use rotabase_queries::planning::merge::FiledAttributes;
 use rotabase_queries::projection::{Count, Estimates, LegRow, Snapshot};
 use rotabase_queries::relation::{AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables::FlightCursor;
 use rotabase_queries::types::Datum;
-
-use super::ssim_merge::FiledAttributes;
 
 /// The relation `leg_details`.
 #[derive(Debug)]

@@ -5,11 +5,10 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::types::wording::first_lines;
 use rotabase_ssim::{
-    DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageFindings, MessageReport,
-    Messages, UnusedInput,
+    DistantMove, DistantMoves, ERRORS_MAX, Leftovers, MessageError, MessageReport, Messages,
+    UnusedInput,
 };
 
-use super::warnings::{Carried, Input, LegWarning, LegWarnings};
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::{ImportOutcome, Listed, Outcome};
 use crate::state::sqlstate::describe;
@@ -51,27 +50,6 @@ pub(super) fn notify(
         + messages.ignored.len().saturating_sub(ERRORS_MAX);
     if omitted > 0 {
         notice(format!("{omitted} more notices about single messages are omitted"));
-    }
-}
-
-/// Sends the `warnings` of the merge, and those about the `findings` of the messages.
-pub(super) fn notify_findings(
-    mut warnings: LegWarnings,
-    findings: MessageFindings,
-    output: &mut CommandSink,
-) {
-    for change in findings.suppressed {
-        warnings.push(&LegWarning::Suppressed(change));
-    }
-    for (leg, day) in findings.redated {
-        warnings.push(&LegWarning::Redated { leg, day, carried: Carried::Asm });
-    }
-    for leg in findings.straddling {
-        warnings.push(&LegWarning::Straddling(leg));
-    }
-
-    for warning in warnings.into_errors(Input::Messages) {
-        output.notice(Severity::Warning, warning);
     }
 }
 

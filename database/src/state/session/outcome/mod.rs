@@ -5,6 +5,8 @@
 mod season;
 mod text;
 
+#[doc(inline)]
+pub use rotabase_queries::planning::merge::LegCounts;
 use serde::Serialize;
 
 pub use self::season::{LeftLegs, PlannedAirplane, SeasonOutcome};
@@ -329,49 +331,30 @@ pub struct ChangedFlight {
     pub cancelled: u64,
 }
 
-/// The numbers of legs and violations that an import has affected.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct LegCounts {
-    /// New legs.
-    pub scheduled: u64,
-    /// Legs whose times or airports changed.
-    pub retimed: u64,
-    /// Legs that changed only in other fields.
-    pub changed: u64,
-    /// Cancelled legs.
-    pub cancelled: u64,
-    /// Legs in the file that are unchanged.
-    pub same: u64,
-    /// Legs for which a planner's edit or cancellation was kept.
-    pub kept: u64,
-    /// Legs in which the import replaced a planner's edit, or that it cancelled although a planner had edited them.
-    pub overruled: u64,
-    /// Legs that changed only in the basic schedule, because an ASM takes precedence.
-    pub superseded: u64,
-    /// Changed legs without an earlier filing, for which a planner's edit may have been overwritten.
-    pub unknown: u64,
-    /// Legs from earlier files that this file lacks and that were kept.
-    pub absent: u64,
-    /// Violations that the import added.
-    pub appeared: u64,
-    /// Violations that the import resolved.
-    pub ended: u64,
-}
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-impl LegCounts {
-    pub(crate) fn add(&mut self, other: Self) {
-        self.scheduled += other.scheduled;
-        self.retimed += other.retimed;
-        self.changed += other.changed;
-        self.cancelled += other.cancelled;
-        self.same += other.same;
-        self.kept += other.kept;
-        self.overruled += other.overruled;
-        self.superseded += other.superseded;
-        self.unknown += other.unknown;
-        self.absent += other.absent;
-        self.appeared += other.appeared;
-        self.ended += other.ended;
+    #[test]
+    fn import_notice_lists_the_counts() {
+        let mut counts = LegCounts::default();
+        counts.scheduled = 3;
+        counts.retimed = 18;
+        counts.same = 1183;
+        counts.appeared = 2;
+        counts.ended = 5;
+        counts.kept = 4;
+        let outcome = ImportOutcome {
+            legs: 1204,
+            counts,
+            released: Listed::default(),
+            unassigned_registrations: Listed::default(),
+        };
+
+        assert_eq!(
+            Outcome::Import(outcome).notice().message,
+            "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 unchanged; \
+             2 violations appeared, 5 ended; 4 with planners' edits kept"
+        );
     }
 }

@@ -13,6 +13,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
+use rotabase_queries::planning::merge::with_offsets;
 use rotabase_queries::projection::{LegRow, Snapshot};
 use rotabase_queries::relation::Bound;
 use rotabase_queries::sql::CopyOptions;
@@ -33,7 +34,7 @@ use crate::state::session::running;
 use crate::state::sqlstate::date;
 use crate::statement::published::{Published, PublishedAttributes, parse_defaults};
 use crate::statement::read::{PastReads, reading, snapshot_as_of, wait_until_current};
-use crate::statement::ssim_merge::{missing_zones, with_offsets};
+use crate::statement::ssim_merge::missing_zones;
 use crate::transaction::StatementContext;
 
 /// The longest wait for an `UNTIL` that is in this node's future, because it comes from another clock.

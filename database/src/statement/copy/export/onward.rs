@@ -7,12 +7,11 @@ use rotabase_engine::schedule::{
     DayOfOrigin, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId, Suffix, UtcTime,
 };
 use rotabase_queries::error::Result;
+use rotabase_queries::planning::merge::filed_legs;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::Bound;
 use rotabase_queries::tables::FlightCursor;
 use rotabase_queries::types::Datum;
-
-use crate::statement::ssim_merge::filing;
 
 const MINUTE: i64 = 60_000_000;
 const DAY: i64 = 1440 * MINUTE;
@@ -127,8 +126,7 @@ impl<'s> OnwardCheck<'s> {
                 timetable.stored.extend(rows.iter().map(|row| row.leg));
             }
 
-            let filed = filing::dated(&self.snapshot.filing(flight)?)?;
-            timetable.filed.extend(filed.iter().map(|it| it.leg));
+            timetable.filed.extend(filed_legs(&self.snapshot.filing(flight)?)?);
 
             if self.timetables.len() == TIMETABLES_MAX {
                 self.timetables.clear();

@@ -7,15 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
 use rotabase_engine::schedule::{AircraftType, FiledLegs, FlightId, Leg, LegId};
-use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::projection::Snapshot;
-use rotabase_queries::types::wording::first_lines;
+use rotabase_projection::Snapshot;
 use rotabase_ssim::{ERRORS_MAX, SsimAttributes, SsimDetails, flight_of_leg_id};
+use rotabase_values::error::{Result, SqlError, SqlState};
+use rotabase_values::wording::first_lines;
 use rustc_hash::FxHashMap;
 
 use super::filing;
-use crate::state::session::api::{Notice, Severity};
-use crate::state::sqlstate::describe;
+use crate::describe;
 
 /// The maximum number of cached filings of the flights from which legs were renumbered.
 const ORIGINAL_FLIGHTS_MAX: usize = 16;
@@ -27,21 +26,23 @@ const FOREIGN_IDS_MAX: usize = 1 << 20;
 const SEARCHES_MAX: usize = 16;
 
 /// The filed values that a run of legs shares.
-pub(crate) struct FiledRun {
-    pub(crate) aircraft_type: Option<AircraftType>,
-    pub(crate) attributes: SsimAttributes,
+pub struct FiledRun {
+    /// The filed aircraft type, which a planner may have changed since.
+    pub aircraft_type: Option<AircraftType>,
+    /// The filed fields that a leg does not store.
+    pub attributes: SsimAttributes,
     details: OnceLock<SsimDetails>,
     legs: FiledLegs,
 }
 
 impl FiledRun {
     /// Returns the filed leg of the run's first day.
-    pub(crate) fn first_leg(&self) -> &Leg {
+    pub fn first_leg(&self) -> &Leg {
         &self.legs.leg
     }
 
     /// Returns the decoded attributes.
-    pub(crate) fn details(&self) -> &SsimDetails {
+    pub fn details(&self) -> &SsimDetails {
         self.details.get_or_init(|| SsimDetails::of(&self.attributes))
     }
 }
@@ -99,7 +100,7 @@ impl FlightRuns {
 }
 
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
-pub(crate) struct FiledAttributes {
+pub struct FiledAttributes {
     snapshot: Snapshot,
     flight: Option<FlightId>,
     own: FlightRuns,
@@ -112,7 +113,8 @@ pub(crate) struct FiledAttributes {
 }
 
 impl FiledAttributes {
-    pub(crate) fn new(snapshot: &Snapshot) -> Self {
+    /// Creates a lookup with an empty cache.
+    pub fn new(snapshot: &Snapshot) -> Self {
         Self {
             snapshot: snapshot.clone(),
             flight: None,
@@ -125,12 +127,12 @@ impl FiledAttributes {
     }
 
     /// Returns the filed attributes of a leg, if any.
-    pub(crate) fn of(&mut self, leg: &Leg) -> Result<Option<&SsimAttributes>> {
+    pub fn of(&mut self, leg: &Leg) -> Result<Option<&SsimAttributes>> {
         Ok(self.run_of(leg)?.map(|run| &run.attributes))
     }
 
     /// Returns the filing of the flight whose leg was looked up last.
-    pub(crate) fn current_filing(&self) -> impl Iterator<Item = &FiledLegs> {
+    pub fn current_filing(&self) -> impl Iterator<Item = &FiledLegs> {
         self.own.runs.iter().map(|run| &run.legs)
     }
 
@@ -140,7 +142,7 @@ impl FiledAttributes {
     }
 
     /// Returns the run in which a leg is filed, if any.
-    pub(crate) fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
+    pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
         let flight = leg.designator.flight;
         if self.flight.replace(flight) != Some(flight) {
             self.own = FlightRuns::read(&self.snapshot, flight)?;
@@ -192,7 +194,7 @@ impl FiledAttributes {
     }
 
     /// Returns a warning about the renumbered legs whose attributes were not found, if there are any.
-    pub(crate) fn warning(self) -> Option<Notice> {
+    pub fn warning(self) -> Option<SqlError> {
         if self.missing_count == 0 {
             return None;
         }
@@ -204,6 +206,6 @@ impl FiledAttributes {
                 "Legs that are no longer filed under their original flight:\n{legs}"
             ))
             .with_hint("Import a file or an RPL message with the new flight number.");
-        Some(Notice { severity: Severity::Warning, error })
+        Some(error)
     }
 }

@@ -2,19 +2,17 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
+use rotabase_engine::schedule::{FieldGroup, FlightDesignator, Leg, LegField, LegId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{SqlError, error};
-use rotabase_queries::projection::LegRow;
-use rotabase_queries::tables::Target;
-use rotabase_queries::tables::overruled_edits::{overruled_fields, overwritten_fields};
-use rotabase_queries::types::wording::{counted, grouped};
+use rotabase_executor::tables::overruled_edits::{overruled_fields, overwritten_fields};
+use rotabase_projection::LegRow;
+use rotabase_values::error::{SqlError, error};
+use rotabase_values::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
-use super::warnings::LegWarnings;
-use crate::state::roles::{Effects, Privilege};
-use crate::state::session::outcome::{ImportOutcome, LegCounts, Listed};
-use crate::state::sqlstate::describe;
+use super::report::{LegCounts, MergeReport};
+use super::warnings::{Input, LegWarnings};
+use crate::describe;
 
 /// The maximum number of legs listed in the notice's detail.
 const NAMED_MAX: usize = 20;
@@ -35,13 +33,6 @@ pub(super) struct ImportCounts {
 }
 
 impl ImportCounts {
-    /// Adds the UPDATE of legs that have changed only in their filed attributes, which no leg command shows.
-    pub(super) fn note_effects(&self, effects: &mut Effects) {
-        if self.counts.changed > 0 {
-            effects.require(Target::Legs, Privilege::Update);
-        }
-    }
-
     /// Counts a leg of the file that a planner has cancelled and that stays cancelled.
     pub(super) fn kept_cancelled(&mut self) {
         self.kept_edit();
@@ -166,42 +157,36 @@ impl ImportCounts {
         self.released.extend(other.released.into_iter().take(room));
     }
 
-    /// Returns the outcome of an import of `legs` legs.
-    pub(super) fn outcome(&self, legs: u64) -> ImportOutcome {
-        let items = self.released.iter().map(describe).collect();
-        ImportOutcome {
-            legs,
+    pub(super) fn into_report(self, input: Input) -> MergeReport {
+        MergeReport {
             counts: self.counts,
-            released: Listed { items, count: self.released_count },
-            unassigned_registrations: Listed::default(),
+            released: self.released.iter().map(describe).collect(),
+            released_count: self.released_count,
+            suppression_summary: self.warnings.suppression_summary(input),
+            warnings: self.warnings.into_errors(input).collect(),
         }
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Difference {
     None,
-    Times,
     Others,
+    Times,
 }
 
-/// Classifies how two legs differ, ignoring the leg sequence and the itinerary variation.
+/// Classifies how two legs differ, ignoring the day of origin, the leg sequence and the itinerary variation.
 fn difference(one: &Leg, other: &Leg) -> Difference {
-    let route = |leg: &Leg| (leg.designator.departure_airport, leg.arrival_airport, leg.block);
-    let others = |leg: &Leg| {
-        let offsets = (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes);
-        (leg.designator.flight, offsets, leg.service_type, leg.aircraft_type, leg.operating_carrier)
-    };
-    if route(one) != route(other) {
-        Difference::Times
-    } else if others(one) != others(other) {
-        Difference::Others
-    } else {
-        Difference::None
-    }
+    let fields = LegField::ALL.iter().filter(|it| it.differs(one, other));
+    let differences = fields.map(|it| match it.group() {
+        FieldGroup::Day | FieldGroup::Numbers => Difference::None,
+        FieldGroup::Flight | FieldGroup::Offsets | FieldGroup::Service => Difference::Others,
+        FieldGroup::Movement => Difference::Times,
+    });
+    differences.max().unwrap_or(Difference::None)
 }
 
-/// Returns whether two legs differ in more than their leg sequence and itinerary variation.
+/// Returns whether two legs differ in more than their day of origin, leg sequence and itinerary variation.
 pub(super) fn differs(one: &Leg, other: &Leg) -> bool {
     difference(one, other) != Difference::None
 }

@@ -5,14 +5,14 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{Filing, FilingLayer, Leg};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::error::{Result, SqlError};
 use rotabase_ssim::{SsimAttributes, SsimDetails};
+use rotabase_values::error::{Result, SqlError};
 
 /// A dated leg from an SSIM file. After matching, its id is that of the corresponding stored leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FileLeg {
-    pub(crate) leg: Leg,
-    pub(crate) attributes: Arc<[u8]>,
+pub(super) struct FileLeg {
+    pub(super) leg: Leg,
+    pub(super) attributes: Arc<[u8]>,
     /// The number of the record that it comes from, or 0 for a leg from a filing.
     pub(super) record: u64,
 }
@@ -72,12 +72,12 @@ pub(super) fn is_same(one: &[FileLeg], other: &[FileLeg]) -> bool {
 }
 
 /// Converts a decoding error of a filing or its attributes.
-pub(crate) fn malformed(reason: impl std::fmt::Display) -> SqlError {
+pub(super) fn malformed(reason: impl std::fmt::Display) -> SqlError {
     SqlError::internal(format!("malformed filing: {reason}"))
 }
 
 /// Expands all layers of a filing into dated legs, ordered by day.
-pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
+pub(super) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
     let mut legs = Vec::new();
     for run in filing.legs().map_err(malformed)? {
         let leg = |leg| FileLeg { leg, attributes: Arc::clone(&run.attributes), record: 0 };
@@ -85,6 +85,11 @@ pub(crate) fn dated(filing: &Filing) -> Result<Vec<FileLeg>> {
     }
     legs.sort_by_key(FileLeg::day);
     Ok(legs)
+}
+
+/// Returns the legs in all layers of a filing, ordered by day.
+pub fn filed_legs(filing: &Filing) -> Result<Vec<Leg>> {
+    Ok(dated(filing)?.iter().map(|it| it.leg).collect())
 }
 
 /// Builds a filing from dated legs, which must be ordered by day.

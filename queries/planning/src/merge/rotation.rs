@@ -4,10 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use rotabase_engine::schedule::{
-    AggregateId, BlockTime, Command, Leg, LegId, RotationId, Schedule, UtcTime,
-};
-use rotabase_raft::Request;
+use rotabase_engine::schedule::{AggregateId, BlockTime, Command, Leg, LegId, RotationId, UtcTime};
+use rotabase_executor::tables::command::{CommandRequest, request};
 
 /// An import's change to one leg of a rotation.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,7 +20,7 @@ pub(super) struct RotationLegChange {
 #[derive(Debug, Default)]
 pub(super) struct Replanned {
     /// The commands, each with the number of the record that caused it.
-    pub(super) requests: Vec<(u64, Request<Schedule>)>,
+    pub(super) requests: Vec<(u64, CommandRequest)>,
     /// The rotation's final legs.
     pub(super) legs: Vec<Leg>,
     /// The legs that became open because they would overlap others.
@@ -89,11 +87,11 @@ pub(super) fn replan(
             continue;
         }
         times.remove(&before);
-        replanned.requests.push((record, Request::new(id, remove(&before))));
+        replanned.requests.push((record, request(id, remove(&before))));
         if let Some(leg) = after {
             let leg = Leg { revision: before.next_revision(), ..leg };
             let open = Command::ScheduleOpenLeg(Box::new(leg));
-            replanned.requests.push((record, Request::new(leg.flight(), open)));
+            replanned.requests.push((record, request(leg.flight(), open)));
             replanned.released.push(leg);
         }
     }
@@ -120,18 +118,18 @@ impl Replanned {
                     times.insert(after);
                     let (leg, expected) = (Box::new(*after), Some(Box::new(*before)));
                     let command = Command::RescheduleLeg { leg, expected };
-                    self.requests.push((*record, Request::new(id, command)));
+                    self.requests.push((*record, request(id, command)));
                 }
                 !moves
             });
         }
         for (record, before, _) in &moves {
-            self.requests.push((*record, Request::new(id, remove(before))));
+            self.requests.push((*record, request(id, remove(before))));
         }
         for (record, before, after) in moves {
             let after = Leg { revision: before.next_revision(), ..after };
             let command = Command::AddLeg(Box::new(after));
-            self.requests.push((record, Request::new(id, command)));
+            self.requests.push((record, request(id, command)));
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
-use rotabase_queries::projection::LegRow;
+use rotabase_projection::LegRow;
 use rotabase_ssim as ssim;
 use rustc_hash::{FxHashMap, FxHashSet};
 

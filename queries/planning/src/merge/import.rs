@@ -5,24 +5,24 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use rotabase_engine::schedule::{Carrier, Filing, FlightId, Leg, LegId};
-use rotabase_queries::error::Result;
-use rotabase_queries::exec::Cancel;
-use rotabase_queries::planning::filing_history::{filed_at_last_edit, never_filed};
-use rotabase_queries::planning::missed_changes::{ReturnedLeg, returned_legs};
-use rotabase_queries::projection::{Count, LegRow, Snapshot};
+use rotabase_executor::exec::Cancel;
+use rotabase_projection::{Count, LegRow, Snapshot};
 use rotabase_ssim::{
     CarrierBlock, SsimRecord, flight_of_leg_id, has_id_of_its_day, leg_id, leg_id_bounds,
 };
+use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::ad_hoc::AdHocDays;
+use super::attributes::FiledAttributes;
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::filing::{self, FileLeg, on_day};
 use super::flight::{FlightMerge, LegChange, compare, free_id};
 use super::known::{StoredFlight, movement};
 use super::moves::{self, Move};
-use super::options::MergeOptions;
-use super::{FiledAttributes, LoadOptions};
+use super::options::{FileOptions, MergeOptions};
+use crate::filing_history::{filed_at_last_edit, never_filed};
+use crate::missed_changes::{ReturnedLeg, returned_legs};
 
 /// The inputs of one import.
 pub(super) struct Import<'a> {
@@ -69,7 +69,7 @@ impl<'a> Import<'a> {
     pub(super) fn new(
         snapshot: &'a Snapshot,
         cancel: &'a Cancel,
-        options: &LoadOptions,
+        options: FileOptions,
         blocks: &[CarrierBlock],
         records: &'a [SsimRecord],
     ) -> Result<Self> {
@@ -85,7 +85,7 @@ impl<'a> Import<'a> {
                 .or_insert_with(|| Coverage { utc, ..Coverage::default() });
         }
 
-        let LoadOptions { overwrite, replace, .. } = *options;
+        let FileOptions { overwrite, replace } = options;
         let mut carriers = BTreeMap::new();
         for (carrier, coverage) in coverages {
             let is_wiped = !has_legs(snapshot, cancel, carrier, &coverage)?;

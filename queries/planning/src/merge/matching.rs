@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, Leg, ServiceType, UtcTime};
+use rotabase_engine::schedule::{AirportCode, Leg, LegService, UtcTime};
 
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, movement};
@@ -57,7 +57,7 @@ struct Key {
     destination: Option<AirportCode>,
     times: Option<[UtcTime; 2]>,
     offsets: Option<[i32; 2]>,
-    service: Option<(ServiceType, Option<AircraftType>, Option<Carrier>)>,
+    service: Option<LegService>,
     sequence: Option<i32>,
     variation: Option<i32>,
 }
@@ -65,13 +65,12 @@ struct Key {
 impl Likeness {
     fn key(self, leg: &Leg) -> Key {
         let offsets = [leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes];
-        let service = (leg.service_type, leg.aircraft_type, leg.operating_carrier);
         Key {
             origin: (self >= Self::Origin).then_some(origin(leg)),
             destination: (self >= Self::Route).then_some(leg.arrival_airport),
             times: (self >= Self::Movement).then_some(movement(leg).1),
             offsets: (self == Self::AllValues).then_some(offsets),
-            service: (self == Self::AllValues).then_some(service),
+            service: (self == Self::AllValues).then_some(LegService::of(leg)),
             sequence: (self == Self::Sequence).then_some(leg.leg_sequence),
             variation: None,
         }

@@ -1,17 +1,22 @@
+use std::collections::BTreeMap;
+
 use proptest::prelude::*;
 use rotabase_engine::domain::Domain as _;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{AggregateState, LegId, Schedule};
+use rotabase_engine::schedule::{
+    AggregateId, AggregateState, Command, Leg, LegId, RotationId, Schedule,
+};
 use rotabase_model::plain_leg;
-use rotabase_queries::projection::{LegOwner, LegRow};
+use rotabase_projection::{LegOwner, LegRow};
 
+use super::counts::ImportCounts;
 use super::coverage::{Coverage, Period};
-use super::filing::FileLeg;
-use super::flight::{FlightMerge, compare};
+use super::filing::{self, FileLeg};
+use super::flight::{FlightMerge, LegChange, compare};
 use super::known::StoredFlight;
 use super::options::MergeOptions;
-use super::*;
-use crate::state::session::outcome::{LegCounts, Outcome};
+use super::report::LegCounts;
+use super::rotation::{RotationLegChange, replan};
 
 const HOUR: i64 = 3_600_000_000;
 const DAY: i64 = 24 * HOUR;
@@ -198,23 +203,6 @@ fn legacy_legs_with_utc_day_of_origin_match_by_local_date() {
     assert_eq!(legs, [Leg { id: old.id, ..file }]);
 }
 
-#[test]
-fn summary_notice_lists_the_counts() {
-    let counts = LegCounts {
-        scheduled: 3,
-        retimed: 18,
-        same: 1183,
-        appeared: 2,
-        ended: 5,
-        kept: 4,
-        ..LegCounts::default()
-    };
-    assert_eq!(
-        Outcome::Import(tally(counts).outcome(1204)).notice().message,
-        "1,204 legs: 3 new, 18 re-timed, 0 cancelled, 1,183 unchanged; 2 violations appeared, 5 ended; 4 with planners' edits kept"
-    );
-}
-
 proptest! {
     #[test]
     fn filing_round_trips_its_legs(days in prop::collection::vec((0..60_i32, 0..3_i64, 1..4_i32, 1..3_i32), 0..40)) {
@@ -262,7 +250,7 @@ proptest! {
         let unmoved = legs.len() - changes.len();
         let replanned = replan(rotation, &legs, changes);
         for (_, request) in replanned.requests.iter().filter(|(_, request)| request.id == id) {
-            decide(request.command.as_ref().unwrap()).unwrap();
+            decide(&request.command).unwrap();
         }
         let AggregateState::Rotation(state) = state else { panic!("a rotation") };
         // Ignore revisions, which depend on the sequence of commands.

@@ -7,6 +7,15 @@ use rotabase_ssim::SsimRecord;
 
 use super::coverage::Coverage;
 
+/// The merge options for a whole file.
+#[derive(Clone, Copy, Debug)]
+pub struct FileOptions {
+    /// `OVERWRITE`: the file reverts planners' edits and ASMs.
+    pub overwrite: bool,
+    /// `REPLACE`: the file cancels the imported legs that it lacks.
+    pub replace: bool,
+}
+
 /// The merge options for the flights of one carrier.
 #[derive(Clone, Debug, Default)]
 pub(super) struct MergeOptions {

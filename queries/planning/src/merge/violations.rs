@@ -7,11 +7,11 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
     AggregateId, AirportCode, ChildRow, GroundTimeRule, Leg, LegId, Registration, RotationId,
 };
-use rotabase_queries::error::Result;
-use rotabase_queries::projection::{
+use rotabase_projection::{
     AirplaneMaintenance, AirplaneRow, AirportRow, LegOwner, LegRow, OtherEnds, Period, RotationLeg,
     Snapshot, recompute_with,
 };
+use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
 use super::counts::ImportCounts;

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{DayOfOrigin, Leg};
-use rotabase_queries::error::{Remedy, SqlError, SqlState};
-use rotabase_queries::types::wording::first_lines;
 use rotabase_ssim::SuppressedChange;
+use rotabase_values::error::{Remedy, SqlError, SqlState};
+use rotabase_values::wording::{counted, date, first_lines, utc};
 
-use crate::state::sqlstate::{date, describe, utc};
+use crate::describe;
 
 /// The maximum number of lines in a warning's detail.
 const LINES_MAX: usize = 20;
@@ -220,6 +220,13 @@ impl LegWarnings {
             lines.extend(more_lines);
             lines.truncate(topic.lines_max());
         }
+    }
+
+    /// Returns the warning about the changes that ASMs suppress, with their number in place of their lines.
+    pub(super) fn suppression_summary(&self, input: Input) -> Option<SqlError> {
+        let (_, count) = self.0.get(&Topic::Precedence)?;
+        let changes = counted(count, "change is", "changes are");
+        Some(Topic::Precedence.warning(input).with_detail(format!("{changes} suppressed.")))
     }
 
     /// Returns one warning per topic.

@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AirportCode, Leg, LegId, UtcTime};
-use rotabase_queries::planning::missed_changes::ReturnedLeg;
-use rotabase_queries::projection::LegRow;
+use rotabase_projection::LegRow;
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::boundary::is_at_boundary;
@@ -15,6 +14,7 @@ use super::coverage::{Coverage, FlightDate, Scope, date, dates_of, first_legs};
 use super::filing::{FileLeg, on_day};
 use super::options::MergeOptions;
 use super::retiming::{departures, retimings};
+use crate::missed_changes::ReturnedLeg;
 
 /// The state of one flight before an import.
 #[derive(Debug, Default)]

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{DayOfOrigin, FilingLayer, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_queries::projection::LegRow;
+use rotabase_projection::LegRow;
 use rotabase_ssim::{RETIMING_MICROSECONDS_MAX, SuppressedChange};
 use rustc_hash::{FxHashMap, FxHashSet};
 

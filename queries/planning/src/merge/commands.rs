@@ -1,0 +1,131 @@
+//! Converts the changes of merged flights into commands.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{AggregateId, Command, FlightId, Leg, LegId, RotationId};
+use rotabase_executor::exec::Cancel;
+use rotabase_executor::tables::command::{CommandRequest, request};
+use rotabase_projection::Snapshot;
+use rotabase_values::error::Result;
+
+use super::counts::ImportCounts;
+use super::flight::LegChange;
+use super::import::MergedFlight;
+use super::rotation::{RotationLegChange, replan};
+use super::violations::ViolationCounter;
+
+/// Receives the commands of a merge as they are computed, so that the merge does not hold those of a whole file.
+pub trait MergeSink {
+    /// Takes the next command. `record` is the number of the file's record that causes it, or else 0.
+    fn send(&mut self, record: u64, request: CommandRequest) -> Result<()>;
+
+    /// Records a leg that needs no command, because it already has the merged values.
+    fn keep(&mut self, owner: AggregateId, leg: LegId);
+
+    /// Records a leg that is new or retimed.
+    fn note_new_times(&mut self, leg: &Leg);
+
+    /// Records a leg that leaves its rotation because of an overlap.
+    fn note_displaced(&mut self, leg: LegId, rotation: RotationId);
+}
+
+/// The accumulated results of the flights merged so far.
+#[derive(Default)]
+pub(super) struct ImportState {
+    pub(super) tally: ImportCounts,
+    /// The changes to legs in rotations, which are applied after all flights are merged.
+    in_rotations: BTreeMap<RotationId, Vec<RotationLegChange>>,
+}
+
+impl ImportState {
+    /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
+    /// flights.
+    pub(super) fn rotations(
+        &mut self,
+        snapshot: &Snapshot,
+        cancel: &Cancel,
+        output: &mut dyn MergeSink,
+    ) -> Result<()> {
+        let mut violations = ViolationCounter::new(snapshot);
+        for (rotation, changes) in std::mem::take(&mut self.in_rotations) {
+            cancel.check()?;
+            let legs = snapshot.legs_of_rotation(rotation)?;
+            let legs: Vec<Leg> = legs.iter().map(|row| row.leg).collect();
+            let replanned = replan(rotation, &legs, changes);
+            violations.replanned(rotation, [&legs, &replanned.legs], &mut self.tally)?;
+            for (record, request) in replanned.requests {
+                output.send(record, request)?;
+            }
+            for leg in replanned.released {
+                output.note_displaced(leg.id, rotation);
+                self.tally.released(leg);
+            }
+        }
+        violations.finish(&mut self.tally)
+    }
+
+    /// Sends the commands for a flight's open legs and its filing, and defers the changes to legs in rotations.
+    pub(super) fn take(
+        &mut self,
+        flight: FlightId,
+        of: MergedFlight,
+        output: &mut dyn MergeSink,
+    ) -> Result<()> {
+        let MergedFlight { compared, before, filing } = of;
+        let id = AggregateId::Flight(flight);
+        for row in compared.confirmed {
+            output.keep(row.owner.aggregate(), row.leg.id);
+        }
+
+        for (record, change) in compared.changes {
+            if let Some(leg) = with_new_times(&change) {
+                output.note_new_times(leg);
+            }
+            let (row, after) = match change {
+                LegChange::Scheduled(leg) => {
+                    let command = Command::ScheduleOpenLeg(Box::new(leg));
+                    output.send(record, request(id, command))?;
+                    continue;
+                }
+                LegChange::Rescheduled(row, leg) => (row, Some(leg)),
+                LegChange::Cancelled(row) => (row, None),
+            };
+            if let Some(rotation) = row.owner.rotation() {
+                let changed = RotationLegChange { record, before: row.leg, after };
+                self.in_rotations.entry(rotation).or_default().push(changed);
+                continue;
+            }
+            let renumbered = after.filter(|leg| leg.flight() != row.leg.flight());
+            let command = open_leg(row.leg, after.filter(|_| renumbered.is_none()));
+            output.send(record, request(row.leg.flight(), command))?;
+            if let Some(leg) = renumbered {
+                let leg = Box::new(Leg { revision: row.leg.next_revision(), ..leg });
+                output.send(record, request(leg.flight(), Command::ScheduleOpenLeg(leg)))?;
+            }
+        }
+        if let Some(filing) = filing {
+            let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
+            output.send(0, request(id, command))?;
+        }
+        self.tally.add(compared.tally);
+        Ok(())
+    }
+}
+
+/// Returns the command that reschedules an open leg, or cancels it if `after` is `None`.
+fn open_leg(before: Leg, after: Option<Leg>) -> Command {
+    let expected = Some(Box::new(before));
+    match after {
+        Some(leg) => Command::RescheduleOpenLeg { leg: Box::new(leg), expected },
+        None => Command::CancelOpenLeg { id: before.id, expected },
+    }
+}
+
+/// Returns the resulting leg, if a change adds or retimes it.
+fn with_new_times(change: &LegChange) -> Option<&Leg> {
+    match change {
+        LegChange::Scheduled(leg) => Some(leg),
+        LegChange::Rescheduled(row, leg) if row.leg.block != leg.block => Some(leg),
+        LegChange::Rescheduled(..) | LegChange::Cancelled(_) => None,
+    }
+}

@@ -1,0 +1,398 @@
+//! Merges SSM and ASM messages into a schedule that planners may have edited.
+//!
+//! The messages are applied to the filings of their flights. The difference between the old and the new filing is then
+//! merged into the stored legs by the rules of a file import.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AirportCode, Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
+use rotabase_executor::exec::Cancel;
+use rotabase_projection::{LegRow, Snapshot};
+use rotabase_ssim::{
+    DistantMoves, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageFindings,
+    MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused, PlannerEdit,
+    SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, UtcOffsets, leg_id, leg_id_bounds,
+};
+use rotabase_values::error::Result;
+use rustc_hash::{FxHashMap, FxHashSet};
+
+use super::attributes::FiledAttributes;
+use super::commands::{ImportState, MergeSink};
+use super::counts::differs;
+use super::filing::{self, FileLeg};
+use super::flight::{FlightMerge, LegChange, free_id};
+use super::import::MergedFlight;
+use super::offsets::with_offsets;
+use super::report::MergeReport;
+use super::warnings::{Carried, Input, LegWarning, LegWarnings};
+use crate::filing_history::filed_at_last_edit;
+
+/// The results of merged messages. Each can reveal stored legs.
+pub struct MergedMessages {
+    /// The effects on the stored legs.
+    pub merge: MergeReport,
+    /// The remarks from applying the messages to the filings.
+    pub report: MessageReport,
+    /// The descriptions of the ASMs whose UTC date fits two flights.
+    pub ambiguous_dates: Vec<String>,
+    /// The legs that are added again although a planner had deleted or renumbered them.
+    pub restored: Vec<Leg>,
+    /// The legs that are probably on the wrong day.
+    pub moves: DistantMoves,
+    /// The errors of the messages that the merge has skipped, without those that the parser has.
+    pub skipped: Vec<MessageError>,
+}
+
+/// The reason why no message is merged. It can reveal stored legs.
+pub enum MessageRejection {
+    /// These airports need a time zone.
+    MissingZones(BTreeSet<AirportCode>),
+    /// Some actions cannot be applied to the schedule.
+    Refused(MessagesRefused),
+}
+
+/// Sends the commands that apply `messages`, or none if it rejects them.
+pub fn merge_messages(
+    messages: &Messages,
+    skips_errors: bool,
+    snapshot: &Snapshot,
+    output: &mut dyn MergeSink,
+    cancel: &Cancel,
+) -> Result<std::result::Result<MergedMessages, MessageRejection>> {
+    let instructions = &messages.instructions;
+    let mut merge = MessageMerge {
+        snapshot,
+        filings: BTreeMap::new(),
+        stored: FxHashMap::default(),
+        unfiled: FxHashSet::default(),
+        renumbered: FiledAttributes::new(snapshot),
+    };
+    let with_zones = snapshot.time_zone_names()?.into_iter().map(|(airport, _)| airport);
+    let mut schedule = MessageSchedule::with_stored_zones(with_zones.collect());
+    let wiped = wiped_periods(instructions, snapshot)?;
+    for flight in instructions.iter().flat_map(Instruction::flights).collect::<BTreeSet<_>>() {
+        cancel.check()?;
+        merge.load(flight, wiped.get(&flight.carrier), &mut schedule)?;
+    }
+
+    let (refused, skipped) = run(messages, skips_errors, &mut schedule, snapshot, cancel)?;
+    let moves = schedule.distant_moves().clone();
+    let (MessageOutcome { mut filings, mut sources, report }, mut findings) =
+        schedule.finish_with_findings();
+    // Other errors may only result from the missing zones.
+    if !report.missing_zones.is_empty() {
+        return Ok(Err(MessageRejection::MissingZones(report.missing_zones)));
+    }
+    if refused.count > 0 {
+        return Ok(Err(MessageRejection::Refused(refused)));
+    }
+
+    merge.set_agreed_bases(&findings.agreed, &mut sources, cancel)?;
+    let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
+    for source in sources.iter().filter(|it| !it.is_continued) {
+        merge.cancel(source, flights.entry(source.leg.designator.flight).or_default());
+    }
+    let mut restored = Vec::new();
+    for flight in merge.filings.keys() {
+        cancel.check()?;
+        let legs = filings.remove(flight).unwrap_or_default();
+        restored.extend(merge.flight(
+            *flight,
+            legs,
+            &sources,
+            flights.entry(*flight).or_default(),
+        )?);
+    }
+
+    let mut state = ImportState::default();
+    let changes: Vec<_> = flights.values().flat_map(|it| it.changes.iter().cloned()).collect();
+    state.tally.count_designators(&merge.stored.values().copied().collect::<Vec<_>>(), &changes);
+    for (flight, compared) in flights {
+        let before = merge.filings.remove(&flight).unwrap_or_default();
+        let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
+        state.take(flight, MergedFlight { compared, before, filing }, output)?;
+    }
+    state.rotations(snapshot, cancel, output)?;
+
+    state.tally.counts.superseded = report.superseded;
+    let ambiguous_dates = std::mem::take(&mut findings.ambiguous_dates);
+    warn_about(findings, &mut state.tally.warnings);
+    let merge = state.tally.into_report(Input::Messages);
+    Ok(Ok(MergedMessages { merge, report, ambiguous_dates, restored, moves, skipped }))
+}
+
+fn warn_about(findings: MessageFindings, warnings: &mut LegWarnings) {
+    for change in findings.suppressed {
+        warnings.push(&LegWarning::Suppressed(change));
+    }
+    for (leg, day) in findings.redated {
+        warnings.push(&LegWarning::Redated { leg, day, carried: Carried::Asm });
+    }
+    for leg in findings.straddling {
+        warnings.push(&LegWarning::Straddling(leg));
+    }
+}
+
+/// Returns the dates of each carrier's NEW actions, if the carrier has no stored leg between the dates of all its
+/// actions. As in a file import, its filed legs then do not count as cancelled by planners.
+fn wiped_periods(
+    instructions: &[Instruction],
+    snapshot: &Snapshot,
+) -> Result<BTreeMap<Carrier, (i32, i32)>> {
+    let mut periods: BTreeMap<Carrier, (i32, i32)> = BTreeMap::new();
+    for (flight, first, last) in instructions.iter().filter_map(Instruction::added_dates) {
+        // A UTC date can differ from the day of origin by one.
+        let period = periods.entry(flight.carrier).or_insert((first, last));
+        *period = (period.0.min(first - 1), period.1.max(last + 1));
+    }
+
+    let mut named = periods.clone();
+    for instruction in instructions {
+        for flight in instruction.flights() {
+            let Some(span) = named.get_mut(&flight.carrier) else { continue };
+            for date in instruction.period_ends() {
+                *span = (span.0.min(date), span.1.max(date));
+            }
+        }
+    }
+
+    let mut wiped = BTreeMap::new();
+    for (carrier, (first, last)) in named {
+        if !snapshot.has_legs_between(carrier, first, last)? {
+            wiped.insert(carrier, periods[&carrier]);
+        }
+    }
+    Ok(wiped)
+}
+
+/// Applies all instructions to the filings, and returns the errors of the refused and of the skipped messages.
+fn run(
+    messages: &Messages,
+    skips_errors: bool,
+    schedule: &mut MessageSchedule,
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+) -> Result<(MessagesRefused, Vec<MessageError>)> {
+    let (mut refused, mut skipped) = (MessagesRefused::default(), Vec::new());
+    schedule.look_ahead(&messages.instructions);
+    let apply_all = |offsets: UtcOffsets<'_>| {
+        for together in messages.instructions.chunk_by(Instruction::is_sent_with) {
+            cancel.check()?;
+            let apply = if skips_errors {
+                MessageSchedule::apply_or_skip
+            } else {
+                MessageSchedule::apply_together
+            };
+            for error in apply(schedule, together, offsets) {
+                let is_final = error.kind == MessageErrorKind::TooManyLegs
+                    || messages.skipped.len() + skipped.len() >= SKIPPED_MESSAGES_MAX;
+                if skips_errors && !is_final {
+                    skipped.push(error);
+                } else {
+                    refused.add(error);
+                }
+                if is_final {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    };
+    with_offsets(snapshot, apply_all)?;
+    Ok((refused, skipped))
+}
+
+/// The stored state of the flights that messages refer to.
+struct MessageMerge<'a> {
+    snapshot: &'a Snapshot,
+    filings: BTreeMap<FlightId, Filing>,
+    stored: FxHashMap<LegId, LegRow>,
+    /// The stored legs that the filing of their flight lacks.
+    unfiled: FxHashSet<LegId>,
+    renumbered: FiledAttributes,
+}
+
+impl MessageMerge<'_> {
+    /// Reads a flight, and adds its filed and its manually entered legs to `schedule`.
+    fn load(
+        &mut self,
+        flight: FlightId,
+        wiped: Option<&(i32, i32)>,
+        schedule: &mut MessageSchedule,
+    ) -> Result<()> {
+        let before = self.snapshot.filing(flight)?;
+        let stored = self.snapshot.legs_of_flight(flight)?;
+        let by_id: FxHashMap<LegId, Leg> = stored.iter().map(|row| (row.leg.id, row.leg)).collect();
+        let filed = filing::dated(&before)?;
+        let mut filed_ids = FxHashSet::default();
+        for day in filed.chunk_by(|one, next| one.day() == next.day()) {
+            let is_effective = |it: &&FileLeg| FilingLayer::split(&it.attributes).0.is_effective();
+            let ids: Vec<LegId> = day.iter().filter(is_effective).map(|it| it.leg.id).collect();
+            let is_deleted = !ids.is_empty() && !ids.iter().any(|id| by_id.contains_key(id));
+            if is_deleted
+                && wiped.is_some_and(|(first, last)| (*first..=*last).contains(&day[0].day()))
+            {
+                continue;
+            }
+            filed_ids.extend(ids);
+            for FileLeg { leg, attributes, .. } in day {
+                let (layer, attributes) = FilingLayer::split(attributes);
+                let now = match by_id.get(&leg.id) {
+                    None if layer.is_effective() => self.snapshot.leg(leg.id)?.map(|row| row.leg),
+                    now => now.copied(),
+                };
+                schedule.add(
+                    *leg,
+                    SsimAttributes::from_stored(attributes).map_err(filing::malformed)?,
+                    Some(layer),
+                    PlannerEdit::between(leg, now.as_ref()),
+                );
+            }
+        }
+        for row in stored {
+            if !filed_ids.contains(&row.leg.id) {
+                let attributes =
+                    self.renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
+                schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
+                self.unfiled.insert(row.leg.id);
+            }
+            self.stored.insert(row.leg.id, row);
+        }
+        self.filings.insert(flight, before);
+        Ok(())
+    }
+
+    /// Sets the merge base of each leg whose renumbering an FLT agrees with. As in a file import, it is the filed leg as of
+    /// the last edit, so the leg keeps its other edits and gets the changes that it has missed.
+    fn set_agreed_bases(
+        &self,
+        agreed: &[(usize, usize)],
+        sources: &mut [SourceLeg],
+        cancel: &Cancel,
+    ) -> Result<()> {
+        let mut by_flight: BTreeMap<FlightId, BTreeMap<LegId, usize>> = BTreeMap::new();
+        let set_base = |source: &mut SourceLeg, mut base: Leg| {
+            base.designator.flight = source.leg.designator.flight;
+            source.leg = base;
+        };
+
+        for &(former, new) in agreed {
+            let filed = sources[former].leg;
+            set_base(&mut sources[new], filed);
+
+            // The log lacks a scenario's edits.
+            let planned = self.snapshot.plan().leg(filed.id)?.map(|row| row.leg);
+            if planned == self.stored.get(&filed.id).map(|row| row.leg) {
+                by_flight.entry(filed.designator.flight).or_default().insert(filed.id, new);
+            }
+        }
+
+        for (flight, indexes) in by_flight {
+            let ids = indexes.keys().copied();
+            for (id, filed) in filed_at_last_edit(self.snapshot, cancel, flight, ids)? {
+                set_base(&mut sources[indexes[&id]], filed);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the stored leg of a source, unless a planner has cancelled or renumbered it.
+    fn stored(&self, source: &SourceLeg) -> Option<&LegRow> {
+        self.stored.get(&source.leg.id).filter(|row| row.leg.flight() == source.leg.flight())
+    }
+
+    fn filed<'s>(&self, source: &'s SourceLeg) -> Option<&'s Leg> {
+        (!self.unfiled.contains(&source.leg.id)).then_some(&source.leg)
+    }
+
+    fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
+        let Some(now) = self.stored(source) else { return };
+        merge.tally.counts.cancelled += 1;
+        merge.tally.count_overruled(self.filed(source), &now.leg, None);
+        merge.changes.push((0, LegChange::Cancelled(*now)));
+    }
+
+    /// Merges the new filing of one flight into its stored legs. Returns the legs that it adds again although a
+    /// planner had deleted or renumbered them.
+    fn flight(
+        &self,
+        flight: FlightId,
+        mut legs: Vec<LayeredLeg>,
+        sources: &[SourceLeg],
+        merge: &mut FlightMerge,
+    ) -> Result<Vec<Leg>> {
+        let mut restored = Vec::new();
+        for stated in legs.iter_mut().filter(|it| it.is_stated) {
+            if let Some(source) = stated.source.take_if(|it| self.stored(&sources[*it]).is_none()) {
+                stated.leg.id = sources[source].leg.id;
+                merge.tally.counts.overruled += 1;
+                restored.push(stated.leg);
+            }
+        }
+        let (first, last) = leg_id_bounds(&flight);
+        let mut taken: FxHashSet<LegId> = FxHashSet::default();
+        if legs.iter().any(|it| it.layer.is_effective() && it.source.is_none()) {
+            taken.extend(self.snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
+            taken.extend(legs.iter().filter_map(|it| it.source).map(|it| sources[it].leg.id));
+        }
+        for LayeredLeg { mut leg, attributes, layer, source, is_named, .. } in legs {
+            if let Some(source) = source.map(|it| &sources[it]) {
+                leg.id = source.leg.id;
+                if is_named || leg != source.leg {
+                    self.continue_leg(source, &leg, attributes != source.attributes, merge);
+                }
+            } else if layer.is_effective() {
+                if !(first..=last).contains(&leg.id) {
+                    leg.id = leg_id(&leg.designator, leg.leg_sequence, leg.itinerary_variation);
+                }
+                leg.id = free_id(&leg, &mut taken);
+                merge.tally.counts.scheduled += 1;
+                merge.changes.push((0, LegChange::Scheduled(leg)));
+            }
+            merge.filed.push(FileLeg {
+                leg,
+                attributes: layer.mark(attributes.stored()),
+                record: 0,
+            });
+        }
+        Ok(restored)
+    }
+
+    /// Merges the new filed values `leg` of a leg that was in effect before the messages.
+    fn continue_leg(
+        &self,
+        source: &SourceLeg,
+        leg: &Leg,
+        has_new_attributes: bool,
+        merge: &mut FlightMerge,
+    ) {
+        let is_retimed = source.leg.block != leg.block && source.leg.flight() == leg.flight();
+        let Some(now) = self.stored(source) else {
+            if is_retimed {
+                merge.warn_redated(&source.leg, leg, Carried::Deletion);
+            }
+            return merge.tally.kept_cancelled();
+        };
+
+        // Another flight number or day of origin alone does not overrule a planner's times.
+        let mut base = source.leg;
+        base.designator.flight = leg.designator.flight;
+        base.designator.day_of_origin = leg.designator.day_of_origin;
+        let mut result = now.leg.with_filed_change(&base, leg);
+        result.designator.flight = leg.designator.flight;
+        if now.leg.has_flight_and_day_of(&source.leg) {
+            result.designator.day_of_origin = leg.designator.day_of_origin;
+        }
+
+        if is_retimed && differs(&result, leg) {
+            merge.warn_redated(&source.leg, leg, Carried::Edit);
+        }
+        merge.tally.merge_matched(&now.leg, &result, leg, true, has_new_attributes);
+        if result == now.leg {
+            merge.confirmed.push(*now);
+        } else {
+            merge.tally.count_overruled(self.filed(source), &now.leg, Some(&result));
+            merge.changes.push((0, LegChange::Rescheduled(*now, result)));
+        }
+    }
+}

@@ -1,0 +1,47 @@
+//! The three-way merge of an SSIM file or of messages into a schedule that planners may have edited.
+//!
+//! ```text
+//! records ──by flight──▶ legs ──flight──▶ changes to open legs ──▶ commands
+//!                         ▲            ├▶ changes in rotations ──rotation──▶ commands
+//!        last filing and stored legs   └▶ the new filing ──filing──▶ commands
+//! ```
+//!
+//! Each flight stores the values from the last file (its filing). They are the merge base, which distinguishes the
+//! new file's changes from the planners' edits. `flight` merges each flight, and `rotation` then applies the changes to
+//! legs in rotations.
+//!
+//! [`merge_file`] and [`merge_messages`] send their commands to a [`MergeSink`], and report the effects. The caller parses
+//! the input, checks privileges and stores the commands. Exports read the filings through [`FiledAttributes`].
+
+mod ad_hoc;
+mod attributes;
+mod boundary;
+mod commands;
+mod counts;
+mod coverage;
+mod file;
+mod filing;
+mod flight;
+mod import;
+mod known;
+mod matching;
+mod messages;
+mod moves;
+mod offsets;
+mod options;
+mod report;
+mod retiming;
+mod rotation;
+#[cfg(test)]
+mod tests;
+mod violations;
+mod warnings;
+
+pub use attributes::{FiledAttributes, FiledRun};
+pub use commands::MergeSink;
+pub use file::{SsimFile, merge_file};
+pub use filing::filed_legs;
+pub use messages::{MergedMessages, MessageRejection, merge_messages};
+pub use offsets::with_offsets;
+pub use options::FileOptions;
+pub use report::{LegCounts, MergeReport};

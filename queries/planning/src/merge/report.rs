@@ -1,0 +1,66 @@
+//! The results of a merge, apart from its commands.
+
+use rotabase_values::error::SqlError;
+use serde::Serialize;
+
+/// The effects of a file or of messages on the schedule.
+#[derive(Debug)]
+pub struct MergeReport {
+    /// The effects on legs and violations.
+    pub counts: LegCounts,
+    /// The descriptions of the first legs that became open because of an overlap.
+    pub released: Vec<String>,
+    /// The number of all such legs.
+    pub released_count: u64,
+    /// The results that a planner should review. They reveal stored legs.
+    pub warnings: Vec<SqlError>,
+    /// A substitute for `warnings` that reveals only the number of changes that ASMs suppress, if there are any.
+    pub suppression_summary: Option<SqlError>,
+}
+
+/// The numbers of legs and violations that an import has affected.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct LegCounts {
+    /// New legs.
+    pub scheduled: u64,
+    /// Legs whose times or airports changed.
+    pub retimed: u64,
+    /// Legs that changed only in other fields.
+    pub changed: u64,
+    /// Cancelled legs.
+    pub cancelled: u64,
+    /// Legs in the file that are unchanged.
+    pub same: u64,
+    /// Legs for which a planner's edit or cancellation was kept.
+    pub kept: u64,
+    /// Legs in which the import replaced a planner's edit, or that it cancelled although a planner had edited them.
+    pub overruled: u64,
+    /// Legs that changed only in the basic schedule, because an ASM takes precedence.
+    pub superseded: u64,
+    /// Changed legs without an earlier filing, for which a planner's edit may have been overwritten.
+    pub unknown: u64,
+    /// Legs from earlier files that this file lacks and that were kept.
+    pub absent: u64,
+    /// Violations that the import added.
+    pub appeared: u64,
+    /// Violations that the import resolved.
+    pub ended: u64,
+}
+
+impl LegCounts {
+    pub(super) fn add(&mut self, other: Self) {
+        self.scheduled += other.scheduled;
+        self.retimed += other.retimed;
+        self.changed += other.changed;
+        self.cancelled += other.cancelled;
+        self.same += other.same;
+        self.kept += other.kept;
+        self.overruled += other.overruled;
+        self.superseded += other.superseded;
+        self.unknown += other.unknown;
+        self.absent += other.absent;
+        self.appeared += other.appeared;
+        self.ended += other.ended;
+    }
+}
