@@ -8,6 +8,7 @@ mod input;
 mod merging;
 mod partners;
 mod planner_edits;
+mod privileges;
 mod round_trip;
 mod seats;
 mod utc_dates;
