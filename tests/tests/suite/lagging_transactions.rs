@@ -85,3 +85,73 @@ async fn statement_on_a_snapshot_that_an_overlap_held_back_does_not_commit() {
     }
     assert_eq!(other.rows("SELECT flight_number FROM legs ORDER BY 1").await, ["1", "4"]);
 }
+
+const REGISTER: &str = "INSERT INTO airplanes (registration) VALUES ('D-AIZA')";
+
+/// Starts a server with an airplane and the empty rotations 1 to 3.
+async fn airplane_and_rotations() -> (Server, TestClient, TestClient) {
+    let server = Server::start();
+    let (one, other) = (TestClient::to(&server).await, TestClient::to(&server).await);
+    other.run(REGISTER).await;
+    for id in [1, 2, 3].map(uuid) {
+        other.run(&format!("INSERT INTO rotations (id) VALUES ('{id}')")).await;
+    }
+    (server, one, other)
+}
+
+fn assign(rotation: &str) -> String {
+    format!(
+        "INSERT INTO airplane_rotations (registration, rotation_id) VALUES ('D-AIZA', '{rotation}')"
+    )
+}
+
+#[tokio::test]
+async fn snapshot_advances_past_other_assignments_of_the_airplane() {
+    let (_server, one, other) = airplane_and_rotations().await;
+    let [first, second, third] = [1, 2, 3].map(|number| assign(&uuid(number)));
+    let both = format!("{second}; {third}");
+    let clear = "DELETE FROM airplane_rotations";
+    let count = "SELECT count(*) FROM airplane_rotations";
+
+    let cases: [(&str, &str, &str); 3] =
+        [(clear, &second, "2"), (clear, &both, "3"), (&second, clear, "1")];
+    for (earlier, concurrent, assigned) in cases {
+        other.run_all(&[clear, earlier]).await;
+        one.run_all(&["BEGIN", &first]).await;
+        other.run_all(&[concurrent, "INSERT INTO airports (code) VALUES ('VIE')"]).await;
+
+        // The rollback makes the transaction rebuild the airplane's state from its events.
+        one.run_all(&["SAVEPOINT own", clear, "ROLLBACK TO own"]).await;
+        one.run_all(&[clear, "ROLLBACK TO own", "DELETE FROM airports", "COMMIT"]).await;
+        assert_eq!(other.one("SELECT count(*) FROM airports").await, "0", "{concurrent}");
+        assert_eq!(other.one(count).await, assigned);
+    }
+
+    // Setting `rotation_id` writes the airplane's own row, so it still conflicts.
+    other.run(clear).await;
+    one.run_all(&["BEGIN", &format!("UPDATE airplanes SET rotation_id = '{}'", uuid(1))]).await;
+    other.run(&second).await;
+    one.run("DELETE FROM airports").await;
+    one.refused("COMMIT", "40001").await;
+}
+
+/// Checks that `write` does not commit if `cause` has held its snapshot back, even after `remedy`.
+async fn check_held_back(write: &str, cause: &str, remedy: &str) {
+    let (_server, one, other) = airplane_and_rotations().await;
+    one.run_all(&["BEGIN", write]).await;
+    other.run_all(&[cause, "INSERT INTO airports (code) VALUES ('VIE')"]).await;
+    one.run("DELETE FROM airports").await;
+    other.run(remedy).await;
+    one.refused("COMMIT", "40001").await;
+}
+
+#[tokio::test]
+async fn assignment_to_a_briefly_missing_airplane_does_not_commit() {
+    check_held_back(&assign(&uuid(1)), "DELETE FROM airplanes", REGISTER).await;
+}
+
+#[tokio::test]
+async fn deletion_of_a_briefly_used_rotation_does_not_commit() {
+    let insert = leg(Some(&uuid(1)), 1, 6, "FRA", "MUC");
+    check_held_back("DELETE FROM rotations", &insert, "DELETE FROM legs").await;
+}

@@ -57,8 +57,8 @@ pub(super) struct Draft {
     indexed: usize,
     held: BTreeMap<AggregateId, PartialAggregate>,
     held_bytes: usize,
-    /// The index of the first event that a newer snapshot has refused, so that a statement ran on an outdated one.
-    first_refused: Option<usize>,
+    /// The index of the first event that was invalid on a newer snapshot, so that a statement ran on an outdated one.
+    first_invalid: Option<usize>,
     bytes: usize,
 }
 
@@ -79,12 +79,11 @@ pub(super) struct RequirementCounts {
     pinned: usize,
 }
 
-/// The reason why an aggregate's events cannot move to a newer snapshot.
-enum ReplayFailure {
-    /// The command of the event at this index is refused.
-    Refused(usize),
-    /// A command has another effect, which COMMIT may accept.
-    Different,
+/// An aggregate whose events have been decided again on a newer snapshot.
+struct ReplayedAggregate {
+    held: PartialAggregate,
+    /// The assignments as they are decided there, with their indexes. Each records whether the airplane has others.
+    assignments: Vec<(usize, Event)>,
 }
 
 /// The contents of a [`Draft`] at commit.
@@ -101,7 +100,7 @@ pub(crate) struct DraftContents {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// An aggregate whose refusal of a write has kept a statement on an outdated snapshot.
+    /// An aggregate in which an invalid event has kept a statement on an outdated snapshot.
     pub(crate) stalled_by: Option<AggregateId>,
 }
 
@@ -152,11 +151,13 @@ impl Draft {
     /// version.
     ///
     /// Returns `None` and moves nothing if another transaction has changed one of the same rows, or if an event is no
-    /// longer valid. `commits` are the events since the old base, if they are known.
+    /// longer valid. `commits` are the events since the old base, if they are known. With `adds_rotations`, an assignment
+    /// stays valid if the airplane gains or loses other rotations.
     pub(super) fn move_to(
         &mut self,
         base: &Snapshot,
         commits: Option<&LegCommits>,
+        adds_rotations: bool,
     ) -> Result<Option<Vec<(AggregateId, Version)>>> {
         let candidates: Vec<_> = match commits {
             Some(it) => it.aggregates().filter_map(|id| self.written.get_key_value(id)).collect(),
@@ -174,26 +175,30 @@ impl Draft {
             let events = || written.indexes.iter().map(move |index| &all[*index].2);
             let since = base.since(id, written.base, events().filter_map(Event::leg_id))?;
             if self.pinned.contains_key(id) || is_overtaken(events(), &since, written.base) {
+                // This conflict is permanent, so COMMIT finds it too.
                 return Ok(None);
             }
-            match self.replay(id, &written.indexes, base)? {
-                Ok(held) => moved.push((*id, version, held)),
-                Err(ReplayFailure::Refused(index)) => {
-                    self.first_refused = self.first_refused.into_iter().chain([index]).min();
+            match self.replay(id, &written.indexes, base, adds_rotations)? {
+                Ok(replayed) => moved.push((*id, version, replayed)),
+                Err(index) => {
+                    self.first_invalid = self.first_invalid.into_iter().chain([index]).min();
                     return Ok(None);
                 }
-                Err(ReplayFailure::Different) => return Ok(None),
             }
         }
 
         let mut before = Vec::with_capacity(moved.len());
-        for (id, mut version, held) in moved {
+        for (id, mut version, ReplayedAggregate { held, assignments }) in moved {
             let written = self.written.get_mut(&id).expect("the entry was just looked up");
             before.push((id, std::mem::replace(&mut written.base, version)));
             for index in &written.indexes {
                 version = version.next();
                 self.events[*index].1 = version;
             }
+            for (index, assignment) in assignments {
+                self.events[index].2 = assignment;
+            }
+
             self.held_bytes += held.bytes();
             if let Some(held) = self.held.insert(id, held) {
                 self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
@@ -202,25 +207,36 @@ impl Draft {
         Ok(Some(before))
     }
 
-    /// Replays an aggregate's events on a new base.
+    /// Replays an aggregate's events on a new base. Fails with the index of the first event whose command is refused or
+    /// has another effect there.
     fn replay(
         &self,
         id: &AggregateId,
         indexes: &[usize],
         base: &Snapshot,
-    ) -> Result<Result<PartialAggregate, ReplayFailure>> {
+        adds_rotations: bool,
+    ) -> Result<Result<ReplayedAggregate, usize>> {
         let mut held = PartialAggregate::load(id, base)?;
-        for index in indexes {
-            match held.decide(&self.revisions.command(*index, &self.events), base)?.as_deref() {
-                Ok([event]) if *event == self.events[*index].2 => held.apply(event),
-                // COMMIT may send another command for an assignment, which adds it to concurrent ones.
-                Err(_) if !matches!(self.events[*index].2, Event::RotationAssigned { .. }) => {
-                    return Ok(Err(ReplayFailure::Refused(*index)));
+        let mut assignments = Vec::new();
+        for &index in indexes {
+            let own = &self.events[index].2;
+            let (command, is_added) = match own {
+                Event::RotationAssigned { rotation, .. } if adds_rotations => {
+                    (Command::AddRotation(*rotation), true)
                 }
-                Ok(_) | Err(_) => return Ok(Err(ReplayFailure::Different)),
+                _ => (self.revisions.command(index, &self.events), false),
+            };
+
+            match held.decide(&command, base)?.as_deref() {
+                Ok([event]) if event == own => held.apply(event),
+                Ok([event]) if is_added => {
+                    held.apply(event);
+                    assignments.push((index, event.clone()));
+                }
+                Ok(_) | Err(_) => return Ok(Err(index)),
             }
         }
-        Ok(Ok(held))
+        Ok(Ok(ReplayedAggregate { held, assignments }))
     }
 
     /// Evicts the cached states of aggregates without own events, which are stale after the base changes.
@@ -406,8 +422,8 @@ impl Draft {
             self.revert(&id, leg);
         }
         self.undone.retain(|(before, _)| *before < events);
-        // The statements that ran on the outdated snapshot followed the refused event, so they are discarded with it.
-        self.first_refused = self.first_refused.filter(|index| *index < events);
+        // The statements that ran on the outdated snapshot followed the invalid event, so they are discarded with it.
+        self.first_invalid = self.first_invalid.filter(|index| *index < events);
         unwritten
     }
 
@@ -435,7 +451,7 @@ impl Draft {
         let pinned = self.pinned.into_keys().collect();
         let undone = self.undone.into_iter().map(|(_, change)| change).collect();
         DraftContents {
-            stalled_by: self.first_refused.map(|index| self.events[index].0),
+            stalled_by: self.first_invalid.map(|index| self.events[index].0),
             undone,
             required: required.collect(),
             events: self.events,

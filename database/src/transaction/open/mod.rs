@@ -77,6 +77,7 @@ pub(crate) struct Modes {
 
 /// The uncommitted state of an open transaction.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct OpenTransaction {
     pub(crate) modes: Modes,
     /// The start time, which `now()` returns.
@@ -85,6 +86,8 @@ pub(crate) struct OpenTransaction {
     pub(crate) implicit: bool,
     /// Whether a statement has read or written data, after which the modes are fixed.
     pub(crate) queried: bool,
+    /// Whether all members accepted several rotations for an airplane when it began.
+    pub(crate) cluster_supports_planning: bool,
     /// Where the ids of the legs that it inserts come from.
     leg_ids: LegIdSource,
     /// Whether the client can have learned an id that the server has generated for one of those legs.
@@ -150,7 +153,7 @@ pub(crate) struct CommitRequest {
     pub(crate) pinned: BTreeSet<AggregateId>,
     /// The ids of the changes that the transaction undoes.
     pub(crate) undone: Vec<Uuid>,
-    /// An aggregate whose refusal of a write has kept a statement on an outdated snapshot.
+    /// An aggregate in which an invalid event has kept a statement on an outdated snapshot.
     pub(crate) stalled_by: Option<AggregateId>,
     /// The reads to validate.
     pub(crate) reads: ReadSet,
@@ -234,6 +237,7 @@ impl OpenTransaction {
             started,
             implicit,
             queried: false,
+            cluster_supports_planning: false,
             leg_ids: LegIdSource::Generated,
             may_have_shown_ids: false,
             scope: None,
@@ -336,7 +340,8 @@ impl OpenTransaction {
     /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
     pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
         let fixed = self.is_fixed() || self.inspected.is_some();
-        for (id, before) in self.view.advance(newest, fixed, &mut self.draft)? {
+        let adds_rotations = !self.implicit && self.cluster_supports_planning;
+        for (id, before) in self.view.advance(newest, fixed, &mut self.draft, adds_rotations)? {
             self.clamp(&id, before);
         }
         Ok(())

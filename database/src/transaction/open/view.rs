@@ -144,12 +144,13 @@ impl View {
     }
 
     /// Moves the base to `newest`, unless `fixed` is set or the draft cannot be rebased. Returns each written aggregate
-    /// whose base version changed, with its old version.
+    /// whose base version changed, with its old version. [`Draft::move_to`] explains `adds_rotations`.
     pub(super) fn advance(
         &mut self,
         newest: &Snapshot,
         fixed: bool,
         draft: &mut Draft,
+        adds_rotations: bool,
     ) -> Result<Vec<(AggregateId, Version)>> {
         let Some(base) = &self.base else {
             self.begin(newest.clone(), newest.positions().clone());
@@ -164,7 +165,9 @@ impl View {
             0 => None,
             events_max => base.leg_commits_until(newest, events_max)?,
         };
-        let Some(moved) = draft.move_to(newest, commits.as_ref())? else { return Ok(Vec::new()) };
+        let Some(moved) = draft.move_to(newest, commits.as_ref(), adds_rotations)? else {
+            return Ok(Vec::new());
+        };
         draft.forget_unwritten();
         self.base = Some(newest.clone());
         if let Some((above, commits)) = self.above.take().zip(commits) {
