@@ -10,6 +10,9 @@
 //! A new leader starts without locks. Each holder therefore locks its rows again when it sees a new leader, and a
 //! transaction whose wait was interrupted lets [`RELOCK_GRACE`] pass before it asks again. A writer can still get in
 //! between. The holder's commit detects that from the versions of the rows.
+//!
+//! A remote leader also loses the locks if it restarts or their connection closes. A holder that has found it unreachable
+//! therefore asks again, even if the same node still leads. A request for locks that are still held has no effect.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};
@@ -74,6 +77,8 @@ struct LeaderLocks<D: Domain> {
     leader: LeaderHandle<D>,
     /// The granted rows, each with whether its lock is shared. Only kept in a cluster, where leaders change.
     rows: BTreeMap<Row<D>, bool>,
+    /// Whether the rows must be locked again even if this node still leads.
+    may_be_lost: bool,
 }
 
 /// The blockers of a node's transactions that wait at remote leaders, whose queues limit their number.
@@ -306,20 +311,36 @@ impl<D: Domain> LockHolder<D> {
     /// transaction ends.
     fn record(&self, shard: ShardId, leader: &LeaderHandle<D>, granted: Vec<RowLock<D>>) {
         let mut leaders = self.leaders.lock();
-        let new = || LeaderLocks { leader: leader.clone(), rows: BTreeMap::new() };
+        let new =
+            || LeaderLocks { leader: leader.clone(), rows: BTreeMap::new(), may_be_lost: false };
         let locks = leaders.entry((shard, leader.node_id())).or_insert_with(new);
         for RowLock { row, shared } in granted {
             *locks.rows.entry(row).or_insert(shared) &= shared;
         }
     }
 
-    /// Removes and returns the locks granted by former leaders, each with its shard's current leader.
+    /// Returns rows to the record of their `former` leader, so that the next round asks for them again.
+    fn record_displaced(&self, shard: ShardId, former: &LeaderHandle<D>, rows: Vec<RowLock<D>>) {
+        self.record(shard, former, rows);
+        if let Some(locks) = self.leaders.lock().get_mut(&(shard, former.node_id())) {
+            locks.may_be_lost = former.node_id().is_some();
+        }
+    }
+
+    /// Removes and returns the locks that may have ended, each with its shard's current leader.
     fn take_displaced(&self) -> Vec<Displaced<D>> {
         let mut displaced = Vec::new();
         for ((shard, node_id), locks) in self.leaders.lock().iter_mut() {
-            let current = self.node.inner.known_leader(*shard);
-            let moved = current.filter(|it| it.node_id() != *node_id && !locks.rows.is_empty());
-            let Some(current) = moved else { continue };
+            let Some(current) = self.node.inner.known_leader(*shard) else {
+                // The local lock table outlasts a leadership.
+                locks.may_be_lost = node_id.is_some();
+                continue;
+            };
+            let may_be_lost = std::mem::take(&mut locks.may_be_lost);
+            if locks.rows.is_empty() || (current.node_id() == *node_id && !may_be_lost) {
+                continue;
+            }
+
             let rows = std::mem::take(&mut locks.rows).into_iter();
             let rows = rows.map(|(row, shared)| RowLock { row, shared }).collect();
             displaced.push(Displaced {
@@ -345,7 +366,7 @@ impl<D: Domain> Drop for LockHolder<D> {
     }
 }
 
-/// Rows whose locks have ended with a leadership.
+/// Rows whose locks may have ended with a leadership or a connection.
 struct Displaced<D: Domain> {
     shard: ShardId,
     former: LeaderHandle<D>,
@@ -379,9 +400,9 @@ async fn relock<D: Domain>(
             // Other transactions have taken these rows. The next round asks for the remainder.
             let busy: BTreeSet<usize> = busy.into_iter().collect();
             let free = rows.into_iter().enumerate().filter(|(number, _)| !busy.contains(number));
-            holder.record(shard, &former, free.map(|(_, row)| row).collect());
+            holder.record_displaced(shard, &former, free.map(|(_, row)| row).collect());
         }
-        Err(LockError::Unreachable(_)) => holder.record(shard, &former, rows),
+        Err(LockError::Unreachable(_)) => holder.record_displaced(shard, &former, rows),
         Err(LockError::Full | LockError::Deadlock) => {}
     }
 }

@@ -6,8 +6,10 @@ use futures::future::{join_all, try_join_all};
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::schedule::{R1, R2, leg, two_clients};
-use rotabase_tests::server::Server;
+use rotabase_tests::server::{DEADLINE, Server};
 use tokio_postgres::Client;
+
+use super::freshness::leader_and_learner;
 
 /// The time that a lock is held to show that a statement waits.
 const A_WHILE: Duration = Duration::from_millis(300);
@@ -190,4 +192,28 @@ async fn sessions_take_turns_with_a_moving_leg_on_one_node() {
 async fn sessions_take_turns_with_a_moving_leg_on_three_nodes() {
     let cluster = Cluster::start_with_shards(3, 3);
     sessions_take_turns([1, 2, 3].map(|node| cluster.node(node))).await;
+}
+
+#[tokio::test]
+async fn locks_return_to_a_restarted_leader() {
+    let mut cluster = leader_and_learner(&[]);
+    cluster.node(2).retry("INSERT INTO airports (code) VALUES ('FRA')");
+    let holder = TestClient::to(cluster.node(2)).await;
+    holder.run_all(&["BEGIN", "SELECT * FROM airports FOR UPDATE"]).await;
+
+    cluster.kill(1);
+    cluster.restart(1);
+    let rival = TestClient::to(cluster.node(1)).await;
+    rival.run("SET lock_timeout = '100ms'").await;
+
+    // An UPDATE that comes before the holder's request takes no lock, so it cannot displace the holder.
+    let locked = async {
+        while rival.attempt(RAISE).await != "55P03" {
+            tokio::time::sleep(A_WHILE).await;
+        }
+    };
+    tokio::time::timeout(DEADLINE, locked).await.expect("the holder locks its row again");
+
+    holder.run("ROLLBACK").await;
+    rival.run_all(&["SET lock_timeout = '30s'", RAISE]).await;
 }
