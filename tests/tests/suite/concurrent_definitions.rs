@@ -82,28 +82,65 @@ async fn definitions_replicate_and_fail_in_time_without_a_quorum() {
 }
 
 async fn wait_for_active(client: &TestClient, count: usize) {
-    let active = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query LIKE 'CREATE ROLE%'";
+    let active = "SELECT count(*) FROM pg_stat_activity WHERE state = 'active' AND query ~ '^(CREATE ROLE|GRANT|REVOKE)'";
     let waiting = async { while client.one(active).await.parse::<usize>().unwrap() < count {} };
     timeout(DEADLINE, waiting).await.expect("the node responds while definitions wait");
+}
+
+/// Blocks the next write of the catalog. Opening a named pipe waits for a reader, like a disk that does not respond.
+fn stall_catalog(server: &Server) {
+    let pipe = server.data().join("catalog.new");
+    assert!(Command::new("mkfifo").arg(pipe).status().unwrap().success());
+}
+
+/// Ends [`stall_catalog`], and returns the pipe's reader. The blocked write fails.
+fn resume_catalog(server: &Server) -> std::fs::File {
+    let aside = server.data().join("pipe");
+    std::fs::rename(server.data().join("catalog.new"), &aside).unwrap();
+    std::fs::File::options().read(true).write(true).open(aside).unwrap()
 }
 
 #[tokio::test]
 async fn a_stalled_write_of_the_catalog_delays_only_definitions() {
     let server = Server::start();
     let (clients, other) = (sessions(&server, 2).await, TestClient::to(&server).await);
-    // Opening a named pipe blocks until it has a reader, like a disk that does not respond.
-    let pipe = server.data().join("catalog.new");
-    assert!(Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    stall_catalog(&server);
     let meanwhile = async {
         wait_for_active(&other, clients.len()).await;
         other.run("INSERT INTO rotations DEFAULT VALUES").await;
         other.run("SET statement_timeout = 50").await;
         other.refused("CREATE ROLE impatient", "57014").await;
-        let aside = server.data().join("pipe");
-        std::fs::rename(&pipe, &aside).unwrap();
-        std::fs::File::options().read(true).write(true).open(aside).unwrap()
+        resume_catalog(&server)
     };
     let (states, _reader) = tokio::join!(create_roles(&clients), meanwhile);
     // Only the write to the pipe fails.
     assert!(states.iter().filter(|state| *state != "00000").count() <= 1, "{states:?}");
+}
+
+#[tokio::test]
+async fn statements_with_several_memberships_are_serial() {
+    let server = Server::start();
+    let clients = join_all((0..4).map(|_| TestClient::to(&server))).await;
+    let observer = &clients[3];
+    observer.run("CREATE ROLE a; CREATE ROLE b; CREATE ROLE planner; GRANT a TO planner").await;
+
+    // Both statements see the same catalog, because they queue behind a stalled one.
+    stall_catalog(&server);
+    let (_, (revoked, granted, _reader)) =
+        tokio::join!(clients[0].attempt("CREATE ROLE c"), async {
+            wait_for_active(observer, 1).await;
+            tokio::join!(
+                clients[1].attempt("REVOKE a, b FROM planner"),
+                clients[2].attempt("GRANT a, b TO planner"),
+                async {
+                    wait_for_active(observer, 3).await;
+                    resume_catalog(&server)
+                }
+            )
+        });
+
+    assert!(revoked == "00000" || granted == "00000", "{revoked}, {granted}");
+    let both_or_neither =
+        "SELECT pg_has_role('planner', 'a', 'MEMBER') = pg_has_role('planner', 'b', 'MEMBER')";
+    assert_eq!(observer.one(both_or_neither).await, "t");
 }
