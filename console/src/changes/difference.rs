@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{ScenarioEntry, row_json};
+use rotabase_engine::schedule::{FieldGroup, LegField, ScenarioEntry, row_json};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::tables::{ChangedRow, Target};
 use serde_json::Value;
@@ -161,8 +161,8 @@ pub(crate) fn leg_verbs(leg: &Difference) -> Vec<String> {
         }
     }
     verbs.extend(setting(leg, "aircraft_type", "type"));
-    verbs.extend(setting(leg, "service_type", "service type"));
-    verbs.extend(setting(leg, "operating_carrier", "operating carrier"));
+    let others = LegField::of(&[FieldGroup::Service]).filter(|it| *it != LegField::AircraftType);
+    verbs.extend(others.filter_map(|it| setting(leg, it.name(), &it.name().replace('_', " "))));
     if leg.differs("rotation_id") {
         let verb = match (before["rotation_id"].is_null(), after["rotation_id"].is_null()) {
             (true, _) => "assigned",

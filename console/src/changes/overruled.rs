@@ -5,22 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
+use rotabase_engine::schedule::LegField;
 use rotabase_queries::error::SqlError;
 use serde_json::Value;
 
 use super::difference::{Difference, flight, leg_verbs, text};
 use crate::sessions::{Sql, array, inspected, values};
-
-/// The fields that planners edit and that files specify.
-const FIELDS: [&str; 7] = [
-    "departure_airport",
-    "arrival_airport",
-    "departure_time",
-    "arrival_time",
-    "service_type",
-    "aircraft_type",
-    "operating_carrier",
-];
 
 /// An overruled edit of a leg.
 pub(crate) struct Edit {
@@ -41,16 +31,18 @@ pub(crate) async fn authors(
     const MAY_READ: &str = "SELECT 1 WHERE has_table_privilege('filed_legs', 'SELECT') AND has_table_privilege('leg_history', 'SELECT')";
     const HISTORY: &str = "SELECT leg_id, changed_by, change FROM leg_history
         WHERE leg_id = ANY ($1::uuid[]) AND change IS NOT NULL ORDER BY changed_at";
+    let planned = || LegField::planned().map(LegField::name);
     let is_changed = |row: &&Difference| {
-        row.table == "legs" && !row.before.is_null() && FIELDS.iter().any(|it| row.differs(it))
+        row.table == "legs" && !row.before.is_null() && planned().any(|it| row.differs(it))
     };
     let legs: BTreeMap<&str, &Difference> =
         rows.iter().filter(is_changed).map(|it| (it.key.as_str(), it)).collect();
     if legs.is_empty() || inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
         return Ok(Authors::new());
     }
-    let edited = FIELDS
+    let edited = planned()
         .map(|it| format!("CASE WHEN l.{it} IS DISTINCT FROM f.{it} THEN '{it}' END"))
+        .collect::<Vec<_>>()
         .join(", ");
     let sql = format!(
         "SELECT l.id, concat_ws(' ', {edited}) FROM filed_legs f JOIN legs l ON l.id = f.leg_id

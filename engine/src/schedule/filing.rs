@@ -8,6 +8,7 @@ use uuid::Uuid;
 
 use super::codec;
 use super::leg::Leg;
+use super::leg_field::LegField;
 use super::value::{BlockTime, DayOfOrigin, LegId, UtcTime};
 use crate::domain::DecodeError;
 
@@ -173,24 +174,12 @@ impl Leg {
     #[doc(hidden)]
     #[must_use]
     pub fn with_filed_change(&self, filed: &Self, file: &Self) -> Self {
-        let route = |leg: &Self| {
-            let offsets = (leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes);
-            (leg.designator, leg.arrival_airport, leg.block, offsets)
-        };
-        let source = |is_repeated: bool| if is_repeated { self } else { file };
-
-        Self {
-            id: self.id,
-            revision: self.revision,
-            leg_sequence: source(filed.leg_sequence == file.leg_sequence).leg_sequence,
-            itinerary_variation: source(filed.itinerary_variation == file.itinerary_variation)
-                .itinerary_variation,
-            service_type: source(filed.service_type == file.service_type).service_type,
-            aircraft_type: source(filed.aircraft_type == file.aircraft_type).aircraft_type,
-            operating_carrier: source(filed.operating_carrier == file.operating_carrier)
-                .operating_carrier,
-            ..*source(route(filed) == route(file))
+        let is_changed = |unit: &&[LegField]| unit.iter().any(|it| it.differs(filed, file));
+        let mut leg = *self;
+        for field in LegField::import_units().filter(is_changed).flatten() {
+            field.copy(&mut leg, file);
         }
+        leg
     }
 
     /// Returns whether two legs have the same flight and day of origin.

@@ -1,7 +1,7 @@
 //! Renders event payloads as JSON for `events.payload`. Keys are the SQL column names, in `jsonb` order (by length,
 //! then bytewise).
 
-use super::{Event, FiledLegs, FilingLayer, Leg, RotationId, RowKey, RowState};
+use super::{Event, FiledLegs, FilingLayer, Leg, LegField, RotationId, RowKey, RowState};
 
 /// Appends the payload of an event as a JSON object, in the form in which PostgreSQL prints `jsonb`.
 pub fn payload_json(event: &Event, out: &mut String) {
@@ -120,41 +120,22 @@ pub fn row_json(row: &RowState, out: &mut String) {
 /// Appends a leg with its rotation and all its fields, in the same form.
 pub fn leg_json(leg: &Leg, rotation: Option<RotationId>, out: &mut String) {
     let mut object = Object { fields: Vec::new() };
-    original_leg_fields(leg, &mut object);
-    object.optional("operating_carrier", leg.operating_carrier.as_ref());
-    object.number("revision", leg.revision);
+    all_leg_fields(leg, &mut object);
     object.optional("rotation_id", rotation);
     object.write(out);
 }
 
-/// Adds the fields that legs have had in all releases.
-fn original_leg_fields(leg: &Leg, object: &mut Object) {
+fn all_leg_fields(leg: &Leg, object: &mut Object) {
     object.text("id", &leg.id);
-    object.text("carrier", &leg.carrier());
-    object.number("flight_number", i32::from(leg.flight_number().get()));
-    object.text("suffix", &leg.suffix());
-    object.text("day_of_origin", &leg.designator.day_of_origin);
-    object.text("departure_airport", &leg.designator.departure_airport);
-    object.text("arrival_airport", &leg.arrival_airport);
-    object.text("departure_time", &leg.block.departure());
-    object.text("arrival_time", &leg.block.arrival());
-    object.number("departure_utc_offset", leg.departure_utc_offset_minutes);
-    object.number("arrival_utc_offset", leg.arrival_utc_offset_minutes);
-    object.number("leg_sequence", leg.leg_sequence);
-    object.number("itinerary_variation", leg.itinerary_variation);
-    object.text("service_type", &leg.service_type);
-    object.optional("aircraft_type", leg.aircraft_type.as_ref());
+    object.fields.extend(LegField::ALL.iter().map(|it| (it.name(), it.json(leg).to_string())));
+    object.number("revision", leg.revision);
 }
 
 fn leg_fields(leg: &Leg, object: &mut Object) {
-    original_leg_fields(leg, object);
+    all_leg_fields(leg, object);
     // Omit default values, so that events written before these fields existed render as before.
-    if let Some(carrier) = &leg.operating_carrier {
-        object.text("operating_carrier", carrier);
-    }
-    if leg.revision != 1 {
-        object.number("revision", leg.revision);
-    }
+    let defaults = [("operating_carrier", "null"), ("revision", "1")];
+    object.fields.retain(|(key, value)| !defaults.contains(&(*key, value.as_str())));
 }
 
 /// Renders a run as its first leg plus its last day and number of days.

@@ -7,9 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{
-    AircraftType, AirportCode, Carrier, DAY_MINUTES, Leg, ServiceType, UtcTime,
-};
+use rotabase_engine::schedule::{AirportCode, DAY_MINUTES, Leg, LegService, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::value;
@@ -30,9 +28,7 @@ pub(super) struct Shape {
     arrival_minutes: i64,
     pub(super) departure_offset: i32,
     pub(super) arrival_offset: i32,
-    pub(super) service_type: ServiceType,
-    pub(super) aircraft_type: Option<AircraftType>,
-    pub(super) operating_carrier: Option<Carrier>,
+    pub(super) service: LegService,
     pub(super) attributes: Option<SsimAttributes>,
 }
 
@@ -217,9 +213,7 @@ pub(super) fn unchecked_shape(leg: &Leg, attributes: Option<&SsimAttributes>) ->
         arrival_minutes: minutes(leg.block.arrival()),
         departure_offset: leg.departure_utc_offset_minutes,
         arrival_offset: leg.arrival_utc_offset_minutes,
-        service_type: leg.service_type,
-        aircraft_type: leg.aircraft_type,
-        operating_carrier: leg.operating_carrier,
+        service: LegService::of(leg),
         attributes: attributes.cloned(),
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Carrier, Leg, ServiceType, UtcTime};
+use rotabase_engine::schedule::{AirportCode, Leg, LegService, UtcTime};
 
 use super::attributes::SsimAttributes;
 use super::chain::{self, Moment, Shape};
@@ -90,9 +90,7 @@ struct SharedValues {
     /// The local departure and arrival, in microseconds from the start of the day of origin.
     times: [i128; 2],
     offsets: [i32; 2],
-    service_type: ServiceType,
-    aircraft_type: Option<AircraftType>,
-    operating_carrier: Option<Carrier>,
+    service: LegService,
 }
 
 impl SharedValues {
@@ -108,9 +106,7 @@ impl SharedValues {
                 local(leg.block.arrival(), offsets[1]),
             ],
             offsets,
-            service_type: leg.service_type,
-            aircraft_type: leg.aircraft_type,
-            operating_carrier: leg.operating_carrier,
+            service: LegService::of(leg),
         }
     }
 
@@ -121,9 +117,7 @@ impl SharedValues {
             airports: [shape.departure_airport, shape.arrival_airport],
             times: [local(departure), local(arrival)],
             offsets: [shape.departure_offset, shape.arrival_offset],
-            service_type: shape.service_type,
-            aircraft_type: shape.aircraft_type,
-            operating_carrier: shape.operating_carrier,
+            service: shape.service,
         })
     }
 }

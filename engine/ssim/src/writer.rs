@@ -491,16 +491,17 @@ impl SsimWriter {
         let segments = || shape.attributes.iter().flat_map(SsimAttributes::segments);
         let named = shape.attributes.as_ref().and_then(operator::of_attributes);
         // If a planner has changed the operating carrier, the leg overrides the imported attributes.
-        let is_as_named = named.filter(|it| *it != flight.carrier) == shape.operating_carrier;
+        let is_as_named =
+            named.filter(|it| *it != flight.carrier) == shape.service.operating_carrier;
         let is_rerouted = self.rerouted.get(&flight).is_some_and(|it| it.contains(series.chain));
         let loses_operator = is_rerouted
-            && shape.operating_carrier.is_some()
+            && shape.service.operating_carrier.is_some()
             && segments().any(|it| {
                 operator::is_named_by(it.element())
                     && it.indicators_on(&series.chain.legs, at).is_none()
             });
         if !is_as_named || loses_operator {
-            operator::put(&mut leg, shape.operating_carrier);
+            operator::put(&mut leg, shape.service.operating_carrier);
             if is_as_named && shape.attributes.as_ref().is_some_and(SsimAttributes::is_wet_lease) {
                 leg.put(149, b"S");
             }
@@ -587,7 +588,7 @@ fn leg_line(flight: FlightId, series: &Series<'_>, at: usize, mode: TimeMode) ->
         line.put(128, &value::two_digits(series.variation / 100)[1..]);
     }
     line.put(12, &value::two_digits(u32::try_from(at + 1).expect("a flight has at most 99 legs")));
-    line.put(14, shape.service_type.as_str().as_bytes());
+    line.put(14, shape.service.service_type.as_str().as_bytes());
     line.put(15, &date(period.from));
     line.put(22, &date(period.to));
     line.put(29, &value::days_text(period.days));
@@ -602,7 +603,7 @@ fn leg_line(flight: FlightId, series: &Series<'_>, at: usize, mode: TimeMode) ->
     line.put(66, &variation(shape.arrival_offset));
     line.put(
         73,
-        shape.aircraft_type.as_ref().map_or(EQUIPMENT_VARIES, |it| it.as_str()).as_bytes(),
+        shape.service.aircraft_type.as_ref().map_or(EQUIPMENT_VARIES, |it| it.as_str()).as_bytes(),
     );
     if let Some(attributes) = &shape.attributes {
         attributes.put(&mut line, departure.minutes, arrival.minutes);

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use rotabase_engine::schedule::{FlightId, Leg, LegField, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::read::records;
@@ -18,48 +18,10 @@ use crate::filing_history::{history_rows, visit_filings};
 type Versions = BTreeMap<LegId, Vec<(Timestamp, Leg)>>;
 
 /// The values that a merge compares together.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unit {
-    RouteAndTimes,
-    Sequence,
-    Variation,
-    ServiceType,
-    AircraftType,
-    OperatingCarrier,
-}
+type Unit = &'static [LegField];
 
-impl Unit {
-    const ALL: [Self; 6] = [
-        Self::RouteAndTimes,
-        Self::Sequence,
-        Self::Variation,
-        Self::ServiceType,
-        Self::AircraftType,
-        Self::OperatingCarrier,
-    ];
-
-    /// Returns `leg` with this unit's values from `source`.
-    fn copied(self, leg: &Leg, source: &Leg) -> Leg {
-        match self {
-            Self::RouteAndTimes => Leg {
-                designator: source.designator,
-                arrival_airport: source.arrival_airport,
-                block: source.block,
-                departure_utc_offset_minutes: source.departure_utc_offset_minutes,
-                arrival_utc_offset_minutes: source.arrival_utc_offset_minutes,
-                ..*leg
-            },
-            Self::Sequence => Leg { leg_sequence: source.leg_sequence, ..*leg },
-            Self::Variation => Leg { itinerary_variation: source.itinerary_variation, ..*leg },
-            Self::ServiceType => Leg { service_type: source.service_type, ..*leg },
-            Self::AircraftType => Leg { aircraft_type: source.aircraft_type, ..*leg },
-            Self::OperatingCarrier => Leg { operating_carrier: source.operating_carrier, ..*leg },
-        }
-    }
-
-    fn differs(self, one: &Leg, other: &Leg) -> bool {
-        self.copied(one, other) != *one
-    }
+fn differs(unit: Unit, one: &Leg, other: &Leg) -> bool {
+    unit.iter().any(|it| it.differs(one, other))
 }
 
 /// The merge bases of a leg that has returned to a flight and day on which it was filed.
@@ -81,8 +43,10 @@ impl ReturnedLeg {
     #[must_use]
     pub fn with_missed_changes(&self, mut leg: Leg, file: &Leg) -> Leg {
         for UnitBase { unit, filed, successor } in &self.0 {
-            if unit.differs(filed, file) && successor.is_none_or(|it| unit.differs(&it, file)) {
-                leg = unit.copied(&leg, file);
+            if differs(unit, filed, file) && successor.is_none_or(|it| differs(unit, &it, file)) {
+                for field in *unit {
+                    field.copy(&mut leg, file);
+                }
             }
         }
         leg
@@ -113,7 +77,7 @@ impl Absence {
         for (at, then) in versions {
             let is_present = then.has_flight_and_day_of(&now);
             // The move itself changes the designator and the times.
-            if unit.differs(then, &now) && (is_present || unit != Unit::RouteAndTimes) {
+            if differs(unit, then, &now) && (is_present || !unit.contains(&LegField::DayOfOrigin)) {
                 was_present = false;
                 left = None;
             } else if is_present {
@@ -164,7 +128,7 @@ pub fn returned_legs(
     let mut absences = Vec::new();
     for leg in legs {
         absences
-            .extend(Unit::ALL.into_iter().filter_map(|unit| Absence::find(unit, **leg, &versions)));
+            .extend(LegField::import_units().filter_map(|it| Absence::find(it, **leg, &versions)));
     }
     let Some(latest) = absences.iter().map(|it| it.last_edit).max() else {
         return Ok(BTreeMap::new());

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::{Side, WrittenRows};
+use rotabase_engine::schedule::LegField;
 use rotabase_queries::error::SqlError;
 use serde::Serialize;
 
@@ -25,6 +26,7 @@ const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || su
         departure_utc_offset, arrival_utc_offset, operating_carrier, leg_sequence, itinerary_variation,
         carrier, flight_number, suffix, departure_time < now()
     FROM legs WHERE id = ANY ($1::uuid[])";
+const _: () = assert!(LegField::ALL.len() == 15, "add the field to LEGS and to Leg::others");
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rotabase_engine::schedule::LegField;
 use serde_json::Value;
 
 use super::times::Times;
@@ -11,7 +12,7 @@ use crate::format::time;
 const DAY_MINUTES: i64 = 24 * 60;
 
 /// The editable columns of all tables, with their display names.
-pub(crate) const FIELDS: [(&str, &str); 24] = [
+pub(crate) const FIELDS: [(&str, &str); LegField::ALL.len() + 9] = [
     ("rotation_id", "assignment"),
     ("departure_time", "STD"),
     ("arrival_time", "STA"),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
+use rotabase_engine::schedule::LegField;
 use rotabase_queries::tables::Target;
 use serde_json::Value;
 
@@ -11,17 +12,11 @@ use crate::error::SqlResult;
 use crate::pages::common::fields::{FIELDS, RotationLabels, RowFormat};
 use crate::sessions::{texts, values};
 
-/// The fields that a decision sets together: the route and times of a leg, or the times of a maintenance period.
-const LINKED: [&str; 8] = [
-    "departure_airport",
-    "arrival_airport",
-    "departure_time",
-    "arrival_time",
-    "departure_utc_offset",
-    "arrival_utc_offset",
-    "starts_at",
-    "ends_at",
-];
+/// Returns the fields that a decision sets together: the route and times of a leg, or the times of a maintenance period.
+fn linked() -> impl Iterator<Item = &'static str> {
+    let route = LegField::ALL.iter().filter(|it| it.is_route());
+    route.map(|it| it.name()).chain(["starts_at", "ends_at"])
+}
 
 /// The plan's rows by table and key.
 pub(super) type PlanRows = BTreeMap<(&'static str, String), Value>;
@@ -85,7 +80,7 @@ impl Versions {
             (true, _) => !before.is_null() && is_edited(field),
             (false, true) => before[field] != plan[field],
             (false, false) => {
-                let is_linked = LINKED.contains(&field) && LINKED.into_iter().any(is_edited);
+                let is_linked = linked().any(|it| it == field) && linked().any(is_edited);
                 plan[field] != after[field] && (before.is_null() || is_edited(field) || is_linked)
             }
         };

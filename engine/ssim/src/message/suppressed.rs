@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use rotabase_engine::schedule::{AggregateId, DAY_MINUTES, DayOfOrigin, FlightId, Leg, UtcTime};
+use rotabase_engine::schedule::{
+    AggregateId, DAY_MINUTES, DayOfOrigin, FlightId, Leg, LegService, UtcTime,
+};
 
 use super::clock;
 use crate::attributes::SsimAttributes;
@@ -26,53 +28,28 @@ enum Change {
     Values(Vec<String>),
 }
 
-/// A group of values that changes as a whole.
-#[derive(Clone, Copy)]
-enum Field {
-    Destination,
-    Times,
-    AircraftType,
-    ServiceType,
-    Operator,
-    Details,
-}
+/// Describes the values of a leg that none of the `others` has.
+fn new_values((leg, details): &FiledLeg, others: [Option<&FiledLeg>; 2]) -> Vec<String> {
+    let LegService { service_type, aircraft_type, operating_carrier } = LegService::of(leg);
+    let lacks = |has: &dyn Fn(&FiledLeg) -> bool| !others.into_iter().flatten().any(has);
 
-impl Field {
-    const ALL: [Self; 6] = [
-        Self::Destination,
-        Self::Times,
-        Self::AircraftType,
-        Self::ServiceType,
-        Self::Operator,
-        Self::Details,
+    let values = [
+        lacks(&|it| it.0.arrival_airport == leg.arrival_airport)
+            .then(|| format!("the destination {}", leg.arrival_airport)),
+        lacks(&|it| it.0.block == leg.block).then(|| format!("the times {}", times(leg))),
+        lacks(&|it| it.0.aircraft_type == aircraft_type).then(|| match aircraft_type {
+            Some(name) => format!("the aircraft type {name}"),
+            None => "an unspecified aircraft type".to_owned(),
+        }),
+        lacks(&|it| it.0.service_type == service_type)
+            .then(|| format!("the service type {service_type}")),
+        lacks(&|it| it.0.operating_carrier == operating_carrier).then(|| {
+            format!("the operating carrier {}", operating_carrier.unwrap_or(leg.carrier()))
+        }),
+        lacks(&|it| it.1.has_data_of(details))
+            .then(|| "the new seats, terminals or data elements".to_owned()),
     ];
-
-    fn differs(self, (one, details): &FiledLeg, (other, other_details): &FiledLeg) -> bool {
-        match self {
-            Self::Destination => one.arrival_airport != other.arrival_airport,
-            Self::Times => one.block != other.block,
-            Self::AircraftType => one.aircraft_type != other.aircraft_type,
-            Self::ServiceType => one.service_type != other.service_type,
-            Self::Operator => one.operating_carrier != other.operating_carrier,
-            Self::Details => !details.has_data_of(other_details),
-        }
-    }
-
-    fn describe(self, leg: &Leg) -> String {
-        match self {
-            Self::Destination => format!("the destination {}", leg.arrival_airport),
-            Self::Times => format!("the times {}", times(leg)),
-            Self::AircraftType => match leg.aircraft_type {
-                Some(name) => format!("the aircraft type {name}"),
-                None => "an unspecified aircraft type".to_owned(),
-            },
-            Self::ServiceType => format!("the service type {}", leg.service_type),
-            Self::Operator => {
-                format!("the operating carrier {}", leg.operating_carrier.unwrap_or(leg.carrier()))
-            }
-            Self::Details => "the new seats, terminals or data elements".to_owned(),
-        }
-    }
+    values.into_iter().flatten().collect()
 }
 
 impl SuppressedChange {
@@ -95,9 +72,7 @@ impl SuppressedChange {
                 continue;
             }
 
-            let is_new = |field: &Field| old.iter().chain(&flown).all(|it| field.differs(it, new));
-            let values: Vec<String> =
-                Field::ALL.into_iter().filter(is_new).map(|it| it.describe(&new.0)).collect();
+            let values = new_values(new, [old, flown]);
             if !values.is_empty() {
                 let arrival_airport = flown.or(old).unwrap_or(new).0.arrival_airport;
                 let leg = Leg { arrival_airport, ..new.0 };

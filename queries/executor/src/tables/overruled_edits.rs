@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    FiledLegs, FlightDesignator, FlightId, Leg, LegId, RotationId, leg_of_event,
+    FieldGroup, FiledLegs, FlightDesignator, FlightId, Leg, LegField, LegId, RotationId,
+    leg_of_event,
 };
 use rotabase_projection::history::Subject;
 use rotabase_projection::history::read::states;
@@ -31,30 +32,8 @@ pub(super) const COLUMNS: &[(&str, PgType)] = &[
     ("after", PgType::Jsonb),
 ];
 
-/// Returns whether two legs are equal in one field.
-type SameField = fn(&Leg, &Leg) -> bool;
-
-/// The fields that planners edit and that files specify.
-const FIELDS: [(&str, SameField); 7] = [
-    ("departure_airport", |a, b| a.designator.departure_airport == b.designator.departure_airport),
-    ("arrival_airport", |a, b| a.arrival_airport == b.arrival_airport),
-    ("departure_time", |a, b| a.block.departure() == b.block.departure()),
-    ("arrival_time", |a, b| a.block.arrival() == b.block.arrival()),
-    ("service_type", |a, b| a.service_type == b.service_type),
-    ("aircraft_type", |a, b| a.aircraft_type == b.aircraft_type),
-    ("operating_carrier", |a, b| a.operating_carrier == b.operating_carrier),
-];
-
-/// The fields that usually change along with those in [`FIELDS`]. They are listed only if none of those is.
-const DEPENDENT_FIELDS: [(&str, SameField); 5] = [
-    ("day_of_origin", |a, b| a.designator.day_of_origin == b.designator.day_of_origin),
-    ("departure_utc_offset", |a, b| {
-        a.departure_utc_offset_minutes == b.departure_utc_offset_minutes
-    }),
-    ("arrival_utc_offset", |a, b| a.arrival_utc_offset_minutes == b.arrival_utc_offset_minutes),
-    ("leg_sequence", |a, b| a.leg_sequence == b.leg_sequence),
-    ("itinerary_variation", |a, b| a.itinerary_variation == b.itinerary_variation),
-];
+/// The fields that usually change along with the planned ones. They are listed only if none of those is.
+const DEPENDENT: &[FieldGroup] = &[FieldGroup::Day, FieldGroup::Offsets, FieldGroup::Numbers];
 
 /// Returns the fields in which a planner's leg `before` differs from the `filed` one, and that an import has changed
 /// again. `after` is `None` if the import has cancelled the leg.
@@ -62,17 +41,17 @@ pub fn overruled_fields(
     filed: &Leg,
     before: &Leg,
     after: Option<&Leg>,
-) -> impl Iterator<Item = &'static str> {
-    let is_overruled =
-        move |same: SameField| !same(filed, before) && after.is_none_or(|it| !same(before, it));
-    let has_main_field = FIELDS.iter().any(|(_, same)| is_overruled(*same));
-    let fields: &[_] = if has_main_field { &FIELDS } else { &DEPENDENT_FIELDS };
-    fields.iter().filter(move |(_, same)| is_overruled(*same)).map(|(name, _)| *name)
+) -> impl Iterator<Item = LegField> {
+    let is_overruled = move |field: &LegField| {
+        field.differs(filed, before) && after.is_none_or(|it| field.differs(before, it))
+    };
+    let dependent = if LegField::planned().any(|it| is_overruled(&it)) { &[] } else { DEPENDENT };
+    LegField::planned().chain(LegField::of(dependent)).filter(is_overruled)
 }
 
 /// Returns the fields that an import has changed in a leg without filed values, all of which are a planner's.
-pub fn overwritten_fields(before: &Leg, after: &Leg) -> impl Iterator<Item = &'static str> {
-    FIELDS.into_iter().filter(|(_, same)| !same(before, after)).map(|(name, _)| name)
+pub fn overwritten_fields(before: &Leg, after: &Leg) -> impl Iterator<Item = LegField> {
+    LegField::planned().filter(|it| it.differs(before, after))
 }
 
 /// Filed legs by their flight and id.
@@ -84,7 +63,7 @@ fn filed_key(leg: &Leg) -> (FlightId, LegId) {
 
 fn row(
     id: LegId,
-    fields: &[&str],
+    fields: impl Iterator<Item = LegField>,
     filed: Option<&Leg>,
     before: Option<&PlacedLeg>,
     after: Option<&PlacedLeg>,
@@ -95,7 +74,7 @@ fn row(
     let filed = filed.map_or(Ok(Datum::Null), |leg| leg_jsonb(None, leg))?;
     Ok(vec![
         Datum::Uuid(id.0),
-        Datum::text(fields.join(", ")),
+        Datum::text(fields.map(LegField::name).collect::<Vec<_>>().join(", ")),
         filed,
         placed(before)?,
         placed(after)?,
@@ -165,7 +144,7 @@ impl OverruledScan {
         for (id, placed @ (_, edited)) in &before {
             let filed = filed_before.get(&filed_key(edited));
             let leg = after.get(id).map(|(_, leg)| leg);
-            let mut fields: Vec<&str> = match (filed, leg) {
+            let mut fields: Vec<LegField> = match (filed, leg) {
                 (Some(filed), _) => overruled_fields(filed, edited, leg).collect(),
                 (None, Some(leg)) => overwritten_fields(edited, leg).collect(),
                 (None, None) => continue,
@@ -173,15 +152,12 @@ impl OverruledScan {
 
             // A further edit by a planner differs from the filing, and a planner's cancellation leaves the filing intact.
             let now_filed = filed_after.get(&filed_key(leg.unwrap_or(edited)));
-            fields.retain(|name| match (leg, now_filed) {
-                (Some(leg), Some(filed)) => FIELDS
-                    .iter()
-                    .chain(&DEPENDENT_FIELDS)
-                    .any(|(field, same)| field == name && same(leg, filed)),
+            fields.retain(|field| match (leg, now_filed) {
+                (Some(leg), Some(filed)) => !field.differs(leg, filed),
                 (leg, filed) => leg.is_none() && filed.is_none(),
             });
             if !fields.is_empty() {
-                rows.push(row(*id, &fields, filed, Some(placed), after.get(id))?);
+                rows.push(row(*id, fields.into_iter(), filed, Some(placed), after.get(id))?);
             }
         }
         Ok(Some(rows))
@@ -212,7 +188,7 @@ impl OverruledScan {
             let is_as_filed =
                 filed_after.get(&filed_key(leg)).is_some_and(|it| it.eq_ignoring_revision(leg));
             if filed.is_some() && is_as_filed {
-                rows.push(row(leg.id, &FIELDS.map(|(name, _)| name), filed, None, Some(placed))?);
+                rows.push(row(leg.id, LegField::planned(), filed, None, Some(placed))?);
             }
         }
         Ok(rows)

@@ -3,7 +3,9 @@
 //! An import matches legs by flight number. If its file swaps or reuses a number, the leg's id passes to another flight,
 //! to which the renumbering does not apply. Such a file is indistinguishable from a retiming, so both are conflicts.
 
-use rotabase_engine::schedule::{Filing, Leg, RowKey, RowState, ScenarioEntry};
+use rotabase_engine::schedule::{
+    FieldGroup, Filing, Leg, LegField, RowKey, RowState, ScenarioEntry,
+};
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
@@ -53,11 +55,8 @@ pub(super) fn prevail(plan: &Snapshot, entries: &mut [ScenarioEntry]) -> Result<
         if is_in_conflict(plan, entries, &entries[index], Some(&now))?
             && let Some(RowState::Leg(_, base)) = &mut entries[index].before
         {
-            base.designator = planned.designator;
-            base.arrival_airport = planned.arrival_airport;
-            base.block = planned.block;
-            base.departure_utc_offset_minutes = planned.departure_utc_offset_minutes;
-            base.arrival_utc_offset_minutes = planned.arrival_utc_offset_minutes;
+            let route = LegField::import_units().filter(|it| it.contains(&LegField::DayOfOrigin));
+            route.flatten().for_each(|it| it.copy(base, &planned));
         }
     }
     Ok(())
@@ -65,7 +64,5 @@ pub(super) fn prevail(plan: &Snapshot, entries: &mut [ScenarioEntry]) -> Result<
 
 /// Returns whether two legs have the same airports and times.
 fn has_route_of(leg: &Leg, other: &Leg) -> bool {
-    leg.designator.departure_airport == other.designator.departure_airport
-        && leg.arrival_airport == other.arrival_airport
-        && leg.block == other.block
+    !LegField::of(&[FieldGroup::Movement]).any(|it| it.differs(leg, other))
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, LegEnd, MaintenancePeriod,
-    RotationId, RowState, UtcTime,
+    BlockTime, ChildKey, ChildRow, Children, GroundTimeRule, Leg, LegEnd, LegField,
+    MaintenancePeriod, RotationId, RowState, UtcTime,
 };
 
 /// A leg and its rotation. Departure and arrival are separate fields here, so that an undo can revert one of them.
@@ -29,12 +29,8 @@ impl PlacedLeg {
 
     /// Returns the departure and the arrival.
     pub(super) fn ends(&self) -> [LegEnd; 2] {
-        let leg = &self.leg;
-        [
-            (leg.designator.departure_airport, self.departure, leg.departure_utc_offset_minutes),
-            (leg.arrival_airport, self.arrival, leg.arrival_utc_offset_minutes),
-        ]
-        .map(|(airport, time, offset)| LegEnd { airport, time, offset })
+        let [from, to] = LegEnd::both(&self.leg);
+        [LegEnd { time: self.departure, ..from }, LegEnd { time: self.arrival, ..to }]
     }
 
     /// For the departure and the arrival, returns whether `other` has another airport, time and offset. A shift that
@@ -114,12 +110,12 @@ impl OwnerRow {
 /// A field that can be undone, named after its column. `revision` is not one, because it only counts changes.
 pub(crate) struct Field<T> {
     pub(crate) name: &'static str,
-    pub(crate) is_same: fn(&T, &T) -> bool,
-    /// Whether it belongs to a leg's route, times and offsets, which a scenario merges as one unit.
-    is_route: bool,
+    /// The field of a leg that this one undoes.
+    leg: Option<LegField>,
+    pub(crate) is_same: fn(&Self, &T, &T) -> bool,
     /// Reverts this field in the row passed as the second argument. Returns false if the field no longer has the value
     /// that the change gave it.
-    revert: fn(&RowVersions<'_, T>, &mut T) -> bool,
+    revert: fn(&Self, &RowVersions<'_, T>, &mut T) -> bool,
 }
 
 /// A row's state before a change (`found`), after it (`left`), and now.
@@ -173,23 +169,21 @@ pub(crate) trait Fields: Clone + 'static {
 
 /// Returns the groups of fields that are compared and set together.
 fn units<T: Fields>(tolerance: Tolerance) -> impl Iterator<Item = &'static [Field<T>]> {
-    T::FIELDS.chunk_by(move |one, next| tolerance.merges() && one.is_route && next.is_route)
+    let is_route = |field: &Field<T>| field.leg.is_some_and(LegField::is_route);
+    T::FIELDS.chunk_by(move |one, next| tolerance.merges() && is_route(one) && is_route(next))
 }
 
 fn are_same<T>(fields: &[Field<T>], one: &T, other: &T) -> bool {
-    fields.iter().all(|field| (field.is_same)(one, other))
+    fields.iter().all(|field| (field.is_same)(field, one, other))
 }
 
 macro_rules! field {
-    (route $($field:tt)+) => {
-        Field { is_route: true, ..field!($($field)+) }
-    };
     ($name:literal $(.$field:ident)+) => {
         Field {
             name: $name,
-            is_route: false,
-            is_same: |one, other| one$(.$field)+ == other$(.$field)+,
-            revert: |change, back| {
+            leg: None,
+            is_same: |_, one, other| one$(.$field)+ == other$(.$field)+,
+            revert: |_, change, back| {
                 back$(.$field)+.clone_from(&change.found$(.$field)+);
                 change.left$(.$field)+ == change.now$(.$field)+
             },
@@ -202,15 +196,15 @@ macro_rules! column {
     ($variant:ident.$field:ident) => {
         Field {
             name: stringify!($field),
-            is_route: false,
-            is_same: |one, other| match (&one.row, &other.row) {
+            leg: None,
+            is_same: |_, one, other| match (&one.row, &other.row) {
                 (
                     RowState::$variant { $field: one, .. },
                     RowState::$variant { $field: other, .. },
                 ) => one == other,
                 _ => true,
             },
-            revert: |change, back| {
+            revert: |_, change, back| {
                 let rows = [change.found, change.left, change.now].map(|it| &it.row);
                 let (
                     [
@@ -235,12 +229,12 @@ macro_rules! children {
     ($name:literal of $variant:ident) => {
         Field {
             name: $name,
-            is_route: false,
-            is_same: |one, other| {
+            leg: None,
+            is_same: |_, one, other| {
                 !matches!(one.row, RowState::$variant { .. })
                     || changed_children(&one.children, &other.children).next().is_none()
             },
-            revert: revert_children,
+            revert: |_, change, back| revert_children(change, back),
         }
     };
 }
@@ -250,9 +244,9 @@ impl Fields for MaintenancePeriod {
         field!("airport".airport),
         Field {
             name: "times",
-            is_route: false,
-            is_same: |one, other| one.time == other.time,
-            revert: revert_times,
+            leg: None,
+            is_same: |_, one, other| one.time == other.time,
+            revert: |_, change, back| revert_times(change, back),
         },
         field!("description".description),
     ];
@@ -274,9 +268,9 @@ impl Fields for OwnerRow {
         column!(Rotation.name),
         Field {
             name: "rotation_id",
-            is_route: false,
-            is_same: |one, other| one.rotations() == other.rotations(),
-            revert: revert_rotations,
+            leg: None,
+            is_same: |_, one, other| one.rotations() == other.rotations(),
+            revert: |_, change, back| revert_rotations(change, back),
         },
         children!("ground time rule" of Airport),
         children!("maintenance period" of Airplane),
@@ -284,24 +278,34 @@ impl Fields for OwnerRow {
 }
 
 impl Fields for PlacedLeg {
-    const FIELDS: &'static [Field<Self>] = &[
-        field!("rotation_id".rotation),
-        field!("carrier".leg.designator.flight.carrier),
-        field!("flight_number".leg.designator.flight.number),
-        field!("suffix".leg.designator.flight.suffix),
-        field!("day_of_origin".leg.designator.day_of_origin),
-        field!(route "departure_airport".leg.designator.departure_airport),
-        field!(route "arrival_airport".leg.arrival_airport),
-        field!(route "departure_time".departure),
-        field!(route "arrival_time".arrival),
-        field!(route "departure_utc_offset".leg.departure_utc_offset_minutes),
-        field!(route "arrival_utc_offset".leg.arrival_utc_offset_minutes),
-        field!("leg_sequence".leg.leg_sequence),
-        field!("itinerary_variation".leg.itinerary_variation),
-        field!("service_type".leg.service_type),
-        field!("aircraft_type".leg.aircraft_type),
-        field!("operating_carrier".leg.operating_carrier),
-    ];
+    const FIELDS: &'static [Field<Self>] = &{
+        const ROTATION: Field<PlacedLeg> = field!("rotation_id".rotation);
+        let (mut fields, mut at) = ([ROTATION; 1 + LegField::ALL.len()], 0);
+        while at < LegField::ALL.len() {
+            fields[1 + at] = leg_field(LegField::ALL[at]);
+            at += 1;
+        }
+        fields
+    };
+}
+
+const fn leg_field(field: LegField) -> Field<PlacedLeg> {
+    let leg = Some(field);
+    match field {
+        LegField::DepartureTime => Field { leg, ..field!("departure_time".departure) },
+        LegField::ArrivalTime => Field { leg, ..field!("arrival_time".arrival) },
+        _ => Field {
+            name: field.name(),
+            leg,
+            is_same: |field, one, other| {
+                field.leg.is_none_or(|it| !it.differs(&one.leg, &other.leg))
+            },
+            revert: |field, change, back| {
+                field.leg.expect("a field of a leg").copy(&mut back.leg, &change.found.leg);
+                (field.is_same)(field, change.left, change.now)
+            },
+        },
+    }
 }
 
 /// Reverts the start and the end of a period independently. Fails if the period would not end after its start, or if both
@@ -432,8 +436,10 @@ pub(crate) fn revert<T: Fields>(
     };
     for field in units(tolerance).filter(|unit| !is_settled(unit)).flatten() {
         let is_undone = match found {
-            Some(found) => (field.revert)(&RowVersions { found, left, now, tolerance }, &mut back),
-            None => (field.is_same)(left, now),
+            Some(found) => {
+                (field.revert)(field, &RowVersions { found, left, now, tolerance }, &mut back)
+            }
+            None => (field.is_same)(field, left, now),
         };
         if !is_undone && !overrides {
             return Err(Conflict::Field(field.name));
@@ -449,7 +455,7 @@ pub(crate) fn without_shared<T: Fields>([before, after, plan, edited]: [&T; 4]) 
     let change = RowVersions { found: before, left: after, now: plan, tolerance };
     for unit in units::<T>(tolerance).filter(|unit| !are_same(unit, before, after)) {
         let mut earlier = base.clone();
-        if unit.iter().all(|field| (field.revert)(&change, &mut earlier))
+        if unit.iter().all(|field| (field.revert)(field, &change, &mut earlier))
             && let Ok(Some(shown)) = revert(Some(edited), Some(&earlier), Some(plan), tolerance)
             && are_same(T::FIELDS, &shown, edited)
         {

@@ -147,7 +147,7 @@ pub(super) fn differs<T: Fields>(one: Option<&T>, other: Option<&T>, field: &str
     match (one, other) {
         (Some(one), Some(other)) => {
             let mut fields = T::FIELDS.iter().filter(|it| it.name == field);
-            fields.any(|field| !(field.is_same)(one, other))
+            fields.any(|field| !(field.is_same)(field, one, other))
         }
         (one, other) => one.is_some() != other.is_some(),
     }
