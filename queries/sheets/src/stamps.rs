@@ -6,8 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{
-    AircraftType, AirportCode, Carrier, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg,
-    ServiceType,
+    AirportCode, DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegService,
 };
 use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{SqlError, error};
@@ -103,6 +102,7 @@ impl<'t> Stamp<'t> {
         let number = |id| self.cell(id).parse::<i16>().ok().map(i64::from);
         let day = |id| i32::try_from(date(self.cell(id), &calendar)?).ok();
         let airport = |id| self.cell(id).parse().ok();
+        let offset = |id| self.cell(id).parse::<i32>().ok();
         let time = |time, day_offset, utc_offset| {
             let clock = moment(self.cell(time), &calendar)?.clock?;
             let is_local = self.base == TimeBase::Local;
@@ -131,9 +131,12 @@ impl<'t> Stamp<'t> {
                     ColumnId::ArrivalUtcOffset,
                 )?,
             ],
-            aircraft_type: self.cell(ColumnId::AircraftType).parse().ok(),
-            service_type: self.cell(ColumnId::ServiceType).parse().ok()?,
-            operating_carrier: self.cell(ColumnId::OperatingCarrier).parse().ok(),
+            offsets: [ColumnId::DepartureUtcOffset, ColumnId::ArrivalUtcOffset].map(offset),
+            service: LegService {
+                aircraft_type: self.cell(ColumnId::AircraftType).parse().ok(),
+                service_type: self.cell(ColumnId::ServiceType).parse().ok()?,
+                operating_carrier: self.cell(ColumnId::OperatingCarrier).parse().ok(),
+            },
         })
     }
 }
@@ -155,9 +158,8 @@ pub struct ExportedSeries {
     airports: [AirportCode; 2],
     /// The departure and the arrival in UTC, from the start of the day of origin.
     times: [i64; 2],
-    aircraft_type: Option<AircraftType>,
-    service_type: ServiceType,
-    operating_carrier: Option<Carrier>,
+    offsets: [Option<i32>; 2],
+    service: LegService,
 }
 
 impl ExportedSeries {
@@ -182,14 +184,17 @@ impl ExportedSeries {
             && (day - first) / 7 % self.weeks == 0
     }
 
-    /// Returns whether a leg of the series still has the exported values.
+    /// Returns whether a leg of the series still has the exported UTC offsets.
+    pub fn has_offsets_of(&self, leg: &Leg) -> bool {
+        self.offsets == [leg.departure_utc_offset_minutes, leg.arrival_utc_offset_minutes].map(Some)
+    }
+
+    /// Returns whether a leg of the series still has the other exported values.
     pub fn describes(&self, leg: &Leg) -> bool {
         let midnight = i64::from(leg.designator.day_of_origin.0) * DAY;
         [leg.block.departure().0, leg.block.arrival().0] == self.times.map(|it| midnight + it)
             && leg.arrival_airport == self.airports[1]
-            && leg.aircraft_type == self.aircraft_type
-            && leg.service_type == self.service_type
-            && leg.operating_carrier == self.operating_carrier
+            && LegService::of(leg) == self.service
     }
 }
 

@@ -55,6 +55,23 @@ fn older_timetable_reverts_later_changes_only_with_overwrite() {
 }
 
 #[test]
+fn older_timetable_does_not_revert_a_corrected_utc_offset() {
+    let (server, client) = shuttle();
+    for (mode, column) in [("utc", "departure_utc_offset"), ("local", "arrival_utc_offset")] {
+        let file = export(&client, &format!("timetable.xlsx?time_mode={mode}")).bytes;
+        asked(&server, &format!("UPDATE legs SET {column} = 120 {TUESDAY}"));
+        let corrected = format!("{COUNT} WHERE {column} = 120");
+
+        let answer = upload(&client, "", &file);
+        assert_eq!(asked(&server, &corrected), "1");
+        assert_rejected(&answer, "40001", "RB100 has changed");
+
+        assert_eq!(upload(&client, "overwrite=true", &file).status, 200);
+        assert_eq!(asked(&server, &corrected), "0");
+    }
+}
+
+#[test]
 fn exported_row_replaces_its_series_and_a_removed_row_is_reported() {
     let (server, client) = shuttle();
     let [headings, out, back] = timetable(&client);

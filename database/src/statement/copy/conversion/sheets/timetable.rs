@@ -5,14 +5,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg};
+use rotabase_engine::schedule::{FieldGroup, FlightDesignator, FlightId, Leg, LegField};
 use rotabase_queries::error::{Remedy, Result, error};
 use rotabase_queries::projection::LegRow;
 use rotabase_queries::tables::{Target, legs};
 use rotabase_queries::types::compare;
 use rotabase_raft::Request;
 use rotabase_sheets::stamps::ExportedSeries;
-use rotabase_sheets::tables::{ColumnId, TableId};
+use rotabase_sheets::tables::TableId;
 use rotabase_sheets::{Rows, Value};
 
 use super::cancelled_legs;
@@ -22,16 +22,6 @@ use crate::state::node::Database;
 use crate::state::session::api::Severity;
 use crate::statement::copy::commands::leg_warnings::LegList;
 use crate::statement::copy::conversion::converter::CopyConverter;
-
-/// The columns of `legs` that a timetable's row sets, besides the designator and the UTC offsets.
-const COMPARED: [ColumnId; 6] = [
-    ColumnId::ArrivalAirport,
-    ColumnId::DepartureTime,
-    ColumnId::ArrivalTime,
-    ColumnId::AircraftType,
-    ColumnId::ServiceType,
-    ColumnId::OperatingCarrier,
-];
 
 /// Returns the last group of a cluster ID, which is random.
 fn source_of(cluster: &str) -> String {
@@ -169,16 +159,24 @@ impl<'r> Timetable<'r> {
         Ok(this)
     }
 
+    /// A sheet of legs detects later changes by their revisions, and can itself have adapted offsets to the time zones.
+    fn checks_offsets(&self) -> bool {
+        !self.rows.export.is_beside_legs
+    }
+
     /// Returns whether the file has a stored leg as it is.
     fn is_in_file(&self, leg: &Leg, versions: &Versions) -> bool {
         let (stored, mut values) = (legs::leg_row(leg, None), Vec::new());
         versions.in_file.iter().any(|(at, _)| {
             self.rows.read(*at, &mut values);
             Target::Legs.columns().iter().zip(&stored).all(|(name, stored)| {
-                let compared = COMPARED.into_iter().find(|id| id.name() == *name);
-                match compared.and_then(|id| self.rows.position(id)).map(|at| &values[at]) {
+                let at = self.rows.columns.iter().position(|it| it.name() == *name);
+                let is_planned = LegField::planned().any(|it| it.name() == *name);
+                let is_offset = LegField::of(&[FieldGroup::Offsets]).any(|it| it.name() == *name);
+                let is_compared = is_planned || (is_offset && self.checks_offsets());
+                match at.filter(|_| is_compared).map(|at| &values[at]) {
                     Some(Value::Stated(value)) => compare::any(value, stored).is_eq(),
-                    Some(Value::Empty) => stored.is_null(),
+                    Some(Value::Empty) if is_planned => stored.is_null(),
                     _ => true,
                 }
             })
@@ -197,8 +195,10 @@ impl<'r> Timetable<'r> {
             if versions.stored.is_empty() {
                 return self.sources.contains(&series.source).then_some((designator, "cancelled"));
             }
-            let agrees =
-                |it: &LegRow| series.describes(&it.leg) || self.is_in_file(&it.leg, versions);
+            let agrees = |it: &LegRow| {
+                let has_offsets = !self.checks_offsets() || series.has_offsets_of(&it.leg);
+                (has_offsets && series.describes(&it.leg)) || self.is_in_file(&it.leg, versions)
+            };
             (!versions.stored.iter().any(agrees)).then_some((designator, "changed"))
         });
         if let Some(change) = change {
