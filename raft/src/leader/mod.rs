@@ -15,7 +15,7 @@ mod claims;
 mod leadership;
 pub(crate) mod part_progress;
 mod parts;
-mod proof;
+pub(crate) mod proof;
 pub(crate) mod proposal;
 pub(crate) mod reply;
 pub(crate) mod speculation;

@@ -1,20 +1,22 @@
 //! Proofs of leadership, for the responses that have no log entry of their own.
 //!
 //! A leader can be deposed without noticing. A response that depends on its state therefore needs evidence, gathered
-//! after the request arrived, that no later leader had been elected. [`Shard::prove_leadership`] is the only source of
+//! after the request arrived, that no later leader had been elected. [`prove_leaderships`] is the only source of
 //! that evidence. "Proof of leadership" in `docs/internals/replication.md` has the safety argument.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use futures::future::{join_all, try_join_all};
 use futures::stream::FuturesUnordered;
 use openraft::ReadPolicy;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::LogIndex;
+use rotabase_engine::position::{LogIndex, ShardId};
 
-use super::votes::Votes;
+use super::votes::{VoteRequests, Votes};
 use crate::error::WriteError;
 use crate::replica::type_config::{LeaderId, LogId, NodeId, ReplicaId, StoredMembership};
 use crate::shard::{Group, Shard};
@@ -70,27 +72,119 @@ impl LeaderState {
     }
 }
 
+/// The replicas whose votes support one shard's leader.
+struct Tally {
+    shard: ShardId,
+    state: LeaderState,
+    supporters: BTreeSet<ReplicaId>,
+}
+
+impl Tally {
+    fn count(&mut self, votes: &Votes) {
+        for (voter, _) in self.state.voters() {
+            if !self.supporters.contains(&voter)
+                && self.state.is_supported_by(votes.of(self.shard, voter))
+            {
+                self.supporters.insert(voter);
+            }
+        }
+    }
+
+    fn has_quorum(&self) -> bool {
+        self.state.is_quorum(&self.supporters)
+    }
+}
+
+/// Proves that this node leads `shards`, and returns their proofs in the same order. Call it after the request has
+/// arrived. `known` must also have been read after that, and saves the round trip if it completes all quorums.
+pub(crate) async fn prove_leaderships<D: Domain>(
+    shards: &[&Shard<D>],
+    known: &Votes,
+) -> Result<Vec<Proof>, WriteError<D>> {
+    let mut tallies = Vec::with_capacity(shards.len());
+    for shard in shards {
+        if shard.group.has_ended() {
+            return Err(shard.closed());
+        }
+        tallies.push(shard.begin_tally(known));
+    }
+    let mut tallies = join_all(tallies).await;
+
+    let mut incomplete: Vec<&mut Tally> = tallies.iter_mut().flatten().collect();
+    incomplete.retain(|tally| !tally.has_quorum());
+    // All shards of a node share their configuration and their vote requests.
+    if !incomplete.is_empty()
+        && let Some(replica) = shards[0].group.raft()
+    {
+        // Votes share their connection with log entries, so heartbeats can be faster during a bulk load.
+        let timeout = Duration::from_millis(replica.config().heartbeat_interval);
+        let counted = count_peer_votes::<D>(&shards[0].vote_requests, incomplete);
+        let _ = tokio::time::timeout(timeout, counted).await;
+    }
+
+    let mut proofs = Vec::with_capacity(shards.len());
+    for (shard, tally) in shards.iter().zip(tallies) {
+        proofs.push(shard.finish_proof(tally));
+    }
+    try_join_all(proofs).await
+}
+
+/// Requests the missing votes once from each peer, and counts the responses until every tally has a quorum.
+async fn count_peer_votes<D: Domain>(
+    requests: &Arc<VoteRequests>,
+    mut incomplete: Vec<&mut Tally>,
+) {
+    let mut peers = BTreeSet::new();
+    for tally in &incomplete {
+        let missing = tally.state.voters().filter(|(voter, _)| !tally.supporters.contains(voter));
+        peers.extend(missing.map(|(_, node_id)| node_id));
+    }
+    let mut responses: FuturesUnordered<_> =
+        peers.into_iter().map(|peer| requests.next_response::<D>(peer)).collect();
+
+    while let Some(response) = responses.next().await {
+        let Ok(votes) = response else { continue };
+        for tally in &mut incomplete {
+            tally.count(&votes);
+        }
+
+        incomplete.retain(|tally| !tally.has_quorum());
+        if incomplete.is_empty() {
+            return;
+        }
+    }
+}
+
 impl<D: Domain> Shard<D> {
-    /// Proves that this replica leads. Call it after the request has arrived. `known` must also have been read after
-    /// that, and saves the round trip if it completes a quorum.
+    /// Like [`prove_leaderships`], for one shard.
     pub(crate) async fn prove_leadership(&self, known: &Votes) -> Result<Proof, WriteError<D>> {
-        if self.group.has_ended() {
-            return Err(self.closed());
+        Ok(prove_leaderships(&[self], known).await?[0])
+    }
+
+    /// Counts this replica's vote and the `known` votes. Returns `None` if votes cannot prove its leadership.
+    async fn begin_tally(&self, known: &Votes) -> Option<Tally> {
+        let state = self.leader_state(self.group.raft()?).await?;
+        if !state.is_supported_by(self.saved_vote()) {
+            return None;
         }
-        let replica = match &self.group {
-            Group::Raft(replica) => replica,
+
+        let mut tally = Tally { shard: self.id, state, supporters: BTreeSet::new() };
+        tally.supporters.insert(self.replica_id);
+        tally.count(known);
+        Some(tally)
+    }
+
+    /// Returns the proof of a tally that has a quorum, and otherwise falls back to heartbeats.
+    async fn finish_proof(&self, tally: Option<Tally>) -> Result<Proof, WriteError<D>> {
+        if let Some(tally) = tally.filter(Tally::has_quorum) {
+            return Ok(Proof::at(tally.state.committed));
+        }
+        match &self.group {
+            Group::Raft(replica) => Box::pin(self.prove_by_heartbeats(replica)).await,
             Group::SoleVoter(status) => {
-                return Ok(Proof { leader: status.leader, index: status.committed() });
-            }
-        };
-        if let Some(state) = self.leader_state(replica).await {
-            // Votes share their connection with log entries, so heartbeats can be faster during a bulk load.
-            let timeout = Duration::from_millis(replica.config().heartbeat_interval);
-            if tokio::time::timeout(timeout, self.has_quorum(&state, known)).await == Ok(true) {
-                return Ok(Proof::at(state.committed));
+                Ok(Proof { leader: status.leader, index: status.committed() })
             }
         }
-        self.prove_by_heartbeats(replica).await
     }
 
     /// Returns `None` unless this replica has committed an entry as leader since it was opened, and knows of no later
@@ -110,7 +204,7 @@ impl<D: Domain> Shard<D> {
                     let committed = state.cluster_committed().copied()?;
                     LeaderState::new(committed, state.membership_state.effective())
                 });
-                read.await.ok()??
+                Box::pin(read).await.ok()??
             }
         };
         (state.committed.leader_id.node_id == self.replica_id).then_some(state)
@@ -121,32 +215,6 @@ impl<D: Domain> Shard<D> {
         let (last, _) = self.log.last(self.id)?;
         let applied = self.applied.lock();
         LeaderState::new(applied.log_id.filter(|it| it.index == last.0)?, &applied.membership)
-    }
-
-    /// Counts this replica's vote, the `known` votes and then the peers' responses, until they form a quorum.
-    async fn has_quorum(&self, state: &LeaderState, known: &Votes) -> bool {
-        if !state.is_supported_by(self.saved_vote()) {
-            return false;
-        }
-        let mut supporters = BTreeSet::from([self.replica_id]);
-        let mut completes_quorum = |votes: &Votes| {
-            let voters = state.voters().map(|(voter, _)| voter);
-            supporters.extend(voters.filter(|it| state.is_supported_by(votes.of(self.id, *it))));
-            state.is_quorum(&supporters)
-        };
-        if completes_quorum(known) {
-            return true;
-        }
-        let others = state.voters().filter(|(voter, _)| *voter != self.replica_id);
-        let peers: BTreeSet<NodeId> = others.map(|(_, node_id)| node_id).collect();
-        let mut responses: FuturesUnordered<_> =
-            peers.into_iter().map(|peer| self.vote_requests.next_response::<D>(peer)).collect();
-        while let Some(response) = responses.next().await {
-            if response.is_ok_and(|votes| completes_quorum(&votes)) {
-                return true;
-            }
-        }
-        false
     }
 
     /// Uses openraft's `ReadIndex`, which all protocol versions support. It also makes a deposed leader step down.

@@ -1,9 +1,10 @@
 //! Read barriers: the log positions that a reader must reach for a consistent read.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::{try_join, try_join_all};
+use futures::future::try_join_all;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
@@ -12,6 +13,7 @@ use rotabase_engine::position::{LogIndex, Position, Positions, ShardId};
 use uuid::Uuid;
 
 use crate::error::WriteError;
+use crate::leader::proof::prove_leaderships;
 use crate::leader::reply::QueuedBarrier;
 use crate::leader::votes::Votes;
 use crate::node::Node;
@@ -209,13 +211,8 @@ impl<D: Domain> Node<D> {
             votes.extend(peer_votes);
         }
 
-        let (here, others): (Vec<_>, Vec<_>) = here.into_iter().partition(applies);
-        let (indexes, other_indexes) = try_join(
-            self.pass_locally(&here, barrier, &votes),
-            self.pass_locally(&others, plain, &votes),
-        )
-        .await?;
-        passed.extend([(here, indexes), (others, other_indexes)]);
+        let indexes = self.pass_locally(&here, barrier, only, &votes).await?;
+        passed.push((here, indexes));
 
         let mut positions = Positions::start(self.shards());
         for (shards, indexes) in passed {
@@ -229,11 +226,13 @@ impl<D: Domain> Node<D> {
         Ok(positions)
     }
 
-    /// Passes a barrier in locally led shards. `votes` must have been read after the barrier began.
+    /// Passes a barrier in locally led shards. `votes` must have been read after the barrier began. With `only`,
+    /// the other shards just prove their leadership.
     pub(crate) async fn pass_locally(
         &self,
         shards: &[ShardId],
         barrier: &Barrier<D>,
+        only: Option<&BTreeSet<ShardId>>,
         votes: &Votes,
     ) -> Result<Vec<LogIndex>, WriteError<D>> {
         self.note_key_locks(&barrier.fences);
@@ -248,26 +247,43 @@ impl<D: Domain> Node<D> {
                 shard: shards.first().copied().unwrap_or_default(),
             });
         }
-        try_join_all(shards.iter().map(|shard| self.pass_in(*shard, barrier, votes))).await
+
+        let mut stored = Vec::with_capacity(shards.len());
+        for &shard in shards {
+            stored.push(self.inner.shard(shard).ok_or(WriteError::Unavailable { shard })?);
+        }
+        if barrier.instant.is_none() && planted::has(Bug::StaleLeaderRead) {
+            return Ok(stored.iter().map(|shard| shard.applied_index()).collect());
+        }
+
+        let led: Vec<_> = stored.iter().map(Arc::as_ref).collect();
+        let proofs = prove_leaderships(&led, votes).await?;
+        let mut indexes: Vec<_> = proofs.iter().map(|proof| proof.index).collect();
+        let Some(instant) = barrier.instant else { return Ok(indexes) };
+
+        let mut waits = Vec::new();
+        for ((shard, proof), index) in shards.iter().zip(proofs).zip(&mut indexes) {
+            if only.is_none_or(|only| only.contains(shard)) {
+                let queued = QueuedBarrier { proven: proof.leader, instant };
+                waits.push(self.pass_queue(*shard, barrier, queued, index));
+            }
+        }
+        try_join_all(waits).await?;
+        Ok(indexes)
     }
 
-    async fn pass_in(
+    /// Waits for a barrier's conditions in a leader's queue, and advances `index` to that of the response.
+    async fn pass_queue(
         &self,
         shard: ShardId,
         barrier: &Barrier<D>,
-        votes: &Votes,
-    ) -> Result<LogIndex, WriteError<D>> {
-        let here = self.inner.shard(shard).ok_or(WriteError::Unavailable { shard })?;
-        if barrier.instant.is_none() && planted::has(Bug::StaleLeaderRead) {
-            return Ok(here.applied_index());
-        }
-        let proof = here.prove_leadership(votes).await?;
-        let Some(instant) = barrier.instant else { return Ok(proof.index) };
-
-        let queued = QueuedBarrier { proven: proof.leader, instant };
+        queued: QueuedBarrier,
+        index: &mut LogIndex,
+    ) -> Result<(), WriteError<D>> {
         let options = QueueOptions { barrier: Some(queued), ..QueueOptions::default() };
         let reply = self.put(shard, barrier.statement(shard), options);
         let response = self.await_response(shard, reply, barrier.timeouts()).await;
-        Ok(Barrier::index_of(shard, outcome_of(response))?.max(proof.index))
+        *index = Barrier::index_of(shard, outcome_of(response))?.max(*index);
+        Ok(())
     }
 }

@@ -244,12 +244,13 @@ impl<D: Domain> NodeSession<D> {
                 let node = node.clone();
                 let barrier = Barrier::at(instant);
                 let votes = Votes::default();
-                async move { pack(&node.pass_locally(&shards, &barrier, &votes).await) }.boxed()
+                async move { pack(&node.pass_locally(&shards, &barrier, None, &votes).await) }
+                    .boxed()
             }
             LeaderRequest::Barrier { shards, barrier, votes } => {
                 let node = node.clone();
                 async move {
-                    let indexes = node.pass_locally(&shards, &barrier, &votes).await;
+                    let indexes = node.pass_locally(&shards, &barrier, None, &votes).await;
                     pack::<BarrierResponse<D>>(&indexes.map(|it| (it, node.inner.votes())))
                 }
                 .boxed()
