@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread::JoinHandle;
 
 use parking_lot::Mutex;
+use rocksdb::LiveFile;
 
 use crate::db::{Backend, Db, Family};
 use crate::supervision::Supervisor;
@@ -65,16 +66,23 @@ impl TombstonePurge {
 }
 
 impl Target {
-    /// Returns the numbers of tombstones and of all entries in the files.
-    fn counts(&self) -> (u64, u64) {
-        let Backend::Directory(raw) = &self.db.backend else { return (0, 0) };
+    fn files(&self) -> Vec<LiveFile> {
+        let Backend::Directory(raw) = &self.db.backend else { return Vec::new() };
         let mut files = raw.live_files().unwrap_or_default();
         files.retain(|it| it.column_family_name == self.db.name(self.family));
+        files
+    }
+
+    /// Returns the numbers of tombstones and of all entries in the files.
+    fn counts(&self) -> (u64, u64) {
+        let files = self.files();
         (files.iter().map(|it| it.num_deletions).sum(), files.iter().map(|it| it.num_entries).sum())
     }
 
     fn is_due(&self) -> bool {
         let (tombstones, entries) = self.counts();
+        // An automatic compaction may have dropped the retained tombstones.
+        self.retained.fetch_min(tombstones, Ordering::Relaxed);
         let least = TOMBSTONES_MIN.get().max(2 * self.retained.load(Ordering::Relaxed));
         if tombstones < least || tombstones * ENTRIES_PER_TOMBSTONE_MAX.get() < entries {
             return false;
@@ -94,10 +102,21 @@ impl Target {
     /// Compacts until no purge is due. Further deletions can arrive during a compaction.
     fn run(&self) {
         while self.is_due() {
-            let before = self.counts().0;
+            let inputs = self.files();
             self.db.compact(self.family);
-            self.retained.store(self.counts().0.min(before), Ordering::Relaxed);
+            self.count_retained(&inputs);
         }
+    }
+
+    /// Counts the tombstones in the compaction's output, which is the last level, or in its inputs if it was cancelled.
+    /// Those of later flushes do not count, or they would have to double before the next purge.
+    fn count_retained(&self, inputs: &[LiveFile]) {
+        let mut files = self.files();
+        let last_level = files.iter().map(|it| it.level).max();
+        files.retain(|file| {
+            Some(file.level) == last_level || inputs.iter().any(|it| it.name == file.name)
+        });
+        self.retained.store(files.iter().map(|it| it.num_deletions).sum(), Ordering::Relaxed);
     }
 }
 
@@ -110,5 +129,123 @@ impl Drop for TombstonePurge {
             raw.cancel_all_background_work(false);
         }
         self.wait();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ops::Range;
+    use std::path::Path;
+
+    use super::*;
+    use crate::db::reserve::{Disk, DiskReserve, DiskSpace};
+    use crate::db::{DbOptions, Durability, FamilyOptions};
+
+    /// The size of a deletion that makes a purge due.
+    const BULK: u64 = 1 << 16;
+
+    #[derive(Debug)]
+    struct FakeDisk(AtomicU64);
+
+    impl Disk for FakeDisk {
+        fn space(&self) -> std::io::Result<DiskSpace> {
+            Ok(DiskSpace { total: 1 << 40, free: self.0.load(Ordering::Relaxed) })
+        }
+    }
+
+    fn open(path: &Path, reserve: Option<Arc<DiskReserve>>) -> TombstonePurge {
+        let families = [FamilyOptions::new("rows").universal_compaction()];
+        let db = Db::open(path, &families, &DbOptions { reserve, ..DbOptions::default() }).unwrap();
+        TombstonePurge::new(Arc::clone(&db), db.family("rows"))
+    }
+
+    /// Writes one file with rows, or with tombstones if `value` is `None`.
+    fn flush(purge: &TombstonePurge, keys: Range<u64>, value: Option<&[u8]>) {
+        let Target { db, family, .. } = &*purge.target;
+        let mut batch = db.batch();
+        for key in keys.map(u64::to_be_bytes) {
+            match value {
+                Some(value) => batch.put(*family, &key, value),
+                None => batch.delete(*family, &key),
+            }
+        }
+        db.write(batch, Durability::NoWal).unwrap();
+        db.flush(&[*family]).unwrap();
+    }
+
+    fn purged(purge: &TombstonePurge) -> u64 {
+        purge.start_if_due();
+        purge.wait()
+    }
+
+    #[test]
+    fn closing_ends_a_purge_and_the_next_start_repeats_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let purge = open(directory.path(), None);
+        flush(&purge, 0..BULK + 10, Some(b"row"));
+        flush(&purge, 0..BULK, None);
+
+        // The thread must not retry a cancelled compaction.
+        let Backend::Directory(raw) = &purge.target.db.backend else { panic!("not on disk") };
+        raw.cancel_all_background_work(false);
+        assert_eq!(purged(&purge), BULK);
+        drop(purge);
+
+        let purge = open(directory.path(), None);
+        let db = Arc::downgrade(&purge.target.db);
+        purge.start_if_due();
+        drop(purge);
+        assert_eq!(db.strong_count(), 0, "the database is closed");
+
+        let purge = open(directory.path(), None);
+        assert_eq!(purged(&purge), 0);
+        assert_eq!(purge.target.counts(), (0, 10));
+    }
+
+    #[test]
+    fn a_purge_waits_until_its_output_fits_above_the_reserve() {
+        const RESERVE: u64 = 1 << 30;
+        let directory = tempfile::tempdir().unwrap();
+        let disk = Arc::new(FakeDisk(AtomicU64::new(RESERVE + 1000)));
+        let reserve = DiskReserve::new(Arc::<FakeDisk>::clone(&disk), Some(RESERVE)).unwrap();
+        let purge = open(directory.path(), Some(Arc::clone(&reserve)));
+        flush(&purge, 0..10, Some(b"row"));
+        flush(&purge, 5..BULK + 5, None);
+        assert_eq!(purged(&purge), BULK);
+
+        disk.0.store(2 * RESERVE, Ordering::Relaxed);
+        reserve.measure().unwrap();
+        assert_eq!(purged(&purge), 0);
+    }
+
+    #[test]
+    fn a_deletion_during_a_purge_gets_another_purge() {
+        let directory = tempfile::tempdir().unwrap();
+        let purge = open(directory.path(), None);
+        flush(&purge, 0..10, Some(b"row"));
+        flush(&purge, 5..BULK + 5, None);
+
+        let inputs = purge.target.files();
+        purge.target.db.compact(purge.target.family);
+        flush(&purge, 1..BULK + 1, None);
+        purge.target.count_retained(&inputs);
+        assert_eq!(purged(&purge), 0);
+    }
+
+    #[test]
+    fn tombstones_that_a_snapshot_retains_delay_purges_only_while_they_exist() {
+        let directory = tempfile::tempdir().unwrap();
+        let purge = open(directory.path(), None);
+        flush(&purge, 0..BULK + 10, Some(b"row"));
+        let snapshot = purge.target.db.snapshot();
+        flush(&purge, 0..BULK, None);
+        assert_eq!(purged(&purge), BULK);
+        assert!(!purge.target.is_due());
+
+        drop(snapshot);
+        purge.target.db.compact(purge.target.family);
+        assert_eq!(purged(&purge), 0);
+        flush(&purge, 0..BULK, None);
+        assert_eq!(purged(&purge), 0);
     }
 }
