@@ -161,6 +161,10 @@ impl Relation for AsOf {
         self.relation.is_history()
     }
 
+    fn sequence_column(&self) -> Option<usize> {
+        self.relation.sequence_column()
+    }
+
     fn instant(&self) -> Option<&Arc<Instant>> {
         Some(&self.instant)
     }

@@ -395,6 +395,12 @@ pub trait Relation: Debug + Send + Sync {
         false
     }
 
+    /// Returns a column of a history that strictly increases in the order in which the first index returns the rows of
+    /// one object.
+    fn sequence_column(&self) -> Option<usize> {
+        None
+    }
+
     /// Returns the `FOR SYSTEM_TIME AS OF` clause that applies to this relation, if any.
     fn instant(&self) -> Option<&Arc<Instant>> {
         None

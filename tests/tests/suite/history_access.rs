@@ -100,6 +100,14 @@ async fn check_indexes(session: &TestClient, random: &SplitMix, ids: &[String], 
             let [forward, backward] = ["", "ORDER BY changed_at DESC LIMIT 9999"]
                 .map(|order| format!("SELECT t::text FROM ({own} {order}) t ORDER BY 1"));
             assert_eq!(session.rows(&backward).await, session.rows(&forward).await, "{backward}");
+
+            for order in ["@", "@ DESC", "changed_at DESC, @ DESC", "changed_at, @ DESC"] {
+                let page =
+                    format!("SELECT version FROM ({own} AND {time}) t ORDER BY {order} LIMIT 9");
+                let [indexed, sorted] =
+                    ["version", "version::text::int"].map(|it| page.replace('@', it));
+                assert_eq!(session.rows(&indexed).await, session.rows(&sorted).await, "{indexed}");
+            }
         }
     }
 

@@ -370,4 +370,14 @@ async fn the_newest_rows_of_an_object_are_the_only_ones_built() {
         let (_, plan) = rows_read(&client, &format!("{rows} DESC LIMIT 5")).await;
         assert_eq!(plan.matches("rows=5 ").count(), 2, "{plan}");
     }
+
+    for rows in
+        ["airplane_history WHERE registration = 'D-0'", "airport_history WHERE code = 'QAA'"]
+    {
+        for order in ["version DESC", "changed_at DESC, version DESC", "version, event_type"] {
+            let page = format!("SELECT * FROM {rows} ORDER BY {order} LIMIT 5");
+            let (_, plan) = rows_read(&client, &page).await;
+            assert!(!plan.contains("Sort") && plan.matches("rows=5 ").count() == 2, "{plan}");
+        }
+    }
 }

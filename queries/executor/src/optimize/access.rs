@@ -185,6 +185,9 @@ fn order_input(plan: &mut Plan, mut keys: Vec<Key>, limited: bool) -> bool {
             {
                 return false;
             }
+            if order_by_sequence(&**relation, access, &keys) {
+                return true;
+            }
             let full = matches!(access, ScanAccess::Full);
             let ordered = order_scan(relation.schema(), access, &keys, limited);
             if ordered && full {
@@ -204,6 +207,22 @@ fn suits_history(access: &ScanAccess, keys: &[Key], limited: bool) -> bool {
         ScanAccess::Index { prefix, .. } if !prefix.is_empty() => limited,
         _ => keys.len() == 1,
     }
+}
+
+/// Makes the lookup of one object's history supply an order by its [sequence column](Relation::sequence_column), which
+/// may follow the time. Later keys do not matter, because that column has no ties. Returns whether it did.
+fn order_by_sequence(relation: &dyn Relation, access: &mut ScanAccess, keys: &[Key]) -> bool {
+    let ScanAccess::Index { index: 0, prefix, backward, .. } = access else { return false };
+    let sequence = relation.sequence_column().filter(|_| !prefix.is_empty());
+    let Some(last) = keys.iter().position(|key| Some(key.column) == sequence) else { return false };
+
+    let (indexed, descending) = (&relation.schema().indexes[0].columns, keys[last].descending);
+    let is_implied = |key: &Key| indexed.contains(&key.column) && key.descending == descending;
+    if !keys[..last].iter().all(is_implied) {
+        return false;
+    }
+    *backward = descending;
+    true
 }
 
 /// Restricts an index scan that was chosen for its order to the range that the filter allows.

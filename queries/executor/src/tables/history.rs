@@ -231,6 +231,12 @@ impl Relation for HistoryRelation {
         true
     }
 
+    fn sequence_column(&self) -> Option<usize> {
+        // The timestamps of an aggregate never decrease. A leg has the versions of several aggregates, and a rotation's
+        // merged row can take the position of its first event.
+        matches!(self.kind, Kind::Airplane | Kind::Airport).then_some(VERSION)
+    }
+
     fn has_past(&self) -> bool {
         true
     }
@@ -281,6 +287,12 @@ impl HistoryRelation {
     }
 }
 
+// Column numbers of [`Fact::value`].
+const VERSION: usize = 1;
+const BEFORE: usize = 8;
+const AFTER: usize = 9;
+const CHANGE: usize = 10;
+
 /// The internal column number of `rotation_history.leg_id`.
 const LEG: usize = usize::MAX;
 
@@ -310,9 +322,7 @@ impl RowScan for TimeScan {
         }
 
         for fact in self.facts.by_ref().take(rows_max.max(1)) {
-            for column in &self.columns {
-                out.push(fact.value(*column)?);
-            }
+            fact.write(&self.columns, out)?;
         }
         Ok(true)
     }
@@ -353,9 +363,7 @@ impl RowScan for HistoryScan {
                 if !self.selection.contains(&fact.record) {
                     continue;
                 }
-                for column in &self.columns {
-                    out.push(fact.value(*column)?);
-                }
+                fact.write(&self.columns, out)?;
                 left -= 1;
                 if left == 0 {
                     return Ok(true);
@@ -473,7 +481,20 @@ pub(super) fn shown(then: &HistoricalState) -> Option<RowState> {
 }
 
 impl Fact {
-    fn value(&self, column: usize) -> rows::Result<Datum> {
+    /// Appends the values of `columns`. Each state is converted at most once, because an airplane's can be large.
+    fn write(&self, columns: &[usize], out: &mut Vec<Datum>) -> rows::Result<()> {
+        let has_change = columns.contains(&CHANGE) && self.before.is_some() && self.after.is_some();
+        let is_needed = |column: usize| has_change || columns.contains(&column);
+        let before = row_jsonb(self.before.as_ref().filter(|_| is_needed(BEFORE)))?;
+        let after = row_jsonb(self.after.as_ref().filter(|_| is_needed(AFTER)))?;
+
+        for column in columns {
+            out.push(self.value(*column, &before, &after)?);
+        }
+        Ok(())
+    }
+
+    fn value(&self, column: usize, before: &Datum, after: &Datum) -> rows::Result<Datum> {
         let metadata = &self.record.metadata;
         Ok(match column {
             0 => match self.subject {
@@ -482,43 +503,41 @@ impl Fact {
                 Subject::Airport(code) => Datum::text(code.as_str()),
                 Subject::Filing(_) => Datum::Null,
             },
-            1 => Datum::Int8(self.record.version.to_i64()),
+            VERSION => Datum::Int8(self.record.version.to_i64()),
             2 => Datum::TimestampTz(self.record.timestamp.microseconds()),
             3 => Datum::text(&metadata.user),
             4 => Datum::text(&metadata.application),
             5 => metadata.transaction.map_or(Datum::Null, Datum::Uuid),
             6 => metadata.correlation.as_ref().map_or(Datum::Null, Datum::text),
             7 => Datum::text(event_name(self.record.event_type).unwrap_or("unknown")),
-            8 => row_jsonb(self.before.as_ref())?,
-            9 => row_jsonb(self.after.as_ref())?,
-            10 => self.change()?,
+            BEFORE => before.clone(),
+            AFTER => after.clone(),
+            CHANGE => change(before, after),
             LEG => self.leg.map_or(Datum::Null, |leg| Datum::Uuid(leg.0)),
             _ => return Err(no_column(column)),
         })
     }
+}
 
-    /// Computes the `change` column: the old and new value of each field that differs. It is null if the subject was
-    /// created or removed.
-    fn change(&self) -> rows::Result<Datum> {
-        let (Some(before), Some(after)) = (&self.before, &self.after) else {
-            return Ok(Datum::Null);
-        };
-        let (before, mut after) = (fields(before)?, fields(after)?);
+/// Computes the `change` column: the old and new value of each field that differs. It is null if the subject was created
+/// or removed.
+fn change(before: &Datum, after: &Datum) -> Datum {
+    let (Datum::Jsonb(before), Datum::Jsonb(after)) = (before, after) else { return Datum::Null };
+    let (Jsonb::Object(before), Jsonb::Object(after)) = (&**before, &**after) else {
+        return Datum::Null;
+    };
+
+    let removed = before.iter().filter(|(key, _)| after.get(key).is_none());
+    let mut differing = Vec::new();
+    for (key, _) in after.iter().chain(removed) {
         // A field without a value may be omitted, so treat it as null.
-        let left_out = |(key, _): &&(String, Jsonb)| after.iter().all(|(it, _)| it != key);
-        let gone: Vec<_> = before.iter().filter(left_out).cloned().collect();
-        after.extend(gone.into_iter().map(|(key, _)| (key, Jsonb::Null)));
-        let mut differing = Vec::new();
-        for (key, is) in after {
-            let was = before.iter().find(|(it, _)| *it == key).map(|(_, was)| was.clone());
-            let was = was.unwrap_or(Jsonb::Null);
-            if was != is {
-                let fields = vec![("from".to_owned(), was), ("to".to_owned(), is)];
-                differing.push((key, json::object(fields)));
-            }
+        let [was, is] = [before, after].map(|it| it.get(key).unwrap_or(&Jsonb::Null));
+        if was != is {
+            let fields = vec![("from".to_owned(), was.clone()), ("to".to_owned(), is.clone())];
+            differing.push((key.to_owned(), json::object(fields)));
         }
-        Ok(Datum::Jsonb(Arc::new(json::object(differing))))
     }
+    Datum::Jsonb(Arc::new(json::object(differing)))
 }
 
 /// Converts a leg to the `jsonb` form of the `before` and `after` columns.
@@ -529,15 +548,10 @@ pub(super) fn leg_jsonb(rotation: Option<RotationId>, leg: &Leg) -> rows::Result
 /// Converts a row to the form of the `before` and `after` columns. An absent row is null.
 pub fn row_jsonb(state: Option<&RowState>) -> rows::Result<Datum> {
     let Some(state) = state else { return Ok(Datum::Null) };
-    Ok(Datum::Jsonb(Arc::new(json::object(fields(state)?))))
-}
-
-/// Returns the fields of a row's `jsonb` form.
-fn fields(row: &RowState) -> rows::Result<Vec<(String, Jsonb)>> {
     let mut text = String::new();
-    row_json(row, &mut text);
+    row_json(state, &mut text);
     match json::read_stored(&text) {
-        Ok(Jsonb::Object(map)) => Ok(map.into_iter().collect()),
+        Ok(object @ Jsonb::Object(_)) => Ok(Datum::Jsonb(Arc::new(object))),
         _ => Err(corrupted("a row is not a JSON object")),
     }
 }
