@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rotabase_engine::schedule::RotationId;
+use rotabase_queries::error::SqlError;
+use rotabase_queries::tables::rotation_sizes_after;
+
 use super::difference::{Difference, assigned_rotations, text};
 use super::effects::summary::Reassignments;
 use crate::error::Result;
@@ -10,8 +14,13 @@ use crate::sessions::{AuthenticatedRequest, array, values};
 const OWNERS: &str =
     "SELECT rotation_id, registration FROM airplane_rotations FOR SYSTEM_TIME AS OF $1
     WHERE rotation_id = ANY ($2::uuid[]) ORDER BY registration DESC";
-const SIZES: &str =
-    "SELECT id, legs FROM rotations FOR SYSTEM_TIME AS OF $1 WHERE id = ANY ($2::uuid[])";
+
+/// Fails unless the role may read the sizes of rotations.
+const MAY_READ_SIZES: &str = "SELECT id, legs FROM rotations LIMIT 0";
+
+/// The most rotations that may change their aircraft in a change whose legs are counted. Each costs several lookups. The
+/// description of a larger change still counts its rotations.
+const ROTATIONS_MAX: usize = 1000;
 
 /// The rows of a change that decide the aircraft of legs.
 #[derive(Debug, Default)]
@@ -49,6 +58,7 @@ impl Assignments {
     pub(super) async fn reassignments(
         &self,
         request: &AuthenticatedRequest,
+        change: &str,
         at: &str,
     ) -> Result<Reassignments> {
         let moved =
@@ -56,15 +66,13 @@ impl Assignments {
         let ids: BTreeSet<&str> =
             moved.flatten().flatten().chain(self.former.keys()).map(String::as_str).collect();
         let mut found = Reassignments::default();
-        if ids.is_empty() {
+        if ids.is_empty() || self.former.len() > ROTATIONS_MAX {
             return Ok(found);
         }
-        let as_of = |ids| vec![Some(at.to_owned()), ids];
-        let statements = [
-            (OWNERS, as_of(array(ids))),
-            (SIZES, as_of(array(self.former.keys().map(String::as_str)))),
-        ];
-        let [owners, sizes] = request.read(statements).await?;
+        let statements =
+            [(OWNERS, vec![Some(at.to_owned()), array(ids)]), (MAY_READ_SIZES, Vec::new())];
+        let [owners, _] = request.read(statements).await?;
+        let sizes = self.sizes(request, change).await?;
         let owners: BTreeMap<String, String> =
             owners.into_iter().map(|row| values(row).into()).collect();
         let after = |id: &str| owners.get(id).map(String::as_str);
@@ -74,19 +82,38 @@ impl Assignments {
                 found.add(before(from), after(to), *legs);
             }
         }
-        for [id, size] in sizes.into_iter().map(values) {
+        for (id, size) in sizes {
+            let id = id.to_string();
             let written: u64 = self
                 .legs
                 .iter()
                 .filter(|([_, to], _)| to.as_ref() == Some(&id))
                 .map(|it| it.1)
                 .sum();
-            found.add(
-                before(&id),
-                after(&id),
-                size.parse().unwrap_or(0_u64).saturating_sub(written),
-            );
+            found.add(before(&id), after(&id), size.saturating_sub(written));
         }
         Ok(found)
+    }
+
+    /// Counts the legs of the rotations that changed their aircraft. `AS OF` would rebuild all these legs.
+    async fn sizes(
+        &self,
+        request: &AuthenticatedRequest,
+        change: &str,
+    ) -> Result<BTreeMap<RotationId, u64>> {
+        let rotations: BTreeSet<_> =
+            self.former.keys().filter_map(|id| id.parse().ok().map(RotationId)).collect();
+        if rotations.is_empty() {
+            return Ok(BTreeMap::new());
+        }
+
+        let snapshot = request.console.database.projections().snapshot();
+        let change = change.parse().unwrap_or_default();
+        let task = tokio::task::spawn_blocking(move || {
+            rotation_sizes_after(&snapshot, change, &rotations)
+        });
+        Ok(task
+            .await
+            .map_err(|error| SqlError::internal(format!("could not count legs: {error}")))??)
     }
 }

@@ -148,9 +148,9 @@ pub(crate) async fn describe(
     let mut digests =
         sample(request, sizes.collect(), digest).await.unwrap_or_default().into_iter();
     let mut described = Vec::new();
-    for ChangeRow { extent, at, note, .. } in changes {
+    for ChangeRow { id, extent, at, note, .. } in changes {
         let (phrases, assignments) = digests.next().unwrap_or_default();
-        let aircraft = assignments.reassignments(request, at).await.unwrap_or_default();
+        let aircraft = assignments.reassignments(request, id, at).await.unwrap_or_default();
         let phrases: Vec<String> = aircraft.phrases().chain(phrases).collect();
         let text = match (phrases.is_empty(), is_small(*extent)) {
             (true, _) => extent.to_string(),

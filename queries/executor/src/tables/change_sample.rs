@@ -9,9 +9,10 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    Children, LegId, RotationId, RowState, Schedule, leg_of_event, row_json,
+    Children, LegId, Registration, RotationId, RowState, Schedule, leg_of_event, row_json,
 };
 use rotabase_projection::history::Subject;
+use rotabase_projection::history::around_change::{airplane_states, rotation_sizes};
 use rotabase_projection::history::read::states_at;
 use rotabase_projection::history::state::HistoricalState;
 use rotabase_projection::row::undecoded;
@@ -44,7 +45,9 @@ pub struct ChangedRow {
 }
 
 /// Samples changes, each given as its id and the maximum number of rows per table. Calls `visit` once for each, in order,
-/// with no rows for an unknown change. The caller must check the reader's privileges.
+/// with no rows for an unknown change. An airplane lists only the rotations that the change affected.
+///
+/// The caller must check the reader's privileges.
 pub fn sample_changes(
     snapshot: &Snapshot,
     changes: &[(Uuid, usize)],
@@ -53,7 +56,8 @@ pub fn sample_changes(
     let (mut samples, mut wanted) = (Vec::new(), BTreeSet::new());
     for (index, (id, rows_max)) in changes.iter().enumerate() {
         let sample = Sample::of(snapshot, *id, *rows_max)?;
-        wanted.extend(sample.subjects.iter().flat_map(|it| sample.times.map(|at| (*it, at))));
+        let replayed = sample.subjects.iter().filter(|it| airplane(**it).is_none());
+        wanted.extend(replayed.flat_map(|it| sample.times.map(|at| (*it, at))));
         samples.push(sample);
         if wanted.len() < STATES_TOGETHER && index + 1 < changes.len() {
             continue;
@@ -63,10 +67,27 @@ pub fn sample_changes(
         let states = snapshot.feed().map(|feed| states_at(snapshot, &**feed, wanted));
         let states = states.transpose()?.unwrap_or_default();
         for sample in samples.drain(..) {
-            visit(changed_rows(&sample, &states));
+            let airplanes: Vec<_> = sample.subjects.iter().copied().filter_map(airplane).collect();
+            let airplanes = airplane_states(snapshot, &airplanes, sample.times[1])?;
+            visit(changed_rows(&sample, &states, &airplanes));
         }
     }
     Ok(())
+}
+
+/// Returns the numbers of legs that rotations had after a change, or none for an unknown change. The caller must check
+/// the reader's privileges.
+pub fn rotation_sizes_after(
+    snapshot: &Snapshot,
+    change: Uuid,
+    rotations: &BTreeSet<RotationId>,
+) -> Result<BTreeMap<RotationId, u64>> {
+    let Some(change) = snapshot.change(change)? else { return Ok(BTreeMap::new()) };
+    Ok(rotation_sizes(snapshot, rotations, change.timestamp)?)
+}
+
+fn airplane(subject: Subject) -> Option<Registration> {
+    if let Subject::Airplane(registration) = subject { Some(registration) } else { None }
 }
 
 /// The sampled subjects of a change.
@@ -99,6 +120,7 @@ impl Sample {
 fn changed_rows(
     sample: &Sample,
     states: &BTreeMap<(Subject, Timestamp), HistoricalState>,
+    airplanes: &BTreeMap<Subject, [HistoricalState; 2]>,
 ) -> Vec<ChangedRow> {
     let mut changed = Vec::with_capacity(sample.subjects.len());
     for subject in &sample.subjects {
@@ -109,7 +131,10 @@ fn changed_rows(
             Subject::Airport(code) => ("airports", code.to_string()),
             Subject::Filing(_) => continue,
         };
-        let states = sample.times.map(|at| states.get(&(*subject, at)));
+        let states = match airplanes.get(subject) {
+            Some([before, after]) => [Some(before), Some(after)],
+            None => sample.times.map(|at| states.get(&(*subject, at))),
+        };
         let none = Children::default();
         let [was, is] = states.map(|it| it.and_then(HistoricalState::children).unwrap_or(&none));
         let [before, after] = states.map(|it| it.and_then(shown));

@@ -43,7 +43,7 @@ mod violations;
 
 use std::sync::Arc;
 
-pub use change_sample::{ChangedRow, sample_changes};
+pub use change_sample::{ChangedRow, rotation_sizes_after, sample_changes};
 pub use children::child_key;
 pub use column::interval;
 pub use command::{CommandRequest, RowChange, Target, delete, insert, update};

@@ -42,13 +42,12 @@ pub(crate) fn assignments(
 ) -> Result<Vec<AirplaneEvent>> {
     let mut events = read(rows, Key::past_assignments(rotation), &[])?;
 
-    let mut removals = Vec::new();
+    let mut removed = Vec::new();
     for own in events.chunk_by(|a, b| a.registration == b.registration) {
-        let airplane = Subject::Airplane(own[0].registration).key();
-        removals.extend(read(rows, Key::table(table::AIRPLANE_REMOVALS), &airplane)?);
+        removed.extend(removals(rows, own[0].registration)?);
     }
 
-    events.extend(removals);
+    events.extend(removed);
     events.sort_unstable();
     Ok(events)
 }
@@ -56,6 +55,11 @@ pub(crate) fn assignments(
 /// Returns the events that set the fields and the maintenance periods of an airplane, chronologically.
 pub(crate) fn edits(rows: &impl ReadRows, airplane: Registration) -> Result<Vec<AirplaneEvent>> {
     read(rows, Key::table(table::AIRPLANE_EDITS), &Subject::Airplane(airplane).key())
+}
+
+/// Returns the events that remove an airplane, chronologically.
+pub(super) fn removals(rows: &impl ReadRows, airplane: Registration) -> Result<Vec<AirplaneEvent>> {
+    read(rows, Key::table(table::AIRPLANE_REMOVALS), &Subject::Airplane(airplane).key())
 }
 
 /// Reads the rows that consist of `prefix` and a history key that starts with `subject`.

@@ -19,6 +19,7 @@
 //! the log: [`read`](mod@read) fetches them in batches, and [`state`] replays them.
 
 pub(crate) mod airplanes;
+pub mod around_change;
 mod by_time;
 mod change;
 pub(crate) mod extents;

@@ -186,6 +186,13 @@ fn a_swap_and_its_undo_count_the_legs_that_change_aircraft() {
     let undo =
         client.open(&page).shows(&["28 legs change aircraft (D-AAAA → D-BBBB)"]).link("/undo");
     client.open(&undo).shows(&["28 legs change aircraft (D-BBBB → D-AAAA)"]);
+
+    asked(&server, "DELETE FROM legs WHERE day_of_origin < '2026-11-05'");
+    asked(&server, "DELETE FROM airplanes WHERE registration = 'D-BBBB'");
+    let left = asked(&server, "SELECT legs FROM rotations WHERE name = 'Shuttle'");
+    asked(&server, "DELETE FROM legs; DELETE FROM rotations");
+    let unassigned = format!("{left} legs unassigned from D-BBBB");
+    client.open("/changes").shows(&["28 legs change aircraft (D-AAAA → D-BBBB)", &unassigned]);
 }
 
 #[test]
