@@ -72,7 +72,8 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
 async fn counts(request: &AuthenticatedRequest, may_read_rotations: bool) -> Result<[u64; 2]> {
     const COUNTS: &str =
         "SELECT (SELECT count(*) FROM schedule_violations), (SELECT count(*) FROM open_legs)";
-    const ANY_UNASSIGNED: &str = "EXISTS (SELECT 1 FROM rotations r WHERE legs > 0
+    // The count gets a hash join. EXISTS would expect an early match and look up each rotation, but usually none matches.
+    const ANY_UNASSIGNED: &str = "(SELECT count(*) > 0 FROM rotations r WHERE legs > 0
         AND NOT EXISTS (SELECT 1 FROM airplane_rotations flown WHERE flown.rotation_id = r.id))";
     let sql = format!("{COUNTS}, {}", if may_read_rotations { ANY_UNASSIGNED } else { "true" });
 
