@@ -136,13 +136,25 @@ impl FiledAttributes {
         self.own.runs.iter().map(|run| &run.legs)
     }
 
-    /// Returns the filed values of a leg, if any.
+    /// Returns the filed leg that has a leg's id, if any.
     pub(super) fn filed_leg(&mut self, leg: &Leg) -> Result<Option<Leg>> {
-        Ok(self.run_of(leg)?.and_then(|run| run.legs.dated().find(|it| it.id == leg.id)))
+        let run = self.find_run(leg, |_| true)?;
+        Ok(run.and_then(|run| run.legs.dated().find(|it| it.id == leg.id)))
     }
 
-    /// Returns the run in which a leg is filed, if any.
+    /// Returns the run whose values apply to a leg, if any.
+    ///
+    /// A file can reuse a renumbered leg's former number, and thus its id, for an unrelated route. A run with one equal
+    /// airport still applies, because a planner's rerouting looks the same.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
+        self.find_run(leg, |former| {
+            former.designator.departure_airport == leg.designator.departure_airport
+                || former.arrival_airport == leg.arrival_airport
+        })
+    }
+
+    /// Returns the run that has a leg's id. A run of a former flight must also satisfy `applies`.
+    fn find_run(&mut self, leg: &Leg, applies: impl Fn(&Leg) -> bool) -> Result<Option<&FiledRun>> {
         let flight = leg.designator.flight;
         if self.flight.replace(flight) != Some(flight) {
             self.own = FlightRuns::read(&self.snapshot, flight)?;
@@ -150,6 +162,7 @@ impl FiledAttributes {
         if let Some(index) = self.own.find(leg) {
             return Ok(Some(&self.own.runs[index]));
         }
+
         let is_edited = leg.revision > 1;
         let filed = if is_edited { self.foreign_flight(leg.id)? } else { None };
         let Some(original) = filed.or_else(|| flight_of_leg_id(leg.id)).filter(|it| *it != flight)
@@ -162,8 +175,10 @@ impl FiledAttributes {
             }
             self.originals.insert(original, FlightRuns::read(&self.snapshot, original)?);
         }
+
         let index = self.originals.get_mut(&original).and_then(|runs| runs.find(leg));
         let run = index.map(|index| &self.originals[&original].runs[index]);
+        let run = run.filter(|it| applies(it.first_leg()));
         if run.is_none() {
             self.missing_count += 1;
             if self.missing.len() < ERRORS_MAX {
@@ -203,7 +218,7 @@ impl FiledAttributes {
         let legs = first_lines(self.missing.into_iter().collect(), self.missing_count);
         let error = SqlError::new(SqlState::WARNING, message)
             .with_detail(format!(
-                "Legs that are no longer filed under their original flight:\n{legs}"
+                "Legs whose original flight is cancelled or has another route:\n{legs}"
             ))
             .with_hint("Import a file or an RPL message with the new flight number.");
         Some(error)

@@ -158,6 +158,27 @@ fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
 }
 
 #[test]
+fn renumbered_legs_do_not_take_the_details_of_another_route() {
+    let (sender, partner, next_week) = (with_airports(), with_airports(), with_airports());
+    let flight = "SSM|NEW|RB100|02NOV26 03NOV26 12";
+    apply(&sender, &format!("{flight}|J 320 Y.Y180|FRA0800 MUC0900"));
+    sender.rows("UPDATE legs SET flight_number = 101");
+    load_file(&partner, &copy_out(&sender, EXPORT), "");
+
+    apply(&next_week, &format!("{flight}|J 320 Y.Y99|LHR0800 FCO1000 6/RB007"));
+    let notices = publish(&sender, &partner, || {
+        load_file(&sender, &copy_out(&next_week, EXPORT), "");
+        String::new()
+    });
+
+    assert_agree(&sender, &partner);
+    let details = "SELECT count(*), count(seats), count(onward_flight) FROM leg_details
+        WHERE flight_number = 101";
+    assert_eq!(partner.rows(details), "2|0|0");
+    assert!(notices.contains("has another route"), "{notices}");
+}
+
+#[test]
 fn removal_of_all_details_is_sent_with_a_renumbering() {
     let (sender, partner) = (with_airports(), with_airports());
     for server in [&sender, &partner] {
