@@ -48,13 +48,13 @@ pub(super) fn run(options: &Options) -> Section {
     let replicas: Vec<Server> = (0..count).map(start).collect();
     replicas.iter().chain([&primary]).map(Server::pid).for_each(settle);
 
-    // A replica's share of a shorter run would be only a few ticks of its CPU clock.
-    let seconds = if options.quick { options.seconds } else { 2 * options.seconds };
-    let bench = Bench { primary, replicas, share, seconds };
+    // Every ratio depends on the noisy rate of one replica, so the medians need more rounds than in other parts.
+    let count = if options.quick { options.rounds } else { 2 * options.rounds };
+    let bench = Bench { primary, replicas, share, seconds: options.seconds };
 
     let (mut rows, mut series) = (Vec::new(), Vec::new());
     for level in ["session", "strong"] {
-        let rounds: Vec<Vec<Step>> = (0..options.rounds).map(|_| bench.measure(level)).collect();
+        let rounds: Vec<Vec<Step>> = (0..count).map(|_| bench.measure(level)).collect();
         let mut points = Vec::new();
         for (position, step) in rounds[0].iter().enumerate() {
             let middle = |figure: fn(&Step) -> f64| {
