@@ -120,7 +120,8 @@ impl LegField {
 
     /// Returns the units in which an import merges a leg. The designator, route, times and offsets form one.
     pub fn import_units() -> impl Iterator<Item = &'static [Self]> {
-        Self::ALL.chunk_by(|_, next| !matches!(next.group(), FieldGroup::Numbers | FieldGroup::Service))
+        Self::ALL
+            .chunk_by(|_, next| !matches!(next.group(), FieldGroup::Numbers | FieldGroup::Service))
     }
 }
 
