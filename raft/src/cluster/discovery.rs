@@ -40,10 +40,10 @@ pub(super) struct OtherAddress {
 }
 
 impl Cluster {
-    /// Returns the address of a clone that has taken this node's place, while this node has no leader.
+    /// Returns the address of a clone that has taken this node's place.
     pub fn displaced_by(&self) -> Option<String> {
         let other = self.inner.other_address.lock().clone()?;
-        (other.is_confirmed && self.inner.lacks_leader()).then_some(other.address)
+        other.is_confirmed.then_some(other.address)
     }
 
     /// Sets the address of a further node that knows the members. Only the first call has an effect.
@@ -70,10 +70,10 @@ impl Inner {
             let mut is_introduced = false;
             loop {
                 tokio::time::sleep(INTERVAL).await;
-                if !self.lacks_leader() {
-                    *self.other_address.lock() = None;
-                }
-                if (!is_introduced || self.lacks_peers()) && !*self.removed.borrow() {
+                let suspects_clone = self.other_address.lock().is_some();
+                if (!is_introduced || suspects_clone || self.lacks_peers())
+                    && !*self.removed.borrow()
+                {
                     is_introduced |= self.exchange_with_all().await;
                 }
             }
@@ -86,11 +86,7 @@ impl Inner {
 
     fn lacks_peers(&self) -> bool {
         let members = self.addresses.lock().members();
-        members.keys().any(|id| !self.reaches(*id)) || self.lacks_leader()
-    }
-
-    fn lacks_leader(&self) -> bool {
-        self.control.leaderless().next().is_some()
+        members.keys().any(|id| !self.reaches(*id)) || self.control.leaderless().next().is_some()
     }
 
     /// Contacts all known addresses. Returns whether a node of this cluster responded.
@@ -119,7 +115,11 @@ impl Inner {
     fn detect_clone(&self, sender: &str, known: &KnownMembers) {
         let node = self.node_address.id;
         let Some(other) = known.reachable.get(&node) else { return };
-        if known.cluster != self.network.identity().0 || *other == self.node_address.address {
+        if known.cluster != self.network.identity().0 {
+            return;
+        }
+        if *other == self.node_address.address {
+            *self.other_address.lock() = None;
             return;
         }
 

@@ -129,7 +129,7 @@ struct Inner {
     /// The address of a node that knows the members, even if all those in `addresses` have changed.
     seed: OnceLock<String>,
     clone_warning: Once,
-    /// Another address of this node's number. It is cleared when the system shard has a leader.
+    /// Another address of this node's number. It is cleared when a peer reaches this node at its own.
     other_address: Mutex<Option<discovery::OtherAddress>>,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,

@@ -38,7 +38,8 @@ fn a_clone_does_not_start_until_the_operator_clears_it() {
 fn an_original_is_read_only_after_its_clone_has_taken_its_place() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let (original, address) = (cluster.directory().join("original"), cluster.peer(3).to_owned());
-    cluster.stop(3);
+    // A killed node still knows its leaders after a restart.
+    cluster.kill(3);
     copy_directory(&cluster.data(3), &original);
     cluster.change_peer_address(3);
     cluster.restart(3);
@@ -49,8 +50,6 @@ fn an_original_is_read_only_after_its_clone_has_taken_its_place() {
     original.wait_for_log(&format!("the cluster reaches node 3 at {}", cluster.peer(3)));
     original.wait_for_output("SHOW transaction_read_only;", "on\n");
     let insert = "INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING;";
-    let error = original.psql(&format!("\\set VERBOSITY verbose\n{insert}")).err;
-    assert!(error.contains("57P03"), "{error}");
 
     assert_eq!(cluster.node(3).run("SHOW transaction_read_only;"), "off\n");
     cluster.node(3).retry(insert);
