@@ -169,3 +169,27 @@ async fn deleting_a_rotation_cascades_to_an_assignment_of_the_same_statement() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn deleting_an_assigned_rotation_skips_rows_that_are_deleted_concurrently() {
+    let server = Server::start();
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
+    let slow = "DELETE FROM rotations WHERE pg_sleep(1.5) IS NOT NULL";
+
+    for (has_legs, table) in [(true, "airplanes"), (false, "rotations")] {
+        Schedule::reset(&one).await;
+        one.run(&WRITERS[0].replace("{R}", R1)).await;
+        if !has_legs {
+            one.run("DELETE FROM legs").await;
+        }
+
+        let deleting = async {
+            tokio::time::sleep(PAUSE).await;
+            one.run(&format!("DELETE FROM {table}")).await;
+        };
+        let (state, ()) = tokio::join!(other.attempt(slow), deleting);
+
+        assert_eq!(state, "00000", "after a DELETE of {table}");
+        assert_eq!(one.one("SELECT count(*) FROM rotations").await, "0");
+    }
+}

@@ -250,17 +250,26 @@ impl StatementCommands {
             | Refusal::ChildExists(..)
             | Refusal::ChildMissing(..)
             | Refusal::LegExists(_) => true,
-            // The read is stale only if the row's own aggregate is missing, not one that the row refers to. A
-            // new child row refers to its owner.
             Refusal::Missing(id) => {
-                let row = self.row_of(request);
-                self.rows.get(row).and_then(|row| row.change.requests.first()).is_some_and(
-                    |first| first.id == *id && !matches!(first.command, Command::AddChild(_)),
-                )
+                let row = self.rows.get(self.row_of(request));
+                row.is_some_and(|row| was_read(&row.change.requests, *id))
             }
             _ => false,
         }
     }
+}
+
+/// Returns whether a row's commands rely on having read an aggregate, instead of only referring to it.
+fn was_read(requests: &[CommandRequest], id: AggregateId) -> bool {
+    let mut addressed = requests.iter().enumerate().filter(|(_, request)| request.id == id);
+    addressed.any(|(position, request)| match request.command {
+        // A new child row refers to its owner.
+        Command::AddChild(_) => false,
+        // The deletion of a rotation has read both it and its airplanes.
+        Command::UnassignRotation(_) | Command::RemoveRotation => true,
+        // Otherwise the first command is for the row's own aggregate.
+        _ => position == 0,
+    })
 }
 
 /// Converts a command into a request for the write path.
