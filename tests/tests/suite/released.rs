@@ -75,9 +75,11 @@ async fn compare_rows(server: &Server, expected: &Path) -> usize {
             assert_airport_codes_are_kept(&rows, &shown);
             continue;
         }
-        let is_series = path.ends_with("flight_series.csv");
-        let [shown, rows] =
-            [shown, rows].map(|csv| if is_series { without_variations(&csv) } else { csv });
+        let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
+            Some("flight_series") => without_variations(&csv),
+            Some("schedule_findings") => without_corrected_warnings(&csv),
+            _ => csv,
+        });
         assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
         compared += rows.lines().count();
     }
@@ -455,4 +457,12 @@ fn without_variations(csv: &str) -> String {
         rows.push(fields.join(","));
     }
     rows.join("\n")
+}
+
+/// Removes the kinds of `schedule_findings` that release 0.1.3 computed wrongly: it overlooked the return and onward
+/// flights of legs in rotations.
+fn without_corrected_warnings(csv: &str) -> String {
+    let is_corrected =
+        |line: &&str| matches!(line.split(',').next(), Some("unpaired" | "type_change"));
+    csv.lines().filter(|line| !is_corrected(line)).collect::<Vec<_>>().join("\n")
 }
