@@ -173,7 +173,7 @@ fn renumbered_legs_do_not_take_the_details_of_another_route() {
 
     assert_agree(&sender, &partner);
     let details = "SELECT count(*), count(seats), count(onward_flight) FROM leg_details
-        WHERE flight_number = 101";
+        JOIN legs ON id = leg_id WHERE flight_number = 101";
     assert_eq!(partner.rows(details), "2|0|0");
     assert!(notices.contains("has another route"), "{notices}");
 }
