@@ -45,8 +45,7 @@ pub(crate) fn apply_messages(
     if !may_read {
         hide_causes(&mut merged.skipped);
     }
-    output.missing_zone =
-        merged.report.guessed_zone.filter(|_| may_read).and_then(MissingZone::guessed);
+    output.missing_zone = merged.guessed_zone.filter(|_| may_read).and_then(MissingZone::guessed);
 
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = merged.merge.counts;
     let affected = scheduled + retimed + changed + cancelled;

@@ -31,8 +31,6 @@ const INFERRED_DISTANCE_MAX: i64 = DAY_MINUTES / 2;
 pub struct MessageReport {
     /// The airports whose time zone is needed and unknown. The result is invalid unless this is empty.
     pub missing_zones: BTreeSet<AirportCode>,
-    /// An airport whose known zone gave an offset to a flight that had only offsets of 0.
-    pub guessed_zone: Option<AirportCode>,
     /// The registrations that the messages name.
     pub registrations: BTreeSet<String>,
     /// The number of dated legs that SSMs changed beneath ad hoc changes.
@@ -118,6 +116,7 @@ pub(super) struct Router<'a> {
     pub(super) offsets: UtcOffsets<'a>,
     pub(super) stored_zones: Option<&'a BTreeSet<AirportCode>>,
     pub(super) report: &'a mut MessageReport,
+    pub(super) guessed_zone: &'a mut Option<AirportCode>,
     /// The remarks that hold for all dates, and have been made.
     pub(super) remarked: BTreeSet<String>,
 }
@@ -189,7 +188,7 @@ impl Router<'_> {
         if offset.is_none() {
             self.report.missing_zones.insert(call.airport);
         } else if offset.is_some_and(is_guessed) && !self.has_stored_zone(call.airport) {
-            self.report.guessed_zone.get_or_insert(call.airport);
+            self.guessed_zone.get_or_insert(call.airport);
         }
 
         let is_skipped = !is_utc && offset.is_some_and(|it| minutes + i64::from(it) != written);
