@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use rotabase_engine::schedule::{AircraftType, FiledLegs, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{AircraftType, FiledLegs, FlightId, Leg, LegId, UtcTime};
 use rotabase_projection::Snapshot;
 use rotabase_ssim::{ERRORS_MAX, SsimAttributes, SsimDetails, flight_of_leg_id};
+use rotabase_values::datetime::DAY;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::wording::first_lines;
 use rustc_hash::FxHashMap;
@@ -143,14 +144,8 @@ impl FiledAttributes {
     }
 
     /// Returns the run whose values apply to a leg, if any.
-    ///
-    /// A file can reuse a renumbered leg's former number, and thus its id, for an unrelated route. A run with one equal
-    /// airport still applies, because a planner's rerouting looks the same.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
-        self.find_run(leg, |former| {
-            former.designator.departure_airport == leg.designator.departure_airport
-                || former.arrival_airport == leg.arrival_airport
-        })
+        self.find_run(leg, |former| is_same_service(former, leg))
     }
 
     /// Returns the run that has a leg's id. A run of a former flight must also satisfy `applies`.
@@ -222,5 +217,23 @@ impl FiledAttributes {
             ))
             .with_hint("Import a file or an RPL message with the new flight number.");
         Some(error)
+    }
+}
+
+/// Returns whether a renumbered leg is still the service that is filed under its `former` number.
+///
+/// A file can reuse that number, and thus the leg's id, for an unrelated route. At a hub, the two routes share an
+/// airport, so a leg counts as rerouted only if it also has the same time of day there.
+fn is_same_service(former: &Leg, leg: &Leg) -> bool {
+    let is_same_time =
+        |one: UtcTime, other: UtcTime| one.0.rem_euclid(DAY) == other.0.rem_euclid(DAY);
+    let has_same_origin = former.designator.departure_airport == leg.designator.departure_airport;
+    let has_same_destination = former.arrival_airport == leg.arrival_airport;
+
+    match (has_same_origin, has_same_destination) {
+        (true, true) => true,
+        (true, false) => is_same_time(former.block.departure(), leg.block.departure()),
+        (false, true) => is_same_time(former.block.arrival(), leg.block.arrival()),
+        (false, false) => false,
     }
 }

@@ -159,13 +159,19 @@ fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
 
 #[test]
 fn renumbered_legs_do_not_take_the_details_of_another_route() {
+    for route in ["LHR0800 FCO1000", "FRA1400 FCO1600", "LHR0800 MUC1000"] {
+        assert_reused_number_is_ignored(route);
+    }
+}
+
+fn assert_reused_number_is_ignored(route: &str) {
     let (sender, partner, next_week) = (with_airports(), with_airports(), with_airports());
     let flight = "SSM|NEW|RB100|02NOV26 03NOV26 12";
     apply(&sender, &format!("{flight}|J 320 Y.Y180|FRA0800 MUC0900"));
     sender.rows("UPDATE legs SET flight_number = 101");
     load_file(&partner, &copy_out(&sender, EXPORT), "");
 
-    apply(&next_week, &format!("{flight}|J 320 Y.Y99|LHR0800 FCO1000 6/RB007"));
+    apply(&next_week, &format!("{flight}|J 320 Y.Y99|{route} 6/RB007"));
     let notices = publish(&sender, &partner, || {
         load_file(&sender, &copy_out(&next_week, EXPORT), "");
         String::new()
@@ -174,8 +180,21 @@ fn renumbered_legs_do_not_take_the_details_of_another_route() {
     assert_agree(&sender, &partner);
     let details = "SELECT count(*), count(seats), count(onward_flight) FROM leg_details
         JOIN legs ON id = leg_id WHERE flight_number = 101";
-    assert_eq!(partner.rows(details), "2|0|0");
+    assert_eq!(partner.rows(details), "2|0|0", "{route}");
     assert!(notices.contains("has another route"), "{notices}");
+}
+
+#[test]
+fn renumbered_and_rerouted_legs_keep_their_details() {
+    let server = with_airports();
+    apply(&server, "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y.Y180|FRA0800 MUC0900");
+
+    server.rows(
+        "UPDATE legs SET flight_number = 101, arrival_airport = 'FCO',
+         arrival_time = arrival_time + interval '1 hour'",
+    );
+
+    assert_eq!(server.rows("SELECT sum(seats) FROM leg_details"), "360");
 }
 
 #[test]
