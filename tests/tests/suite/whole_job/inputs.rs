@@ -53,7 +53,8 @@ pub(super) fn sheets(random: &SplitMix) -> [Input; 2] {
     changed.extend(added.clone());
     rows.extend(added);
 
-    let update = "COPY schedule FROM STDIN (TIME_MODE local, ON_CONFLICT update)";
+    // An earlier departure can overlap a leg that the planner has delayed. The retimed leg then becomes open.
+    let update = "COPY schedule FROM STDIN (TIME_MODE local, ON_CONFLICT update, ON_ERROR ignore)";
     [first, sheet(update, &changed, &rows)]
 }
 
