@@ -122,6 +122,7 @@ mod sorted_limits;
 mod spreadsheets;
 mod ssim_variants;
 mod start_stop;
+mod statement_parts;
 mod statistics;
 mod stored_views;
 mod subscribe;

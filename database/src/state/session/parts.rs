@@ -23,6 +23,8 @@ pub(crate) struct StatementParts {
     snapshot: Option<Snapshot>,
     /// The table and key of each row that a part has changed.
     changed: BTreeSet<(&'static str, String)>,
+    /// The tables from which a part has deleted rows.
+    deleted_from: BTreeSet<&'static str>,
     late: Option<Recomputation>,
 }
 
@@ -80,6 +82,7 @@ impl StatementParts {
     pub(crate) fn end(&mut self) {
         self.snapshot = None;
         self.changed.clear();
+        self.deleted_from.clear();
     }
 
     /// Records a changed row and returns whether an earlier part has already changed it. As in PostgreSQL, the later
@@ -89,6 +92,18 @@ impl StatementParts {
         row: impl FnOnce() -> (&'static str, String),
     ) -> bool {
         self.snapshot.is_some() && !self.changed.insert(row())
+    }
+
+    /// Records, for later parts, that a part has deleted rows of `table`.
+    pub(crate) fn note_deleted_from(&mut self, table: &'static str) {
+        if self.snapshot.is_some() {
+            self.deleted_from.insert(table);
+        }
+    }
+
+    /// Returns whether an earlier part has deleted rows of `table`.
+    pub(crate) fn has_deleted_from(&self, table: &str) -> bool {
+        self.deleted_from.contains(table)
     }
 
     /// Directs the commands of all parts into `write`.
@@ -111,15 +126,19 @@ impl StatementParts {
         self.write.as_ref().is_some_and(|open| open.holds)
     }
 
+    /// Returns the commands in the open write.
+    pub(crate) fn decided(&self) -> &[Request<Schedule>] {
+        self.write.as_ref().map_or(&[], |open| &open.decided)
+    }
+
     /// Returns the legs that earlier parts have inserted (true) or deleted (false). No snapshot shows these changes yet.
     pub(crate) fn decided_legs(&self) -> FxHashMap<LegId, bool> {
-        let decided = self.write.iter().flat_map(|open| &open.decided);
         let presence = |request: &Request<Schedule>| match request.command.as_ref()? {
             Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => Some((leg.id, true)),
             Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => Some((*id, false)),
             _ => None,
         };
-        decided.filter_map(presence).collect()
+        self.decided().iter().filter_map(presence).collect()
     }
 
     /// Records that the statement must be recomputed.

@@ -4,20 +4,21 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::exec::Part;
+use rotabase_queries::exec::{ExecContext, Part};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::dump;
 use rotabase_queries::tables::Target;
 use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, complete, key_of};
 use rotabase_queries::types::Datum;
 
+use super::earlier_parts::{after_earlier_parts, stale_snapshot};
 use super::insert::insert_changes;
 use super::rows::StatementCommands;
 use crate::state::session::cause::Cause;
 use crate::state::sqlstate;
+use crate::statement::read::read_snapshot;
 use crate::transaction::StatementContext;
 use crate::transaction::assignments::prepare_assignments;
-use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
@@ -29,6 +30,7 @@ pub(super) fn assignment_changes(
     context: &mut StatementContext,
     mut rows: Vec<Vec<Option<Datum>>>,
     skips: bool,
+    exec: &ExecContext,
 ) -> Result<StatementCommands> {
     if context.database.is_write_node() {
         prepare_assignments(&mut rows)?;
@@ -37,13 +39,16 @@ pub(super) fn assignment_changes(
 
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
     let is_restoring = dump::is_restoring(&context.settings.shared());
-    let snapshot = newest_snapshot(context)?;
+    let base = read_snapshot(context)?;
+    let snapshot = after_earlier_parts(context, exec)?.unwrap_or_else(|| base.clone());
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
 
     let mut given = BTreeSet::new();
     let mut new = Vec::with_capacity(rows.len());
     for mut row in rows {
-        name_rotation(&mut row, &snapshot)?;
+        // An earlier part of the statement may have renamed the rotation.
+        name_rotation(&mut row, &snapshot)
+            .or_else(|error| name_rotation(&mut row, &base).map_err(|_| error))?;
         let (registration, rotation) = key_of(&row)?;
         if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
             // The row names its rotation, so record a read of the rotation. COMMIT then detects a concurrent rename.
@@ -51,12 +56,11 @@ pub(super) fn assignment_changes(
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }
 
-        let missing = |id| context.cause.refused_row(&Refusal::Missing(id), "airplane_rotations");
         if snapshot.airplane(registration)?.is_none() {
-            return Err(missing(AggregateId::Airplane(registration)));
+            return Err(missing_reference(context, AggregateId::Airplane(registration), exec)?);
         }
         if snapshot.rotation(rotation)?.is_none() {
-            return Err(missing(AggregateId::Rotation(rotation)));
+            return Err(missing_reference(context, AggregateId::Rotation(rotation), exec)?);
         }
 
         let is_known = snapshot.assigned_rotation(registration, rotation)?.is_some();
@@ -80,11 +84,29 @@ pub(super) fn assignment_changes(
     }
 
     let mut changes = insert_changes(context, Target::AirplaneRotations, &new, true)?;
-    guard(context, &snapshot, &mut changes)?;
+    guard(context, &base, &snapshot, &mut changes)?;
     if is_restoring {
         keep_revisions(&snapshot, &mut changes)?;
     }
     Ok(changes)
+}
+
+/// Returns the error for an assignment whose airplane or rotation is missing.
+///
+/// An earlier part with `ON CONFLICT DO NOTHING` may have skipped that row because another session has inserted it since
+/// the statement's snapshot. The statement is then recomputed.
+fn missing_reference(
+    context: &mut StatementContext,
+    id: AggregateId,
+    exec: &ExecContext,
+) -> Result<SqlError> {
+    if context.transaction.open().is_none()
+        && let Some(base) = context.parts.snapshot()
+        && base.version(&id)? != context.database.shared().projections.snapshot().version(&id)?
+    {
+        return Ok(stale_snapshot(context, vec![(id, None)], exec));
+    }
+    Ok(context.cause.refused_row(&Refusal::Missing(id), "airplane_rotations"))
 }
 
 /// Keeps the dumped revisions of the airplanes, which already count their assignments.
@@ -102,9 +124,10 @@ fn keep_revisions(snapshot: &Snapshot, changes: &mut StatementCommands) -> Resul
 }
 
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
-/// succeeds.
+/// succeeds. `snapshot` is `base` with the changes of the statement's earlier parts.
 fn guard(
     context: &StatementContext,
+    base: &Snapshot,
     snapshot: &Snapshot,
     changes: &mut StatementCommands,
 ) -> Result<()> {
@@ -114,7 +137,7 @@ fn guard(
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
         let AggregateId::Airplane(registration) = request.id else { continue };
         if is_autocommit {
-            request.expected_version = Some(snapshot.version(&request.id)?);
+            request.expected_version = Some(base.version(&request.id)?);
         }
         if context.cluster_supports_planning() {
             continue;

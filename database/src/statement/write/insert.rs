@@ -15,6 +15,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
 use super::airplane_rotations::{assignment_changes, keep_existing_assignment};
+use super::earlier_parts::Cascade;
 use super::existing_keys::drop_existing_keys;
 use super::rows::{
     ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
@@ -76,7 +77,7 @@ pub(crate) async fn insert(
 
     let skips = insert.on_conflict.is_some();
     let mut changes = if target == Target::AirplaneRotations {
-        assignment_changes(context, rows, skips)?
+        assignment_changes(context, rows, skips, &exec)?
     } else {
         let mut changes = new_rows(context, target, insert, &rows, &exec);
         if changes.as_ref().is_err_and(|error| error.state == SqlState::UNIQUE_VIOLATION)
@@ -301,19 +302,27 @@ fn upserted_rows(
 
     let time_zones = exec.snapshot.time_zones()?;
     let decided_legs = context.parts.decided_legs();
+    let cascade = Cascade::to(context, target, exec)?;
+    let update = |context: &StatementContext, old: &[Datum], new: &[Datum], version| -> Result<_> {
+        let mut change = command::update(target, old, new, version)?;
+        if let Some(cascade) = &cascade {
+            cascade.adapt_update(context, old, &mut change)?;
+        }
+        Ok(change)
+    };
+
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
     let mut skipped = StatementCommands::of(Vec::new(), true);
     for row in rows {
         let mut insertion = insert_changes(context, target, std::slice::from_ref(row), true)?;
         let inserted = insertion.rows.remove(0);
-        let key = &inserted.change.row[0];
-        if let (Target::Legs, Datum::Uuid(id)) = (target, key)
-            && decided_legs.get(&LegId(*id)) == Some(&true)
-        {
-            return Err(changed_twice(target));
-        }
 
         let Some(old) = find_row(context, target, &inserted.change.row, exec)? else {
+            if let (Target::Legs, Datum::Uuid(id)) = (target, &inserted.change.row[0])
+                && decided_legs.get(&LegId(*id)) == Some(&true)
+            {
+                return Err(changed_twice(target));
+            }
             changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
             changes.rows.push(inserted);
             continue;
@@ -327,7 +336,7 @@ fn upserted_rows(
             && !matches!(evaluate(condition, &both, exec)?, Datum::Bool(true))
         {
             if context.transaction.open().is_some() {
-                let change = command::update(target, &old, &old, None)?;
+                let change = update(context, &old, &old, None)?;
                 skipped.rows.push(ChangedRow { change, beside: Vec::new() });
             }
             continue;
@@ -348,7 +357,7 @@ fn upserted_rows(
         if target == Target::Airplanes {
             keep_existing_assignment(&old, &mut new, &exec.snapshot)?;
         }
-        let change = command::update(target, &old, &new, version)?;
+        let change = update(context, &old, &new, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
     }
 

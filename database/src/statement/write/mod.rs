@@ -6,6 +6,7 @@
 //! has not seen.
 
 mod airplane_rotations;
+mod earlier_parts;
 mod existing_keys;
 mod insert;
 mod pipeline;

@@ -7,7 +7,7 @@ use rotabase_engine::schedule::{Command, Leg, LegId, Registration, RotationId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::projection::TimeZones;
+use rotabase_queries::projection::{Snapshot, TimeZones};
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::airplane_rotations::ROTATION_ID;
@@ -17,6 +17,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
 use super::airplane_rotations::keep_existing_assignment;
+use super::earlier_parts::{Cascade, after_earlier_parts, expect_current_versions};
 use super::rows::{
     ChangedRow, StatementCommands, WantedVersion, read_version, reads_outside_plan, row_key,
     wanted_version,
@@ -70,6 +71,10 @@ impl UpdateOrDelete<'_> {
         }
     }
 
+    fn deletes_rotations(&self, target: Target) -> bool {
+        matches!((self, target), (Self::Delete(_), Target::Rotations))
+    }
+
     /// Returns whether the statement sets or removes the time zones of airports.
     fn writes_time_zones(&self, target: Target) -> bool {
         match self {
@@ -90,7 +95,7 @@ impl UpdateOrDelete<'_> {
         target: Target,
         row: &[Datum],
         expected: Option<Version>,
-        (exec, time_zones): (&ExecContext, &TimeZones),
+        (snapshot, time_zones): (&Snapshot, &TimeZones),
         missing_zone: &mut Option<MissingZone>,
     ) -> Result<ChangedRow> {
         let (old, rest) = row.split_at(target.columns().len());
@@ -105,14 +110,14 @@ impl UpdateOrDelete<'_> {
                 let missing = follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
                 *missing_zone = missing_zone.or(missing);
                 if target == Target::Airplanes {
-                    keep_existing_assignment(old, &mut new, &exec.snapshot)?;
+                    keep_existing_assignment(old, &mut new, snapshot)?;
                 }
 
                 let change = command::update(target, old, &new, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
             }
             Self::Delete(_) => {
-                let (legs, airplanes) = held_by(target, old, exec)?;
+                let (legs, airplanes) = held_by(target, old, snapshot)?;
                 let change = command::delete(target, old, expected, &legs, &airplanes)?;
                 Ok(ChangedRow { change, beside: rest.to_vec() })
             }
@@ -134,8 +139,7 @@ pub(crate) async fn update_or_delete(
     };
     let target = target_of(work.table())?;
 
-    let deletes_rotations =
-        matches!((work, target), (UpdateOrDelete::Delete(_), Target::Rotations));
+    let deletes_rotations = work.deletes_rotations(target);
     if deletes_rotations {
         // Each row needs commands for all its legs, so the number of rows does not bound the work.
         offload::rest().await;
@@ -200,6 +204,9 @@ pub(crate) async fn update_or_delete(
     };
 
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
+    if matches!(work, UpdateOrDelete::Delete(_)) && !changes.rows.is_empty() {
+        context.parts.note_deleted_from(target.table());
+    }
     if !changes.kept.is_empty()
         && let Some(txn) = context.transaction.open_mut()
     {
@@ -236,10 +243,18 @@ fn changed_rows(
     exec: &ExecContext,
 ) -> Result<(StatementCommands, bool)> {
     let wanted = wanted_version(work.expected_version(), exec)?;
+    if rows.is_empty() {
+        return Ok((StatementCommands::of(Vec::new(), true), false));
+    }
+
+    let cascade = Cascade::to(context, target, exec)?;
+    let current =
+        if work.deletes_rotations(target) { after_earlier_parts(context, exec)? } else { None };
+    let time_zones = exec.snapshot.time_zones()?;
+    let state = (current.as_ref().unwrap_or(&exec.snapshot), &time_zones);
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
-    changes.source = Some(exec.snapshot.clone());
-    let time_zones = exec.snapshot.time_zones()?;
+    changes.source = (cascade.is_none() && current.is_none()).then(|| exec.snapshot.clone());
     let mut is_behind = false;
     for row in rows {
         exec.eval.cancel.check()?;
@@ -251,8 +266,15 @@ fn changed_rows(
         }
 
         is_behind |= expected.is_some_and(|expected| expected > read);
-        let mut changed =
-            work.row(target, &row, expected, (exec, &time_zones), &mut changes.missing_zone)?;
+        let mut changed = work.row(target, &row, expected, state, &mut changes.missing_zone)?;
+        if let Some(cascade) = &cascade {
+            match work {
+                UpdateOrDelete::Update(_) => {
+                    cascade.adapt_update(context, &row, &mut changed.change)?
+                }
+                UpdateOrDelete::Delete(_) => cascade.adapt_delete(context, &mut changed.change)?,
+            }
+        }
 
         // An UPDATE of an assignment has no command, but COMMIT must still validate the row.
         if matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations))
@@ -266,6 +288,10 @@ fn changed_rows(
             changed.change.row = Vec::new();
         }
         changes.rows.push(changed);
+    }
+
+    if matches!(wanted, WantedVersion::Version(_)) && context.transaction.open().is_some() {
+        expect_current_versions(context, &mut changes, exec)?;
     }
 
     // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
@@ -305,18 +331,14 @@ fn expected_version(
 fn held_by(
     target: Target,
     row: &[Datum],
-    exec: &ExecContext,
+    snapshot: &Snapshot,
 ) -> Result<(Vec<Leg>, Vec<Registration>)> {
     let (Target::Rotations, Datum::Uuid(id)) = (target, &row[rotations::ID]) else {
         return Ok((Vec::new(), Vec::new()));
     };
     let rotation = RotationId(*id);
-    let legs = exec.snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
-    let airplanes = exec
-        .snapshot
-        .airplanes_of_rotation(rotation)?
-        .into_iter()
-        .map(|row| row.registration)
-        .collect();
+    let legs = snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
+    let airplanes =
+        snapshot.airplanes_of_rotation(rotation)?.into_iter().map(|row| row.registration).collect();
     Ok((legs, airplanes))
 }
