@@ -91,6 +91,20 @@ pub(crate) fn visit_filings(
     latest: Timestamp,
     visit: &mut dyn FnMut(Timestamp, &[Leg]),
 ) -> Result<()> {
+    visit_runs(snapshot, cancel, flight, latest, &mut |at, runs| {
+        let legs: Vec<Leg> = runs.iter().flat_map(FiledLegs::dated).collect();
+        visit(at, &legs);
+    })
+}
+
+/// Like [`visit_filings`], with the runs of each filing instead of their legs.
+pub(crate) fn visit_runs(
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+    flight: FlightId,
+    latest: Timestamp,
+    visit: &mut dyn FnMut(Timestamp, Vec<FiledLegs>),
+) -> Result<()> {
     let plan = snapshot.plan();
     let Some(feed) = plan.feed() else { return Ok(()) };
 
@@ -101,8 +115,7 @@ pub(crate) fn visit_filings(
         for (row, record) in records(&**feed, &rows)? {
             let Event::FlightFiled(filing) = record.event else { continue };
             let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
-            let legs: Vec<Leg> = runs.iter().flat_map(FiledLegs::dated).collect();
-            visit(rows[row].first.timestamp, &legs);
+            visit(rows[row].first.timestamp, runs);
         }
     }
     Ok(())

@@ -6,16 +6,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use rotabase_engine::schedule::{AircraftType, FiledLegs, FlightId, Leg, LegId, UtcTime};
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{AircraftType, AirportCode, FiledLegs, FlightId, Leg, LegId};
+use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_ssim::{ERRORS_MAX, SsimAttributes, SsimDetails, flight_of_leg_id};
-use rotabase_values::datetime::DAY;
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::wording::first_lines;
 use rustc_hash::FxHashMap;
 
 use super::filing;
 use crate::describe;
+use crate::filing_history::visit_runs;
 
 /// The maximum number of cached filings of the flights from which legs were renumbered.
 const ORIGINAL_FLIGHTS_MAX: usize = 16;
@@ -25,6 +27,43 @@ const FOREIGN_IDS_MAX: usize = 1 << 20;
 
 /// The number of lookups in one filing up to which searching its runs is faster than indexing the legs of all its days.
 const SEARCHES_MAX: usize = 16;
+
+/// The maximum number of runs that are kept from the earlier filings of one flight and route. The latest ones are kept.
+const EARLIER_RUNS_MAX: usize = 4096;
+
+/// The departure airport and the arrival airport.
+type Route = [AirportCode; 2];
+
+/// A selection from the filings of a flight.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Source {
+    /// The snapshot's filing.
+    Current(FlightId),
+    /// The runs of one route in all filings up to the snapshot.
+    Earlier(FlightId, Route),
+}
+
+impl Source {
+    /// Reads the selected runs, oldest first.
+    fn read(self, snapshot: &Snapshot) -> Result<Vec<FiledLegs>> {
+        let (flight, wanted) = match self {
+            Self::Current(flight) => {
+                return snapshot.filing(flight)?.effective_legs().map_err(filing::malformed);
+            }
+            Self::Earlier(flight, route) => (flight, route),
+        };
+
+        let mut found: Vec<FiledLegs> = Vec::new();
+        let latest = snapshot.plan().as_of().unwrap_or(Timestamp(u64::MAX));
+        visit_runs(snapshot, &Cancel::default(), flight, latest, &mut |_, mut runs| {
+            runs.retain(|run| route(&run.leg) == wanted);
+            found.retain(|run| !runs.contains(run));
+            found.extend(runs);
+            found.drain(..found.len().saturating_sub(EARLIER_RUNS_MAX));
+        })?;
+        Ok(found)
+    }
+}
 
 /// The filed values that a run of legs shares.
 pub struct FiledRun {
@@ -48,7 +87,7 @@ impl FiledRun {
     }
 }
 
-/// The runs of one flight's filing.
+/// The runs of one [`Source`].
 #[derive(Default)]
 struct FlightRuns {
     runs: Vec<FiledRun>,
@@ -58,8 +97,8 @@ struct FlightRuns {
 }
 
 impl FlightRuns {
-    fn read(snapshot: &Snapshot, flight: FlightId) -> Result<Self> {
-        let filed = snapshot.filing(flight)?.effective_legs().map_err(filing::malformed)?;
+    fn read(snapshot: &Snapshot, source: Source) -> Result<Self> {
+        let filed = source.read(snapshot)?;
         let mut runs = Vec::with_capacity(filed.len());
         for run in filed {
             runs.push(FiledRun {
@@ -105,7 +144,7 @@ pub struct FiledAttributes {
     snapshot: Snapshot,
     flight: Option<FlightId>,
     own: FlightRuns,
-    originals: BTreeMap<FlightId, FlightRuns>,
+    originals: BTreeMap<Source, FlightRuns>,
     /// The flight of each filed leg whose id does not encode it. `None` until it is needed.
     foreign_ids: Option<FxHashMap<LegId, FlightId>>,
     /// The descriptions of the first [`ERRORS_MAX`] renumbered legs whose fields were not found.
@@ -139,48 +178,81 @@ impl FiledAttributes {
 
     /// Returns the filed leg that has a leg's id, if any.
     pub(super) fn filed_leg(&mut self, leg: &Leg) -> Result<Option<Leg>> {
-        let run = self.find_run(leg, |_| true)?;
+        let run = if let Some(index) = self.find_own(leg)? {
+            Some(&self.own.runs[index])
+        } else if let Some(flight) = self.former_flight(leg)? {
+            self.former_run(Source::Current(flight), leg)?
+        } else {
+            None
+        };
         Ok(run.and_then(|run| run.legs.dated().find(|it| it.id == leg.id)))
     }
 
     /// Returns the run whose values apply to a leg, if any.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
-        self.find_run(leg, |former| is_same_service(former, leg))
-    }
-
-    /// Returns the run that has a leg's id. A run of a former flight must also satisfy `applies`.
-    fn find_run(&mut self, leg: &Leg, applies: impl Fn(&Leg) -> bool) -> Result<Option<&FiledRun>> {
-        let flight = leg.designator.flight;
-        if self.flight.replace(flight) != Some(flight) {
-            self.own = FlightRuns::read(&self.snapshot, flight)?;
-        }
-        if let Some(index) = self.own.find(leg) {
+        if let Some(index) = self.find_own(leg)? {
             return Ok(Some(&self.own.runs[index]));
         }
+        let Some(flight) = self.former_flight(leg)? else { return Ok(None) };
+        if let Some(source) = self.source_of(flight, leg)? {
+            return self.former_run(source, leg);
+        }
 
+        self.missing_count += 1;
+        if self.missing.len() < ERRORS_MAX {
+            self.missing.insert(describe(leg));
+        }
+        Ok(None)
+    }
+
+    /// Returns the index of a leg's run in the filing of its own flight.
+    fn find_own(&mut self, leg: &Leg) -> Result<Option<usize>> {
+        let flight = leg.designator.flight;
+        if self.flight.replace(flight) != Some(flight) {
+            self.own = FlightRuns::read(&self.snapshot, Source::Current(flight))?;
+        }
+        Ok(self.own.find(leg))
+    }
+
+    /// Returns the flight from which a leg was renumbered, if any.
+    fn former_flight(&mut self, leg: &Leg) -> Result<Option<FlightId>> {
         let is_edited = leg.revision > 1;
         let filed = if is_edited { self.foreign_flight(leg.id)? } else { None };
-        let Some(original) = filed.or_else(|| flight_of_leg_id(leg.id)).filter(|it| *it != flight)
-        else {
-            return Ok(None);
-        };
-        if !self.originals.contains_key(&original) {
+        Ok(filed.or_else(|| flight_of_leg_id(leg.id)).filter(|it| *it != leg.designator.flight))
+    }
+
+    /// Chooses the filings of its former flight that apply to a renumbered leg.
+    ///
+    /// If the routes differ, either a file has reused the number, and thus the leg's id, or a planner has rerouted the
+    /// leg. Only in the first case does an earlier filing have the leg's route.
+    fn source_of(&mut self, flight: FlightId, leg: &Leg) -> Result<Option<Source>> {
+        let current = Source::Current(flight);
+        let Some(run) = self.former_run(current, leg)? else { return Ok(None) };
+        let (filed, flown) = (route(run.first_leg()), route(leg));
+        if filed == flown {
+            return Ok(Some(current));
+        }
+
+        let earlier = Source::Earlier(flight, flown);
+        if self.former_run(earlier, leg)?.is_some() {
+            return Ok(Some(earlier));
+        }
+
+        let shares_airport = filed[0] == flown[0] || filed[1] == flown[1];
+        Ok(shares_airport.then_some(current))
+    }
+
+    /// Returns the latest run of `source` that has a leg's id.
+    fn former_run(&mut self, source: Source, leg: &Leg) -> Result<Option<&FiledRun>> {
+        if !self.originals.contains_key(&source) {
             if self.originals.len() == ORIGINAL_FLIGHTS_MAX {
                 self.originals.clear();
             }
-            self.originals.insert(original, FlightRuns::read(&self.snapshot, original)?);
+            self.originals.insert(source, FlightRuns::read(&self.snapshot, source)?);
         }
 
-        let index = self.originals.get_mut(&original).and_then(|runs| runs.find(leg));
-        let run = index.map(|index| &self.originals[&original].runs[index]);
-        let run = run.filter(|it| applies(it.first_leg()));
-        if run.is_none() {
-            self.missing_count += 1;
-            if self.missing.len() < ERRORS_MAX {
-                self.missing.insert(describe(leg));
-            }
-        }
-        Ok(run)
+        let index = self.originals.get_mut(&source).and_then(|runs| runs.find(leg));
+        Ok(index.map(|index| &self.originals[&source].runs[index]))
     }
 
     /// Returns the flight that files a leg although the leg's id does not encode it.
@@ -220,20 +292,6 @@ impl FiledAttributes {
     }
 }
 
-/// Returns whether a renumbered leg is still the service that is filed under its `former` number.
-///
-/// A file can reuse that number, and thus the leg's id, for an unrelated route. At a hub, the two routes share an
-/// airport, so a leg counts as rerouted only if it also has the same time of day there.
-fn is_same_service(former: &Leg, leg: &Leg) -> bool {
-    let is_same_time =
-        |one: UtcTime, other: UtcTime| one.0.rem_euclid(DAY) == other.0.rem_euclid(DAY);
-    let has_same_origin = former.designator.departure_airport == leg.designator.departure_airport;
-    let has_same_destination = former.arrival_airport == leg.arrival_airport;
-
-    match (has_same_origin, has_same_destination) {
-        (true, true) => true,
-        (true, false) => is_same_time(former.block.departure(), leg.block.departure()),
-        (false, true) => is_same_time(former.block.arrival(), leg.block.arrival()),
-        (false, false) => false,
-    }
+fn route(leg: &Leg) -> Route {
+    [leg.designator.departure_airport, leg.arrival_airport]
 }

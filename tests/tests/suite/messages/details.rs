@@ -159,42 +159,49 @@ fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
 
 #[test]
 fn renumbered_legs_do_not_take_the_details_of_another_route() {
-    for route in ["LHR0800 FCO1000", "FRA1400 FCO1600", "LHR0800 MUC1000"] {
-        assert_reused_number_is_ignored(route);
-    }
-}
-
-fn assert_reused_number_is_ignored(route: &str) {
     let (sender, partner, next_week) = (with_airports(), with_airports(), with_airports());
     let flight = "SSM|NEW|RB100|02NOV26 03NOV26 12";
-    apply(&sender, &format!("{flight}|J 320 Y.Y180|FRA0800 MUC0900"));
+    apply(&sender, &format!("{flight}|J 320 Y.Y170|FRA0800 MUC0900"));
+    apply(&sender, "SSM|EQT|RB100|02NOV26 03NOV26 12|J 320 Y.Y180");
     sender.rows("UPDATE legs SET flight_number = 101");
     load_file(&partner, &copy_out(&sender, EXPORT), "");
-
-    apply(&next_week, &format!("{flight}|J 320 Y.Y99|{route} 6/RB007"));
-    let notices = publish(&sender, &partner, || {
-        load_file(&sender, &copy_out(&next_week, EXPORT), "");
-        String::new()
-    });
-
-    assert_agree(&sender, &partner);
-    let details = "SELECT count(*), count(seats), count(onward_flight) FROM leg_details
+    let details = "SELECT sum(seats), count(onward_flight) FROM leg_details
         JOIN legs ON id = leg_id WHERE flight_number = 101";
-    assert_eq!(partner.rows(details), "2|0|0", "{route}");
-    assert!(notices.contains("has another route"), "{notices}");
+
+    for route in ["FRA0800 FCO1000", "LHR0800 FCO1000"] {
+        next_week.rows("TRUNCATE legs");
+        apply(&next_week, &format!("{flight}|J 320 Y.Y99|{route} 6/RB007"));
+        publish(&sender, &partner, || {
+            load_file(&sender, &copy_out(&next_week, EXPORT), "");
+            String::new()
+        });
+
+        assert_agree(&sender, &partner);
+        assert_eq!(partner.rows(details), "360|0", "{route}");
+    }
+
+    let then = sender.rows("SELECT now()");
+    sender.rows("TRUNCATE legs");
+    assert_eq!(sender.rows(&format!("SET rotabase.as_of = '{then}'; {details}")), "360|0");
 }
 
 #[test]
-fn renumbered_and_rerouted_legs_keep_their_details() {
-    let server = with_airports();
-    apply(&server, "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y.Y180|FRA0800 MUC0900");
+fn renumbered_legs_keep_their_details_unless_both_airports_change() {
+    let (sender, partner) = (with_airports(), with_airports());
+    apply(&sender, "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y.Y180|FRA0800 MUC0900");
+    let seats = "SELECT count(seats) FROM leg_details";
 
-    server.rows(
+    sender.rows(
         "UPDATE legs SET flight_number = 101, arrival_airport = 'FCO',
-         arrival_time = arrival_time + interval '1 hour'",
+         departure_time = departure_time + interval '5 minutes'",
     );
+    load_file(&partner, &copy_out(&sender, EXPORT), "");
+    assert_eq!(partner.rows(seats), "2");
 
-    assert_eq!(server.rows("SELECT sum(seats) FROM leg_details"), "360");
+    let notices =
+        publish(&sender, &partner, || sender.rows("UPDATE legs SET departure_airport = 'MUC'"));
+    assert_eq!(sender.rows(seats), "0");
+    assert!(notices.contains("has another route"), "{notices}");
 }
 
 #[test]
