@@ -153,6 +153,23 @@ async fn assigning_adds_no_violation_and_leaves_only_rotations_that_would() {
 }
 
 #[tokio::test]
+async fn chains_that_depart_together_get_the_same_airplanes_in_every_run() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let fleet = "INSERT INTO airplanes (registration, aircraft_type) SELECT 'D-' || n, '320' FROM generate_series(1, 20) n";
+    client.run(fleet).await;
+    let legs = Vec::from_iter((1..=20).map(|number| TestLeg::new(number, ["MUC", "FRA"], [0, 60])));
+    insert(&client, &legs).await;
+    let preview = "BEGIN; CALL chain_open_legs(); CALL assign_open_rotations();
+        SELECT registration, rotation FROM airplane_rotations ORDER BY 1; ROLLBACK";
+
+    let first = client.rows(preview).await;
+
+    assert_eq!(first.len(), 20);
+    assert_eq!(client.rows(preview).await, first);
+}
+
+#[tokio::test]
 async fn short_turns_get_the_fast_airplane_or_an_explanation() {
     let server = Server::start();
     let client = TestClient::to(&server).await;

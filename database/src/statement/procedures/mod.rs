@@ -15,6 +15,7 @@ mod undo;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rotabase_engine::schedule::{RotationId, ValueError};
 use rotabase_queries::catalog::{PUBLIC, ProcedureDefinition, ProcedureId, Upgrade};
 use rotabase_queries::error::{Result, error};
@@ -22,6 +23,7 @@ use rotabase_queries::exec::Evaluator;
 use rotabase_queries::sql::CallProcedure;
 use rotabase_queries::types::Datum;
 use rotabase_raft::Feature;
+use uuid::Uuid;
 
 pub(crate) use self::chain::Filings;
 pub(crate) use self::scenarios::replay;
@@ -91,11 +93,18 @@ fn check_conditions(context: &StatementContext, procedure: &ProcedureDefinition)
     }
 }
 
-/// Returns a generator of ids for new rotations.
+/// Returns a generator of ascending ids for new rotations. Later procedures break ties by id, so ids in random order
+/// would give a preview and the saved change different results.
 fn rotation_ids(context: &StatementContext) -> impl Fn() -> RotationId + Send + Sync + use<> {
     let config = &context.database.shared().config;
     let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
-    move || RotationId(random.uuid_v7(clock.now_microseconds()))
+    let latest = Mutex::new(0_u128);
+
+    move || {
+        let mut latest = latest.lock();
+        *latest = random.uuid_v7(clock.now_microseconds()).as_u128().max(*latest + 1);
+        RotationId(Uuid::from_u128(*latest))
+    }
 }
 
 /// Parses an argument that is a code, such as a carrier.
