@@ -179,10 +179,10 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
     };
     look(&server, &browser, &format!("from={}", hours_from_now(-6)));
     open_with(&browser, "u");
-    assert!(!preview(&browser, "2 legs change aircraft").contains("departed"));
+    assert!(!preview(&browser, "2 legs assigned to").contains("departed"));
     browser.wait_for_text("To include 2 departed legs, enter an earlier start.");
     set_time(&browser, "start", &hours_from_now(-6));
-    preview(&browser, "2 departed legs affected · 4 legs change aircraft");
+    preview(&browser, "2 departed legs affected · 4 legs assigned to");
 }
 
 #[test]
