@@ -30,7 +30,7 @@ const STATE: &str = "SELECT concat_ws(' ', 'rotation', id, name, legs) FROM rota
 
 const DELETE_ROTATION: &str = "DELETE FROM rotations WHERE id = #1";
 
-/// Fills in the placeholders of a statement. `#1` stands for a UUID.
+/// Fills in the placeholders of a statement. `#1` becomes a UUID.
 fn expand(template: &str) -> String {
     let mut text = template.replace("{NEW_LEG}", NEW_LEG);
     for number in 1..=3 {
