@@ -158,7 +158,8 @@ async fn chains_that_depart_together_get_the_same_airplanes_in_every_run() {
     let client = TestClient::to(&server).await;
     let fleet = "INSERT INTO airplanes (registration, aircraft_type) SELECT 'D-' || n, '320' FROM generate_series(1, 20) n";
     client.run(fleet).await;
-    let legs = Vec::from_iter((1..=20).map(|number| TestLeg::new(number, ["MUC", "FRA"], [0, 60])));
+    let legs: Vec<_> =
+        (1..=20).map(|number| TestLeg::new(number, ["MUC", "FRA"], [0, 60])).collect();
     insert(&client, &legs).await;
     let preview = "BEGIN; CALL chain_open_legs(); CALL assign_open_rotations();
         SELECT registration, rotation FROM airplane_rotations ORDER BY 1; ROLLBACK";

@@ -116,7 +116,7 @@ impl Cascade {
             Effect::Untouched => {}
             Effect::Deleted => change.requests.clear(),
             Effect::Opened { leg, .. } => {
-                change.requests = [remove_leg(&leg, None)].into_iter().collect()
+                change.requests = [remove_leg(&leg, None)].into_iter().collect();
             }
         }
         Ok(())

@@ -270,7 +270,7 @@ fn changed_rows(
         if let Some(cascade) = &cascade {
             match work {
                 UpdateOrDelete::Update(_) => {
-                    cascade.adapt_update(context, &row, &mut changed.change)?
+                    cascade.adapt_update(context, &row, &mut changed.change)?;
                 }
                 UpdateOrDelete::Delete(_) => cascade.adapt_delete(context, &mut changed.change)?,
             }
