@@ -135,15 +135,20 @@ fn surviving_legs(history: &[Statement]) -> BTreeSet<Uuid> {
     owners.into_iter().map(|(leg, _)| leg.0).collect()
 }
 
+/// Returns the aggregates that have a repeated version.
+fn damaged_aggregates(history: &[Statement]) -> BTreeSet<AggregateId> {
+    let mut seen = BTreeSet::new();
+    let repeats = history.iter().flatten().filter(|it| !seen.insert((it.aggregate, it.version)));
+    repeats.map(|it| it.aggregate).collect()
+}
+
 async fn check_damaged(history: &[Statement]) {
     let directory = tempfile::tempdir().unwrap();
     create(directory.path(), history, true).await;
     let database =
         Database::open_for_inspection(DatabaseConfig::new(directory.path())).await.unwrap();
 
-    let mut seen = BTreeSet::new();
-    let repeats = history.iter().flatten().filter(|it| !seen.insert((it.aggregate, it.version)));
-    let damaged: BTreeSet<_> = repeats.map(|it| it.aggregate).collect();
+    let damaged = damaged_aggregates(history);
     assert_eq!(database.node().damaged_aggregates(), damaged.len());
     assert_eq!(refused_aggregates(&database, history).await, damaged);
     let failure = database.projections().status().failure;
@@ -191,6 +196,8 @@ proptest! {
 
     #[test]
     fn restore_of_a_damaged_log_keeps_every_leg_and_all_rules(history in damaged_history()) {
+        // If the two lines share no aggregate, the log is intact. Two legs with one id then both stay, one under a new id.
+        prop_assume!(!damaged_aggregates(&history).is_empty());
         tokio::runtime::Runtime::new().unwrap().block_on(check_repair(&history));
     }
 }
