@@ -193,3 +193,25 @@ async fn deleting_an_assigned_rotation_skips_rows_that_are_deleted_concurrently(
         assert_eq!(one.one("SELECT count(*) FROM rotations").await, "0");
     }
 }
+
+#[tokio::test]
+async fn a_concurrent_assignment_does_not_join_the_rotation_that_a_transaction_has_set() {
+    let server = Server::start();
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
+    let assigned = "SELECT rotation FROM airplane_rotations";
+    let set = |name: &str| {
+        format!(
+            "UPDATE airplanes SET rotation_id = (SELECT id FROM rotations WHERE name = '{name}')"
+        )
+    };
+    one.run("INSERT INTO airplanes (registration) VALUES ('D-AIZA')").await;
+    one.run("INSERT INTO rotations (name) VALUES ('a'), ('b'), ('c')").await;
+
+    one.run_all(&["BEGIN", &set("a")]).await;
+    other.run(&set("b")).await;
+
+    assert_eq!(one.rows(assigned).await, ["a"]);
+    one.run(&set("c")).await;
+    one.refused("COMMIT", "40001").await;
+    assert_eq!(one.rows(assigned).await, ["b"]);
+}

@@ -45,6 +45,8 @@ pub(super) struct Basis<'s> {
 pub(super) struct Draft {
     events: Vec<PendingEvent>,
     revisions: BareRevisions,
+    /// The indexes of the events that have set `airplanes.rotation_id`. Their rotation must stay the airplane's only one.
+    replacements: BTreeSet<usize>,
     written: BTreeMap<AggregateId, WrittenAggregate>,
     /// Rotations that must exist, each with the number of rotations that were required before it.
     required: BTreeMap<RotationId, usize>,
@@ -151,8 +153,8 @@ impl Draft {
     /// version.
     ///
     /// Returns `None` and moves nothing if another transaction has changed one of the same rows, or if an event is no
-    /// longer valid. `commits` are the events since the old base, if they are known. With `adds_rotations`, an assignment
-    /// stays valid if the airplane gains or loses other rotations.
+    /// longer valid. `commits` are the events since the old base, if they are known. With `adds_rotations`, an inserted
+    /// assignment stays valid if the airplane gains or loses other rotations.
     pub(super) fn move_to(
         &mut self,
         base: &Snapshot,
@@ -220,8 +222,9 @@ impl Draft {
         let mut assignments = Vec::new();
         for &index in indexes {
             let own = &self.events[index].2;
+            let may_add = adds_rotations && !self.replacements.contains(&index);
             let (command, is_added) = match own {
-                Event::RotationAssigned { rotation, .. } if adds_rotations => {
+                Event::RotationAssigned { rotation, .. } if may_add => {
                     (Command::AddRotation(*rotation), true)
                 }
                 _ => (self.revisions.command(index, &self.events), false),
@@ -357,6 +360,9 @@ impl Draft {
             });
             written.indexes.push(self.events.len());
             self.revisions.note(self.events.len(), command);
+            if matches!(command, Command::ChangeAirplane { rotation: Some(_), .. }) {
+                self.replacements.insert(self.events.len());
+            }
             self.bytes += event_bytes(&event);
             self.events.push((*id, held.version, event));
         }
@@ -405,6 +411,7 @@ impl Draft {
             let Some((id, _, event)) = self.events.pop() else { break };
             self.bytes = self.bytes.saturating_sub(event_bytes(&event));
             self.revisions.remove(self.events.len());
+            self.replacements.remove(&self.events.len());
             self.indexed = self.indexed.min(self.events.len());
             if let Some(leg) = event.leg_id()
                 && self.legs.get(&leg) == Some(&self.events.len())
