@@ -7,7 +7,7 @@ use super::forms::{Page, shuttle};
 use super::previews::{await_saving, preview, select};
 use super::scenarios::asked_in;
 use super::{BOARD, Client, DAY, asked, enter_as, look};
-use crate::suite::routing::schedule;
+use crate::suite::planning::routing::schedule;
 
 const PLANNER: &str = "CREATE ROLE anna LOGIN; GRANT ALL ON ALL TABLES IN SCHEMA public TO anna;";
 

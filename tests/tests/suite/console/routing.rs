@@ -7,7 +7,7 @@ use super::editing::enter_values;
 use super::files::{assert_rejected, export, import, upload};
 use super::previews::{await_saving, open_with, preview, select};
 use super::{BOARD, asked, bar, empty, line, look, minute, with_board};
-use crate::suite::routing::schedule;
+use crate::suite::planning::routing::schedule;
 
 const VIEW: &str = "from=2026-11-02T00:00";
 

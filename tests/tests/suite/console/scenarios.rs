@@ -8,7 +8,7 @@ use serde_json::json;
 use super::import_page::choose;
 use super::previews::{await_saving, first_leg, open_with, preview, select};
 use super::{BOARD, Client, FORM, asked, bar, enter, enter_as, line, look, open_page, post, said};
-use crate::suite::routing::{TAILS, schedule};
+use crate::suite::planning::routing::{TAILS, schedule};
 
 const VIEW: &str = "from=2026-11-02T00:00";
 

@@ -1,0 +1,468 @@
+//! Checks that data directories of released versions (`tests/data/released/`) open and return the same rows. They were
+//! written by different RocksDB versions, so this also tests compatibility between those.
+
+use std::collections::BTreeMap;
+use std::net::UdpSocket;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use futures::TryStreamExt as _;
+use rotabase_tests::client::TestClient;
+use rotabase_tests::cluster::{eventually, poll};
+use rotabase_tests::command::offline;
+use rotabase_tests::files::{in_repository, read, unpack, with_extension};
+use rotabase_tests::server::{DEADLINE, Server, binary};
+use rotabase_tests::tool;
+use tempfile::TempDir;
+use tokio_postgres::error::SqlState;
+use tokio_postgres::{Error, NoTls};
+
+use crate::suite::sql::history_access::assert_index_equals_scan;
+
+fn archives() -> PathBuf {
+    in_repository("tests/data/released")
+}
+
+/// Counts the occurrences of each CSV row, for comparing rows in any order. Omits a last column named `detail`, which is
+/// a message whose wording may change.
+fn lines(text: &str) -> BTreeMap<Vec<&str>, u32> {
+    let header = text.lines().next().unwrap_or_default();
+    let compared = header.split(',').position(|name| name == "detail").unwrap_or(usize::MAX);
+    let mut counted = BTreeMap::new();
+    for line in text.lines() {
+        *counted.entry(line.split(',').take(compared).collect()).or_default() += 1;
+    }
+    counted
+}
+
+/// The list of airports is bundled and not stored. A release may extend it and correct its zones, but keeps its codes.
+fn assert_airport_codes_are_kept(released: &str, current: &str) {
+    fn codes(line: &str) -> (&str, &str) {
+        line.rsplit_once(',').unwrap().0.split_once(',').unwrap()
+    }
+    let current: BTreeMap<_, _> = current.lines().map(codes).collect();
+    for (iata, icao) in released.lines().map(codes) {
+        assert!(current.get(iata).is_some_and(|it| icao.is_empty() || *it == icao), "{iata}");
+    }
+}
+
+/// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
+async fn compare_rows(server: &Server, expected: &Path) -> usize {
+    let client = server.connect().await;
+    client.batch_execute("SET rotabase.consistency = 'strong'").await.unwrap();
+    let mut paths =
+        [with_extension(expected, "csv"), with_extension(&expected.join("questions"), "csv")]
+            .concat();
+    let scenarios = expected.join("scenarios");
+    for scenario in std::fs::read_dir(&scenarios).into_iter().flatten() {
+        paths.extend(with_extension(&scenario.unwrap().path(), "csv"));
+    }
+    let mut compared = 0;
+    for path in paths {
+        let scenario = path.parent().unwrap().strip_prefix(&scenarios).unwrap_or(Path::new(""));
+        let set = format!("SET rotabase.scenario = '{}'", scenario.display());
+        client.batch_execute(&set).await.unwrap();
+        let rows = read(&path);
+        let query = std::fs::read_to_string(path.with_extension("sql")).unwrap_or_else(|_| {
+            let columns = rows.lines().next().unwrap().replace(',', "\", \"");
+            format!("SELECT \"{columns}\" FROM {}", path.file_stem().unwrap().display())
+        });
+        let copy = format!("COPY ({query}) TO STDOUT WITH (FORMAT csv, HEADER)");
+        let pieces: Vec<_> = client.copy_out(&copy).await.unwrap().try_collect().await.unwrap();
+        let shown = String::from_utf8(pieces.concat()).unwrap();
+        if path.ends_with("known_airports.csv") {
+            assert_airport_codes_are_kept(&rows, &shown);
+            continue;
+        }
+        let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
+            Some("flight_series") => without_variations(&csv),
+            Some("schedule_findings") => without_corrected_warnings(&csv),
+            _ => csv,
+        });
+        assert!(lines(&shown) == lines(&rows), "{} has other rows", path.display());
+        compared += rows.lines().count();
+    }
+    compared
+}
+
+/// Returns the rows of the leg feed between a position and the first heartbeat, without their positions.
+async fn feed_after(server: &Server, position: &str) -> Result<Vec<String>, Error> {
+    let client = server.connect().await;
+    let copy = format!("COPY (SUBSCRIBE TO leg_changes AFTER '{position}') TO STDOUT");
+    let mut feed = Box::pin(client.copy_out(&copy).await?);
+    let mut rows = Vec::new();
+    loop {
+        let row = String::from_utf8(feed.try_next().await?.unwrap().to_vec()).unwrap();
+        if row.starts_with("heartbeat") {
+            return Ok(rows);
+        }
+        rows.push(row.rsplit_once('\t').unwrap().0.to_owned());
+    }
+}
+
+/// Removes the keys that release 91ed30c omitted from a leg: `revision`, and `operating_carrier` if it is null.
+fn without_added_keys(row: &str) -> String {
+    let row = row.replace("\"operating_carrier\": null, ", "");
+    let mut parts = row.split("\"revision\": ");
+    let first = parts.next().unwrap().to_owned();
+    parts.fold(first, |kept, part| kept + part.split_once(", ").unwrap().1)
+}
+
+/// Resumes the leg feed at each saved position. One without saved rows belongs to another history.
+async fn compare_feed(server: &Server, release: &str, expected: &Path) {
+    let positions = with_extension(&expected.join("feed"), "position");
+    assert!(!positions.is_empty());
+    for path in positions {
+        let mut shown = feed_after(server, read(&path).trim()).await;
+        if let Ok(saved) = std::fs::read_to_string(path.with_extension("rows")) {
+            let mut saved: Vec<String> = saved.lines().map(str::to_owned).collect();
+            if release == "91ed30c" {
+                shown = shown.map(|rows| rows.iter().map(|row| without_added_keys(row)).collect());
+            }
+            saved.sort_unstable();
+            let mut shown = shown.unwrap();
+            shown.sort_unstable();
+            assert!(shown == saved, "other rows follow {}", path.display());
+        } else {
+            let state = shown.err().and_then(|error| error.code().cloned());
+            assert_eq!(state, Some(SqlState::OBJECT_NOT_IN_PREREQUISITE_STATE));
+        }
+    }
+}
+
+/// An unpacked archive of release 91ed30c or a later one.
+struct Fixture {
+    release: &'static str,
+    data: PathBuf,
+    expected: PathBuf,
+    directory: TempDir,
+}
+
+impl Fixture {
+    fn new(release: &'static str, name: &str) -> Self {
+        Self::with_expected(release, name, name)
+    }
+
+    fn with_expected(release: &'static str, name: &str, expected: &str) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        unpack(&format!("{release}/{name}.tar.gz"), directory.path());
+        unpack(&format!("{release}/{expected}.expected.tar.gz"), directory.path());
+        let expected = directory.path().join(format!("{expected}.expected"));
+        Self { release, data: directory.path().join(name), expected, directory }
+    }
+
+    /// Checks the rows, the positions of the leg feed and a password.
+    async fn check_reads(&self, server: &Server) {
+        assert!(compare_rows(server, &self.expected).await > 1000);
+        compare_feed(server, self.release, &self.expected).await;
+        for (password, is_valid) in [("planner-password", true), ("another", false)] {
+            let conninfo = format!("{} user=planner password={password}", server.conninfo());
+            assert_eq!(tokio_postgres::connect(&conninfo, NoTls).await.is_ok(), is_valid);
+        }
+    }
+
+    /// Runs statements that depend on old changes, filings, leg ids and idempotency keys.
+    fn check_writes(&self, server: &Server) {
+        let script = format!("\\cd '{}'\n\\i write.sql\n", self.expected.display());
+        let printed = server.psql_with(&["-qAt", "-v", "ON_ERROR_STOP=1"], &script);
+        assert_eq!(printed.expect_success(), read(&self.expected.join("write.txt")));
+    }
+
+    /// Checks a single node. It starts twice, so that the second start reads the files of the first.
+    async fn check_single_node(&self, arguments: &[&str]) {
+        let mut rebuilding = Server::start_on(&self.data, arguments);
+        let log = rebuilding.wait_for_log("opened the database in");
+        assert!(!log.contains(": 0 events"), "{log}");
+        assert!(rebuilding.terminate().success());
+
+        let server = Server::start_on(&self.data, arguments);
+        self.check_reads(&server).await;
+        self.check_writes(&server);
+    }
+
+    /// Restores the backup and starts a server on the result.
+    fn restore(&self, arguments: &[&str]) -> Server {
+        let data = self.directory.path().join("data");
+        let mut restore = Command::new(binary());
+        restore.args(["restore", "--from"]).arg(&self.data).arg("--data").arg(&data);
+        tool::run(restore.args(arguments), "").expect_success();
+        Server::start_on(&data, &[])
+    }
+
+    /// Checks that a member uses at least the stored protocol version, even while other members are down.
+    fn check_protocol(&self, server: &Server) {
+        let Ok(stored) = std::fs::read_to_string(self.expected.join("protocol.txt")) else {
+            return;
+        };
+        let (_, metrics) = server.http("/metrics");
+        let used = metrics.lines().find_map(|it| it.strip_prefix("rotabase_protocol_version "));
+        let number = |text: &str| text.trim().parse::<u32>().unwrap();
+        assert!(number(used.expect("a cluster node has the metric")) >= number(&stored));
+    }
+
+    /// Starts the nodes of a cluster, and waits until all are ready.
+    fn start_cluster(&self, nodes: usize) -> Vec<Server> {
+        let start = |number: usize| {
+            let server = start_member(&self.data, number);
+            self.check_protocol(&server);
+            server
+        };
+        let servers: Vec<Server> = (1..=nodes).map(start).collect();
+        servers.iter().for_each(wait_until_ready);
+        servers
+    }
+}
+
+/// Waits until no other test runs a stored cluster, because all of them have the same peer addresses.
+pub(super) fn lock_peer_ports() -> UdpSocket {
+    let bind = || UdpSocket::bind("127.0.0.1:25813").map_err(|error| error.to_string());
+    poll("no other test uses the peer ports", (Duration::from_millis(50), 10 * DEADLINE), bind)
+}
+
+/// Starts a node of a stored cluster.
+pub(super) fn start_member(cluster: &Path, number: usize) -> Server {
+    let peer = format!("127.0.0.1:258{number}3");
+    let arguments = ["--peer", &peer, "--set", "peer_round_trip_ms=150"];
+    Server::start_on(&cluster.join(format!("node{number}")), &arguments)
+}
+
+pub(super) fn wait_until_ready(server: &Server) {
+    eventually("the node is ready", || {
+        let (status, body) = server.http("/readyz");
+        status.contains("200").then_some(()).ok_or(body)
+    });
+}
+
+/// Legs loaded by a release that kept no filings are matched to the next SSIM file.
+#[test]
+fn released_schedule_reloads_its_export_without_changes() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("alone.tar.gz", directory.path());
+    let server = Server::start_on(&directory.path().join("alone"), &[]);
+    let file = directory.path().join("out.ssim");
+    server.run(&format!("\\copy ssim to '{}'\n", file.display()));
+    let ids = "SELECT id, rotation_id, departure_time FROM legs ORDER BY id;";
+    let before = server.run(ids);
+    assert!(before.lines().count() > 100);
+    for _ in 0..2 {
+        let copy = format!("\\copy ssim from '{}' with (replace)\n", file.display());
+        let printed = server.psql(&copy);
+        assert!(printed.err.contains(": 0 new, 0 re-timed, 0 cancelled, "), "{}", printed.err);
+        printed.expect_success();
+        assert!(server.run(ids) == before, "other legs than before");
+    }
+}
+
+#[tokio::test]
+async fn every_released_directory_opens_with_all_rows() {
+    let mut compared = 0;
+    for entry in std::fs::read_dir(archives()).unwrap() {
+        let file = entry.unwrap().file_name().into_string().unwrap();
+        let Some(name) = file.strip_suffix(".expected.tar.gz") else { continue };
+        let directory = tempfile::tempdir().unwrap();
+        unpack(&file, directory.path());
+        unpack(&format!("{name}.tar.gz"), directory.path());
+        // Start twice, so that the second start reads the files of the first.
+        for _ in 0..2 {
+            let mut server = Server::start_on(&directory.path().join(name), &[]);
+            compared +=
+                compare_rows(&server, &directory.path().join(format!("{name}.expected"))).await;
+            assert!(server.terminate().success());
+        }
+    }
+    assert!(compared > 1000, "only {compared} rows were compared");
+}
+
+#[test]
+fn verify_ignores_the_outdated_snapshots_of_the_first_release() {
+    let directory = tempfile::tempdir().unwrap();
+    unpack("alone.tar.gz", directory.path());
+
+    let printed = offline(&["verify"], &directory.path().join("alone"));
+    assert!(printed.success && printed.out.contains("1 snapshots, 0 problems"), "{printed:?}");
+    assert!(printed.out.contains("log: ignored 1 snapshot in another release's"), "{printed:?}");
+}
+
+#[tokio::test]
+async fn leg_history_of_a_released_directory_is_continuous_and_indexed() {
+    for release in ["91ed30c", "e659bd12"] {
+        let fixture = Fixture::new(release, "sharded");
+        let server = Server::start_on(&fixture.data, &[]);
+        let session = TestClient::strong(&server).await;
+
+        let invented = "SELECT leg_id, h.before FROM leg_history h WHERE h.before IS NOT NULL
+            EXCEPT ALL SELECT leg_id, h.after FROM leg_history h";
+        assert_eq!(session.rows(invented).await, Vec::<String>::new(), "{release}");
+
+        let remaining = "SELECT leg_id FROM leg_history h GROUP BY leg_id
+            HAVING count(h.after) > count(h.before) ORDER BY 1";
+        let legs = session.rows("SELECT id FROM legs ORDER BY 1").await;
+        assert!(legs.len() > 100);
+        assert_eq!(session.rows(remaining).await, legs, "{release}");
+
+        let ids = session.rows("SELECT id FROM changes WHERE legs > 0 ORDER BY changed_at").await;
+        for ids in ids.chunks(10) {
+            let condition = format!("transaction_id = ANY ('{{{}}}')", ids.join(","));
+            assert_index_equals_scan(&session, "leg_history", &condition).await;
+        }
+
+        let middle = format!("SELECT changed_at FROM changes WHERE id = '{}'", ids[ids.len() / 2]);
+        let middle = session.one(&middle).await;
+        for comparison in ["<", ">="] {
+            let condition = format!("changed_at {comparison} '{middle}'");
+            assert_index_equals_scan(&session, "leg_history", &condition).await;
+        }
+    }
+}
+
+async fn check_single_nodes(release: &'static str) {
+    for name in ["alone", "sharded", "killed"] {
+        Fixture::new(release, name).check_single_node(&[]).await;
+    }
+    Fixture::new(release, "archived").check_single_node(&["--set", "log_archive=archive"]).await;
+}
+
+async fn check_backup(release: &'static str) {
+    let whole = Fixture::new(release, "backup");
+    let server = whole.restore(&[]);
+    whole.check_reads(&server).await;
+    whole.check_writes(&server);
+
+    let earlier = Fixture::with_expected(release, "backup", "backup-until");
+    let until = read(&earlier.expected.join("until.txt"));
+    earlier.check_reads(&earlier.restore(&["--until", until.trim()])).await;
+}
+
+async fn check_clusters(release: &'static str) {
+    let _lock = lock_peer_ports();
+    for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
+        let fixture = Fixture::new(release, name);
+        let servers = fixture.start_cluster(nodes);
+        eventually("a member logs the irreversible step", || {
+            let logs: String = servers.iter().map(Server::log).collect();
+            logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
+        });
+
+        for server in &servers[..full_nodes] {
+            fixture.check_reads(server).await;
+        }
+        fixture.check_writes(&servers[0]);
+        for server in &servers[full_nodes..] {
+            server.run("INSERT INTO rotations (name) VALUES ('written');");
+        }
+        let written = servers[1].psql("SELECT count(*) FROM rotations WHERE name = 'written';");
+        assert_eq!(written.expect_success(), format!("{}\n", nodes - full_nodes));
+    }
+}
+
+#[tokio::test]
+async fn restored_directory_of_91ed30c_opens_with_both_timelines() {
+    Fixture::new("91ed30c", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_91ed30c_open() {
+    check_single_nodes("91ed30c").await;
+}
+
+#[tokio::test]
+async fn backup_of_91ed30c_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("91ed30c").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_47dd4662_opens_with_both_timelines() {
+    Fixture::new("47dd4662", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_47dd4662_open() {
+    check_single_nodes("47dd4662").await;
+}
+
+#[tokio::test]
+async fn backup_of_47dd4662_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("47dd4662").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_bf880692_opens_with_both_timelines() {
+    Fixture::new("bf880692", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_bf880692_open() {
+    check_single_nodes("bf880692").await;
+}
+
+#[tokio::test]
+async fn backup_of_bf880692_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("bf880692").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_e659bd12_opens_with_both_timelines() {
+    Fixture::new("e659bd12", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_e659bd12_open() {
+    check_single_nodes("e659bd12").await;
+}
+
+#[tokio::test]
+async fn backup_of_e659bd12_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("e659bd12").await;
+}
+
+#[tokio::test]
+async fn restored_directory_of_b0269db4_opens_with_both_timelines() {
+    Fixture::new("b0269db4", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_b0269db4_open() {
+    check_single_nodes("b0269db4").await;
+}
+
+#[tokio::test]
+async fn backup_of_b0269db4_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("b0269db4").await;
+}
+
+/// One test covers all releases, because their clusters have the same peer addresses.
+#[tokio::test]
+#[ignore = "slow"]
+async fn clusters_of_all_releases_open() {
+    check_clusters("91ed30c").await;
+    check_clusters("47dd4662").await;
+    check_clusters("bf880692").await;
+    check_clusters("e659bd12").await;
+    check_clusters("b0269db4").await;
+}
+
+/// Removes `itinerary_variation` from the rows of `flight_series`. That column has the numbers of an export, which
+/// releases up to 0.1.3 repeated. The stored numbers are in `legs`.
+fn without_variations(csv: &str) -> String {
+    let mut rows = Vec::new();
+    for line in csv.lines() {
+        let mut fields: Vec<&str> = line.split(',').collect();
+        fields.remove(4);
+        rows.push(fields.join(","));
+    }
+    rows.join("\n")
+}
+
+/// Removes the kinds of `schedule_findings` that release 0.1.3 computed wrongly: it overlooked the return and onward
+/// flights of legs in rotations.
+fn without_corrected_warnings(csv: &str) -> String {
+    let is_corrected =
+        |line: &&str| matches!(line.split(',').next(), Some("unpaired" | "type_change"));
+    csv.lines().filter(|line| !is_corrected(line)).collect::<Vec<_>>().join("\n")
+}

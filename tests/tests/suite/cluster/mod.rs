@@ -1,0 +1,31 @@
+//! Members, failover, shard placement, write nodes and read replicas.
+
+mod catalog_replication;
+mod clocks;
+mod cluster_writes;
+mod demo_cluster;
+pub(super) mod freshness;
+mod idle;
+mod lost_disk;
+mod majority;
+mod members;
+mod moved_leaders;
+mod partitions;
+mod placement;
+mod pool_races;
+mod readiness;
+mod replica;
+mod replica_balancing;
+mod replica_connections;
+mod replica_faults;
+mod replication_view;
+mod rolled_back_disk;
+mod soak;
+mod tokens;
+mod unresponsive_node;
+mod write_cost;
+mod write_nodes;
+
+super::transcripts! {
+    consistency,
+}

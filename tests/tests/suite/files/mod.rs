@@ -1,0 +1,18 @@
+//! Imports, exports and checks of SSIM files, messages and sheets.
+
+mod check;
+mod copy;
+mod file_faults;
+mod known_airports;
+mod messages;
+mod reloads;
+mod schedule_files;
+mod spreadsheets;
+mod ssim_variants;
+mod truncate_filings;
+mod weekly;
+
+super::transcripts! {
+    csv_files, findings, known_airports, known_zones, leg_details, message_actions, message_merging,
+    message_times, night_flights, operating_carrier,
+}

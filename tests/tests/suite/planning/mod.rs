@@ -1,0 +1,21 @@
+//! Violations, planning procedures, scenarios and undo.
+
+mod answer_key;
+mod automatic_planning;
+pub(super) mod exact_verdicts;
+mod flight_series;
+mod house_rules;
+mod long_assignments;
+mod main_workflow;
+mod planning_procedures;
+pub(super) mod routing;
+mod scenario_selection;
+mod scenarios;
+mod undo;
+mod verdicts;
+mod whole_job;
+
+super::transcripts! {
+    fixes_and_repairs, house_rules, maintenance, planning_procedures, planning_views,
+    scenario_merges, scenarios, season, undo, undo_combinations, violations,
+}

@@ -1,0 +1,9 @@
+//! The repository: its source rules, builds, scripts, packages and manual.
+
+mod areas;
+mod builds;
+mod hidden_apis;
+mod manual;
+mod packages;
+mod scripts;
+mod tidy;

@@ -1,0 +1,35 @@
+//! Writes, isolation levels, row locks and idempotency keys.
+
+mod airplane_rotations;
+mod atomic_visibility;
+mod cancelled_writes;
+mod concurrent_definitions;
+mod concurrent_loads;
+mod histories;
+mod idempotency;
+mod isolation;
+mod lagging_transactions;
+mod large_writes;
+mod local_time;
+mod lock_conflicts;
+mod locking_queries;
+mod long_rotations;
+mod model;
+mod multi_leg_updates;
+mod pending_definitions;
+mod pipelines;
+mod races;
+mod references;
+mod row_locks;
+mod sessions;
+mod statement_parts;
+mod time_zone_changes;
+mod transaction_conflicts;
+mod transactions_random;
+mod unique_leg_ids;
+
+super::transcripts! {
+    airplane_rotations, commands, idempotency, idempotent_statements, leg_moves, local_time,
+    locking_queries, modes, multi_leg_updates, no_effect, own_deletion, serializable_reads,
+    transaction_blocks, transaction_conflicts, transactions, validated_reads, written_rows,
+}
