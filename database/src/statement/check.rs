@@ -4,6 +4,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::planning::Filings;
 use rotabase_queries::planning::check::{CheckInput, ImportTrace, ScheduleReport, check};
 use rotabase_queries::planning::merge::with_offsets;
 use rotabase_queries::projection::{Count, Snapshot};
@@ -12,7 +13,6 @@ use rotabase_ssim::UtcOffsets;
 use crate::state::blocking::blocking_for;
 use crate::state::roles::Privilege;
 use crate::state::session::running;
-use crate::statement::procedures::Filings;
 use crate::statement::read::wait_until_latest;
 use crate::transaction::{StatementContext, newest_snapshot};
 

@@ -14,6 +14,7 @@ mod assign;
 mod chain;
 pub mod check;
 mod delay;
+mod filed_links;
 #[doc(hidden)]
 pub mod filing_history;
 mod ground;
@@ -35,6 +36,7 @@ pub use assign::{Assigned, LeftBecause, assign};
 pub use chain::chain;
 pub use chain::{BrokenLink, ChainedLegs, LinkObstacle, chain_legs};
 pub use delay::{Delay, Delayed, delay};
+pub use filed_links::Filings;
 pub use ground::GroundMinimums;
 pub use open_legs::{LegSelection, OpenLegs, needs_airplane};
 pub use proposals::{ChainInput, FiledLinks, FiledOperation};

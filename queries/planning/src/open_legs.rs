@@ -24,6 +24,17 @@ pub(super) fn is_surface(leg: &Leg) -> bool {
     matches!(leg.service_type.as_str(), "U" | "V")
 }
 
+/// Returns whether neither the service type nor the equipment is that of a truck, a bus or a train.
+pub(super) fn is_flown(leg: &Leg) -> bool {
+    !is_surface(leg)
+        && !leg.aircraft_type.is_some_and(|it| matches!(it.as_str(), "RFS" | "BUS" | "TRN"))
+}
+
+/// Returns whether a leg without an airplane counts as left by `plan_season`, and appears in `unassigned_legs`.
+pub fn needs_planning(leg: &Leg) -> bool {
+    leg.operating_carrier.is_none() && is_flown(leg)
+}
+
 /// A filter that selects the open legs to chain.
 #[derive(Clone, Debug)]
 pub struct OpenLegs {

@@ -2,22 +2,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{
-    AggregateId, AirportCode, Carrier, Command, DayOfOrigin, FlightId, Leg, RotationId,
-};
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_engine::schedule::{AggregateId, Carrier, Command, Leg, RotationId};
+use rotabase_queries::error::Result;
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
-    BrokenLink, ChainInput, ChainedLegs, FiledLinks, FiledOperation, GroundMinimums, LinkObstacle,
-    OpenLegs, chain_legs, rotation_name,
+    BrokenLink, ChainInput, ChainedLegs, Filings, GroundMinimums, LinkObstacle, OpenLegs,
+    chain_legs, rotation_name,
 };
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::CommandRequest;
 use rotabase_queries::tables::command::request;
 use rotabase_queries::tables::legs::move_leg;
 use rotabase_queries::types::Datum;
-use rotabase_ssim::SsimAttributes;
-use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, hours_and_minutes, parse_code, rotation_ids};
 use crate::state::session::outcome::{ChainOutcome, LinkSeries, Links, Listed, Outcome, count};
@@ -66,90 +62,6 @@ fn open_legs(arguments: &[Datum]) -> Result<OpenLegs> {
         _ => None,
     };
     Ok(OpenLegs { carrier, days: day(1, i32::MIN)..=day(2, i32::MAX) })
-}
-
-/// The filed links of legs, by flight and departure airport.
-#[derive(Default)]
-pub(crate) struct Filings {
-    links: FxHashMap<(FlightId, AirportCode), Vec<OnSomeDays>>,
-    /// The flights whose filings have been read.
-    flights: FxHashSet<FlightId>,
-}
-
-/// The sorted days of origin to which filed links apply, and those links.
-type OnSomeDays = (Vec<DayOfOrigin>, FiledLinks);
-
-impl Filings {
-    /// Reads the filings of all flights.
-    pub(crate) fn read_all(snapshot: &Snapshot, cancel: &Cancel) -> Result<Self> {
-        let (mut filings, mut flights) = (Self::default(), Vec::new());
-        snapshot.each_filing(&mut |flight, _| flights.push(flight))?;
-        filings.read_flights(snapshot, flights, cancel)?;
-        Ok(filings)
-    }
-
-    /// Reads the filings of the flights of `legs`.
-    pub(super) fn read(
-        &mut self,
-        snapshot: &Snapshot,
-        legs: &[Leg],
-        cancel: &Cancel,
-    ) -> Result<()> {
-        if !snapshot.has_filings()? {
-            return Ok(());
-        }
-        self.read_flights(snapshot, legs.iter().map(|leg| leg.designator.flight), cancel)
-    }
-
-    fn read_flights(
-        &mut self,
-        snapshot: &Snapshot,
-        flights: impl IntoIterator<Item = FlightId>,
-        cancel: &Cancel,
-    ) -> Result<()> {
-        for flight in flights {
-            if !self.flights.insert(flight) {
-                continue;
-            }
-            cancel.check()?;
-            let filed = snapshot.filing(flight)?.effective_legs();
-            for filed in filed.map_err(|error| SqlError::internal(error.to_string()))? {
-                let attributes = SsimAttributes::from_stored(&filed.attributes);
-                let attributes =
-                    attributes.map_err(|error| SqlError::internal(error.to_string()))?;
-                let links = FiledLinks {
-                    onward: attributes.onward_flight(),
-                    changes_airplane: attributes.changes_airplane(),
-                    operation: Some(operation(&attributes)),
-                };
-                let key = (flight, filed.leg.designator.departure_airport);
-                self.links.entry(key).or_default().push((filed.days, links));
-            }
-        }
-        Ok(())
-    }
-
-    fn onward_flights(&self) -> impl Iterator<Item = FlightId> {
-        self.links.values().flatten().filter_map(|(_, links)| Some(links.onward?.flight))
-    }
-
-    pub(crate) fn of(&self, leg: &Leg) -> FiledLinks {
-        let designator = leg.designator;
-        let filed = self.links.get(&(designator.flight, designator.departure_airport));
-        let is_of_day =
-            |(days, _): &&OnSomeDays| days.binary_search(&designator.day_of_origin).is_ok();
-        filed.into_iter().flatten().find(is_of_day).map(|(_, links)| *links).unwrap_or_default()
-    }
-}
-
-fn operation(attributes: &SsimAttributes) -> FiledOperation {
-    if attributes.is_wet_lease() {
-        FiledOperation::WetLease
-    } else if attributes.is_code_share_without_carrier() {
-        FiledOperation::CodeShare
-    } else {
-        FiledOperation::AsStored
-    }
 }
 
 /// Groups the broken links that share the flights, the airport and the reason.

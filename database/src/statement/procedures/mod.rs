@@ -25,7 +25,6 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::Feature;
 use uuid::Uuid;
 
-pub(crate) use self::chain::Filings;
 pub(crate) use self::scenarios::replay;
 use crate::state::roles::Privilege;
 use crate::state::session::api::Execution;

@@ -2,12 +2,12 @@
 
 use rotabase_engine::schedule::Leg;
 use rotabase_queries::error::Result;
-use rotabase_queries::planning::season::{self, AirplaneHours, SeasonLegs, SeasonReport, Shortage};
+use rotabase_queries::planning::season::{self, AirplaneHours, SeasonLegs, SeasonReport, reason};
 use rotabase_queries::planning::{BrokenLink, LinkObstacle};
 use rotabase_queries::projection::Period;
 use rotabase_queries::types::Datum;
 
-use super::chain::{Filings, links};
+use super::chain::links;
 use super::routing::{assumed_position, computation, window};
 use super::{PLANNED_LEGS, rotation_ids};
 use crate::state::session::outcome::{
@@ -36,11 +36,7 @@ pub(super) fn plan_season(
 
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, limits| {
         let legs = SeasonLegs::read(snapshot, &window, limits)?;
-        let mut filings = Filings::default();
-        filings.read(snapshot, legs.all(), limits.cancel())?;
-
-        let filed = |leg: &Leg| filings.of(leg);
-        let (rerouting, report) = season::plan_season(snapshot, &legs, &filed, limits, &new_id)?;
+        let (rerouting, report) = season::plan_season(snapshot, &legs, limits, &new_id)?;
         Ok(computation(rerouting, Outcome::Season(Box::new(outcome(legs.all(), &report)))))
     }))
 }
@@ -82,15 +78,6 @@ fn outcome(legs: &[Leg], report: &SeasonReport) -> SeasonOutcome {
 
 fn listed<T, U>(items: &[T], describe: impl Fn(&T) -> U) -> Listed<U> {
     Listed::first(ENTRIES_MAX, items.iter().map(describe))
-}
-
-fn reason(shortage: Shortage) -> &'static str {
-    match shortage {
-        Shortage::NoAirplane => "no airplane of this type",
-        Shortage::AllBusy => "all airplanes busy",
-        Shortage::NoneAtAirport => "no airplane at the airport",
-        Shortage::NeededElsewhere => "airplane needed elsewhere",
-    }
 }
 
 /// Groups the broken links. The list is short, so it begins with the stops that no passenger can make, and with the

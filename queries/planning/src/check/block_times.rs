@@ -6,9 +6,10 @@ use rotabase_engine::schedule::{FlightId, Leg};
 use rotabase_values::datetime::MINUTE;
 
 use super::collector::Collector;
-use super::legs::{airport_pair, is_flown, is_non_revenue};
+use super::legs::{airport_pair, is_non_revenue};
 use super::report::FindingKind;
 use super::wording::{minutes, route};
+use crate::open_legs::is_flown;
 
 /// The longest plausible block time in minutes, between airports whose clocks are close.
 const BLOCK_TIME_MAX: i64 = 18 * 60;

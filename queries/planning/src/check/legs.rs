@@ -4,7 +4,6 @@ use rotabase_engine::schedule::{AggregateId, AirportCode, Carrier, FlightId, Leg
 use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
-use crate::open_legs::is_surface;
 use crate::{FiledLinks, FiledOperation};
 
 /// A leg without its date and times: the flight, the departure airport and the arrival airport.
@@ -32,12 +31,6 @@ pub(super) fn is_code_share(leg: &Leg, filed: FiledLinks) -> bool {
         Some(FiledOperation::CodeShare) => true,
         Some(FiledOperation::AsStored) | None => leg.operating_carrier.is_some(),
     }
-}
-
-/// Returns whether neither the service type nor the equipment is that of a truck, a bus or a train.
-pub(super) fn is_flown(leg: &Leg) -> bool {
-    !is_surface(leg)
-        && !leg.aircraft_type.is_some_and(|it| matches!(it.as_str(), "RFS" | "BUS" | "TRN"))
 }
 
 /// Returns whether a leg is a positioning, training or test flight. These follow no pattern.

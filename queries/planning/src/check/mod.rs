@@ -54,13 +54,14 @@ use rustc_hash::FxHashSet;
 
 pub use self::block_times::{block_time_text, is_implausibly_long};
 use self::collector::{Collector, Sources};
-use self::legs::{airline, is_code_share, is_flown};
+use self::legs::{airline, is_code_share};
 pub use self::offsets::{ZoneOffsets, offset_text};
 pub use self::report::{FindingKind, Fleet, ScheduleReport, Series, SourceLine, UnbalancedAirport};
 pub use self::shortened_stops::ShortenedStop;
 pub(crate) use self::through_stops::FlightLegs;
 pub use self::trace::ImportTrace;
 use crate::ground::scan;
+use crate::open_legs::is_flown;
 use crate::{ChainInput, FiledLinks, GroundMinimums};
 
 /// The input of [`check`], apart from the stored rows.

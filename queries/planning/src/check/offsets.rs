@@ -8,10 +8,10 @@ use rotabase_values::error::Result;
 use rotabase_values::wording::listed;
 
 use super::collector::Collector;
-use super::legs::is_flown;
 use super::report::FindingKind;
 use super::wording::route;
 use crate::FiledLinks;
+use crate::open_legs::is_flown;
 
 /// The number of flights that the finding of an unknown airport names.
 const FLIGHTS_LISTED_MAX: usize = 4;

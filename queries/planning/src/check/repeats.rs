@@ -3,9 +3,10 @@
 use rotabase_engine::schedule::Leg;
 
 use super::collector::Collector;
-use super::legs::{flight_route, is_flown};
+use super::legs::flight_route;
 use super::report::FindingKind;
 use super::wording::route;
+use crate::open_legs::is_flown;
 
 /// Reports the overlapping legs of one flight and route. The `legs` of each flight and departure airport are adjacent.
 pub(super) fn check(legs: &[Leg], found: &mut Collector<'_>) {

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use rotabase_engine::schedule::{AircraftType, Leg, Registration, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{AirplaneRow, Period, Snapshot};
-use rotabase_solver::season::{Airplane, Fleet, Shortage};
-use rotabase_solver::{self as solver, season};
+use rotabase_solver::season::{self, Fleet, Shortage};
 use rotabase_values::error::Result;
 
+use super::model::Model;
 use super::selection::Selection;
-use crate::ground::{GroundMinimums, continues};
-use crate::routing::{AirportNumbers, Line};
+use crate::ground::GroundMinimums;
+use crate::routing::Line;
 use crate::undo::Limits;
 
 /// The steps that the search may take for a whole call, and its further steps for each flight. The fleets share them in
@@ -81,9 +81,7 @@ pub(super) fn solve_all<'s>(
         by_type.entry(selection.legs.all()[flight[0]].aircraft_type).or_default().push(flight);
     }
     for (aircraft_type, flights) in by_type {
-        let unused_id = selection.legs.all().len();
-        let model = Model { selection, minimums, airports: AirportNumbers::default(), unused_id };
-        plan.solve(model, aircraft_type, &flights, limits)?;
+        plan.solve(Model::new(selection, minimums), aircraft_type, &flights, limits)?;
     }
 
     plan.left.values_mut().for_each(|legs| legs.sort_unstable());
@@ -125,48 +123,5 @@ impl<'s> Plan<'s> {
             self.unreachable.extend(periods.find(|period| model.period(period) == check));
         }
         Ok(())
-    }
-}
-
-/// Translates one fleet for the solver. The id of a leg is its index.
-struct Model<'m> {
-    selection: &'m Selection<'m>,
-    minimums: &'m GroundMinimums,
-    airports: AirportNumbers,
-    /// An id above all indexes and all ids so far, for an assigned leg that the season lacks.
-    unused_id: usize,
-}
-
-impl Model<'_> {
-    fn airplane(&mut self, line: &Line) -> Airplane {
-        let flights = line.rows.chunk_by(|row, next| continues(&row.leg, &next.leg));
-        let assigned = flights.map(|rows| {
-            solver::Flight::open(rows.iter().map(|row| self.assigned_leg(&row.leg)).collect())
-        });
-        Airplane {
-            minimum: line.minimum(),
-            assigned: assigned.collect(),
-            periods: line.periods.iter().map(|period| self.period(period)).collect(),
-        }
-    }
-
-    fn period(&mut self, period: &Period) -> solver::Period {
-        let airport = period.airport.map(|code| self.airports.number(code));
-        solver::Period { starts: period.starts().0, ends: period.ends().0, airport }
-    }
-
-    fn new_flight(&mut self, legs: &[usize]) -> solver::Flight {
-        let all = self.selection.legs.all();
-        solver::Flight::open(legs.iter().map(|at| self.leg(*at, &all[*at])).collect())
-    }
-
-    fn assigned_leg(&mut self, leg: &Leg) -> solver::Leg {
-        self.unused_id += 1;
-        self.leg(self.selection.legs.assigned.get(&leg.id).copied().unwrap_or(self.unused_id), leg)
-    }
-
-    fn leg(&mut self, id: usize, leg: &Leg) -> solver::Leg {
-        let onward = self.selection.links.next.get(id).copied().flatten();
-        solver::Leg { onward, ..self.airports.leg(id, leg, self.minimums) }
     }
 }

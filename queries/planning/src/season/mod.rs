@@ -4,36 +4,38 @@
 //! `rotations` turns the result into commands, and `report` explains it.
 
 mod fleet;
+mod model;
+mod reasons;
 mod report;
 mod rotations;
 mod selection;
 
-use rotabase_engine::schedule::{AggregateId, Leg, RotationId};
+use rotabase_engine::schedule::{AggregateId, RotationId};
 use rotabase_projection::key::table;
 use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_values::error::Result;
 
+pub use self::reasons::{reason, unassigned_reasons};
 pub use self::report::{AirplaneHours, SeasonReport};
 use self::rotations::Commands;
 pub use self::selection::SeasonLegs;
 use self::selection::Selection;
 use crate::ground::{GroundMinimums, all_rows};
-use crate::proposals::FiledLinks;
+pub use crate::open_legs::needs_planning;
 use crate::routing::Rerouting;
 use crate::undo::Limits;
 pub use rotabase_solver::season::Shortage;
 
-/// Plans the selected legs. `filed` returns the filed data of a leg, and `new_id` generates the ids of new rotations.
+/// Plans the selected legs. `new_id` generates the ids of new rotations.
 pub fn plan_season(
     snapshot: &Snapshot,
     legs: &SeasonLegs,
-    filed: &dyn Fn(&Leg) -> FiledLinks,
     limits: &Limits,
     new_id: &dyn Fn() -> RotationId,
 ) -> Result<(Rerouting, SeasonReport)> {
     let minimums = GroundMinimums::read(snapshot)?;
     let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
-    let selection = Selection::of(legs, &minimums, filed);
+    let selection = Selection::of(snapshot, legs, &minimums, limits)?;
     let plan = fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?;
 
     let mut commands = Commands::new(snapshot, legs, new_id);

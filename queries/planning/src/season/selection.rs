@@ -13,9 +13,10 @@ use rotabase_values::wording::{counted, grouped};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use crate::chain::{ScheduledLinks, scheduled_links};
+use crate::filed_links::Filings;
 use crate::ground::{GroundMinimums, all_rows, try_scan};
-use crate::open_legs::needs_airplane;
-use crate::proposals::{ChainInput, FiledLinks};
+use crate::open_legs::{needs_airplane, needs_planning};
+use crate::proposals::ChainInput;
 use crate::routing::RoutingWindow;
 use crate::undo::Limits;
 
@@ -26,7 +27,7 @@ const LEGS_MAX: usize = 1_000_000;
 const FLEET_SIZE_MAX: usize = 2_000_000_000;
 
 /// The time around the window in which a leg can be linked to a selected one. A filed layover has at most nine days.
-const LINK_MARGIN: i64 = 14 * DAY;
+pub(super) const LINK_MARGIN: i64 = 14 * DAY;
 
 /// The memory for a leg that is read, and the further memory for solving a selected leg and for its commands.
 const READ_LEG_BYTES: usize = 600;
@@ -42,6 +43,8 @@ pub struct SeasonLegs {
     pub(super) rotations: Vec<Option<RotationId>>,
     /// The indexes of the legs that have an airplane.
     pub(super) assigned: FxHashMap<LegId, usize>,
+    /// The time from the first departure to the last arrival of the whole schedule.
+    pub(super) schedule: Range<i64>,
     _memory: Reservation,
 }
 
@@ -57,8 +60,13 @@ impl SeasonLegs {
 
         let mut size = Size::of(&all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?);
         let (mut rows, mut memory) = (Vec::new(), limits.reservation());
+        let mut schedule = Range { start: i64::MAX, end: i64::MIN };
         try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {
             let row = LegRow::decode(key, value)?;
+            if needs_planning(&row.leg) {
+                schedule.start = schedule.start.min(row.leg.block.departure().0);
+                schedule.end = schedule.end.max(row.leg.block.arrival().0);
+            }
             if !needs_airplane(&row.leg) || !near.contains(&row.leg.block.departure().0) {
                 return Ok(());
             }
@@ -75,7 +83,7 @@ impl SeasonLegs {
         let (legs, rotations): (Vec<Leg>, Vec<_>) = rows.into_iter().unzip();
         let assigned = (0..legs.len()).filter(|at| has_airplane(rotations[*at]));
         let assigned = assigned.map(|at| (legs[at].id, at)).collect();
-        Ok(Self { window: window.clone(), legs, rotations, assigned, _memory: memory })
+        Ok(Self { window: window.clone(), legs, rotations, assigned, schedule, _memory: memory })
     }
 
     /// Returns the legs in departure order.
@@ -161,10 +169,14 @@ pub(super) struct Selection<'s> {
 
 impl<'s> Selection<'s> {
     pub(super) fn of(
+        snapshot: &Snapshot,
         season: &'s SeasonLegs,
         minimums: &GroundMinimums,
-        filed: &dyn Fn(&Leg) -> FiledLinks,
-    ) -> Self {
+        limits: &Limits,
+    ) -> Result<Self> {
+        let mut filings = Filings::default();
+        filings.read(snapshot, season.all(), limits.cancel())?;
+        let filed = &|leg: &Leg| filings.of(leg);
         let (legs, minimum) = (season.all(), &|leg: &Leg| minimums.after(leg));
         let links = scheduled_links(&ChainInput { legs, selected: legs.len(), minimum, filed });
 
@@ -186,7 +198,7 @@ impl<'s> Selection<'s> {
         let blocks = || flights.iter().flatten().map(|leg| legs[*leg].block);
         let start = blocks().map(|block| block.departure().0).min().unwrap_or(0);
         let end = blocks().map(|block| block.arrival().0).max().unwrap_or(0);
-        Self { legs: season, links, flights, time: start..end }
+        Ok(Self { legs: season, links, flights, time: start..end })
     }
 }
 

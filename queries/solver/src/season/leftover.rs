@@ -49,6 +49,24 @@ pub(super) fn finish(
     Some(result)
 }
 
+/// Returns for each flight the reason why no airplane can add it to its assigned ones, or `None` if one can. The whole
+/// result is `None` once `stopped` returns true.
+pub fn explain(fleet: &Fleet, stopped: &dyn Fn() -> bool) -> Option<Vec<Option<Shortage>>> {
+    let flights = Flights::of(fleet);
+    let mut shortages = vec![Some(Shortage::AllBusy); flights.len()];
+    for slot in Slot::all(fleet, &flights) {
+        proceed(stopped)?;
+        let periods = &fleet.airplanes[slot.owner].periods;
+        for flight in flights.departing(slot.bounds().starts(), slot.bounds().ends()) {
+            if let Some(known) = shortages[flight] {
+                let shortage = position(&slot, periods, &flights, flight).err();
+                shortages[flight] = shortage.map(|it| it.max(known));
+            }
+        }
+    }
+    Some(shortages)
+}
+
 /// Returns the position at which a flight fits into a route. `periods` are all those of the airplane.
 fn position(
     slot: &Slot,

@@ -30,6 +30,7 @@ use std::ops::Range;
 
 use self::cover::Cover;
 use self::flights::Flights;
+pub use self::leftover::explain;
 use self::slot::{Score, Slot};
 use self::timeline::Timeline;
 use crate::problem::{Flight, Period};
