@@ -28,6 +28,7 @@ mod ready_queue;
 mod routing;
 pub mod scenario;
 pub mod season;
+mod unassigned_legs;
 pub mod undo;
 mod wording;
 
@@ -46,4 +47,5 @@ pub use routing::{
     REPAIR_DELAY_MAX, REPAIR_SIZE_MAX, Repair, Repaired, Rerouting, RoutingChanges, RoutingWindow,
     Unreachable, fit, fixes_relation, repair, rotation_name, unknown_airplane,
 };
+pub use unassigned_legs::{UNASSIGNED_LEGS, unassigned_legs_relations};
 pub use wording::describe;

@@ -14,6 +14,10 @@ use rustc_hash::FxHashSet;
 /// The number of legs read between cancellation checks.
 const CANCEL_CHECK_LEGS: usize = 1 << 14;
 
+/// The service types of surface transport, and the aircraft types of trucks, buses and trains.
+pub(crate) const SURFACE_SERVICES: [&str; 2] = ["U", "V"];
+pub(crate) const SURFACE_TYPES: [&str; 3] = ["RFS", "BUS", "TRN"];
+
 /// Returns whether a leg needs an airplane of this fleet. The view `open_legs` has the same condition.
 pub fn needs_airplane(leg: &Leg) -> bool {
     leg.operating_carrier.is_none() && !is_surface(leg)
@@ -21,13 +25,12 @@ pub fn needs_airplane(leg: &Leg) -> bool {
 
 /// Returns whether a leg is operated by a surface vehicle, for passengers (`U`) or cargo (`V`).
 pub(super) fn is_surface(leg: &Leg) -> bool {
-    matches!(leg.service_type.as_str(), "U" | "V")
+    SURFACE_SERVICES.contains(&leg.service_type.as_str())
 }
 
 /// Returns whether neither the service type nor the equipment is that of a truck, a bus or a train.
 pub(super) fn is_flown(leg: &Leg) -> bool {
-    !is_surface(leg)
-        && !leg.aircraft_type.is_some_and(|it| matches!(it.as_str(), "RFS" | "BUS" | "TRN"))
+    !is_surface(leg) && !leg.aircraft_type.is_some_and(|it| SURFACE_TYPES.contains(&it.as_str()))
 }
 
 /// Returns whether a leg without an airplane counts as left by `plan_season`, and appears in `unassigned_legs`.

@@ -46,8 +46,9 @@ pub(crate) fn is_history(relation: &RelationSchema) -> bool {
 
 /// Returns whether no wildcard selects a relation, because it is a large history or checks the whole schedule.
 fn is_selected_by_name(relation: &RelationSchema) -> bool {
-    let is_report = matches!(&*relation.name, "schedule_findings" | "fleet_requirements")
-        || is_house_rule_relation(&relation.name);
+    let is_report =
+        matches!(&*relation.name, "schedule_findings" | "fleet_requirements" | "unassigned_legs")
+            || is_house_rule_relation(&relation.name);
     is_history(relation) || (relation.schema == PUBLIC && is_report)
 }
 

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_queries::catalog::{PUBLIC, View, is_read_with_legs, needs_no_grant};
+use rotabase_queries::catalog::{
+    PUBLIC, View, is_read_with_legs, needs_grant_on_legs, needs_no_grant,
+};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::plan::rule_boundary::name_rule;
 use rotabase_queries::relation::RelationSchema;
@@ -127,6 +129,9 @@ impl<'a> StatementCheck<'a> {
             Privilege::from_sql(privilege).ok_or_else(|| denied("table", &schema.name))?;
         if privilege == Privilege::Select && needs_no_grant(&schema.name) {
             return Ok(());
+        }
+        if needs_grant_on_legs(&schema.name) {
+            return self.objects.check_granted(role, privilege, "legs");
         }
         let read_as = schema.read_as.filter(|_| privilege == Privilege::Select);
         if read_as.is_some_and(|table| self.objects.allows(role, privilege, table)) {

@@ -13,7 +13,7 @@ use rotabase_engine::schedule::{FlightId, LegId};
 use rotabase_queries::catalog::house_rule_relations;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, ExecContext};
-use rotabase_queries::planning::needs_airplane;
+use rotabase_queries::planning::{needs_airplane, unassigned_legs_relations};
 use rotabase_queries::projection::{Count, Estimates, Projections, Snapshot};
 use rotabase_queries::relation::{AccessPath, Bound, Index, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables::{self, FlightCursor};
@@ -39,6 +39,8 @@ const LEGS_PER_SERIES: u64 = 20;
 /// the latter, because the query crate does not depend on those formats.
 pub(crate) fn all_relations(projections: &Projections) -> Vec<Arc<dyn Relation>> {
     let mut relations = tables::relations(projections);
+    let legs = relations.iter().find(|it| it.schema().name == "legs").expect("legs is built in");
+    relations.extend(unassigned_legs_relations(legs));
     relations.push(Arc::new(FlightSeriesRelation::new(projections.estimates())));
     relations.push(Arc::new(KnownAirportsRelation::new()));
     relations.push(Arc::new(LegDetailsRelation::new(projections.estimates())));

@@ -1,6 +1,8 @@
 //! Computes privileges for catalog functions and views, including which sessions a role may see. The session enforces
 //! relation privileges separately.
 
+use rotabase_planning::UNASSIGNED_LEGS;
+
 use super::objects::{Class, Objects};
 use super::state::{RoleRow, SessionRow, SystemState};
 use super::{Entry, PUBLIC, is_house_rule_relation, is_read_with_legs};
@@ -24,6 +26,16 @@ pub const KNOWN_AIRPORTS: &str = "known_airports";
 /// Whether every role can read this built-in relation of schema `public`.
 pub fn needs_no_grant(relation: &str) -> bool {
     relation == KNOWN_AIRPORTS || is_house_rule_relation(relation)
+}
+
+/// Whether only SELECT on `legs` allows reading this built-in relation, in any schema.
+pub fn needs_grant_on_legs(relation: &str) -> bool {
+    relation == UNASSIGNED_LEGS
+}
+
+/// Whether any role's view may hide this built-in relation. Grants are stored by name, so such a relation ignores them.
+pub fn any_role_may_hide(relation: &str) -> bool {
+    is_house_rule_relation(relation) || needs_grant_on_legs(relation)
 }
 
 /// Returns the role `name` and the roles whose privileges it inherits. With `all`, also includes the roles that it can
@@ -79,6 +91,10 @@ pub(crate) fn allows(
 ) -> bool {
     if is_superuser(state, user) || class.entry.is_temporary() {
         return true;
+    }
+    if needs_grant_on_legs(&class.name) && class.entry.is_built_in() {
+        let may_read = |legs| allows(state, objects, user, legs, privilege);
+        return privilege == "SELECT" && objects.public("legs").is_some_and(may_read);
     }
     if class.schema != PUBLIC || (needs_no_grant(&class.name) && class.entry.is_built_in()) {
         return privilege == "SELECT";

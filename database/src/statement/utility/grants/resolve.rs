@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_queries::catalog::{Entry, PUBLIC, is_house_rule_relation, needs_no_grant};
+use rotabase_queries::catalog::{
+    Entry, PUBLIC, any_role_may_hide, needs_grant_on_legs, needs_no_grant,
+};
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::sql::{self, Grant, GrantObjects, pgbench_hint};
 use rotabase_raft::Feature;
@@ -30,7 +32,7 @@ pub(super) fn resolve(
     let built_in = context.database.shared().catalog_of(&Objects::empty());
     let is_built_in = |target: &&AclObject| match target {
         AclObject::Relation(name) => {
-            built_in.find(Some(PUBLIC), name, &[]).is_some() && !is_house_rule_relation(name)
+            built_in.find(Some(PUBLIC), name, &[]).is_some() && !any_role_may_hide(name)
         }
         _ => false,
     };
@@ -176,7 +178,9 @@ impl Resolver<'_> {
                 .with_detail("Every role of its session can use it, and no other session can."));
         }
         let (target, part) = (restricted(entry), format!("on \"{name}\""));
-        if target.is_none() {
+        if needs_grant_on_legs(name) && entry.is_built_in() {
+            self.warn(&part, "The SELECT privilege on legs allows reading this relation.");
+        } else if target.is_none() {
             self.warn(&part, "The privileges on relations outside schema public are fixed.");
         } else if !self.grant.grant && needs_no_grant(name) && matches!(entry, Entry::Relation(_)) {
             self.warn(&part, "Every role can read this relation.");
@@ -227,6 +231,10 @@ impl Resolver<'_> {
 /// Returns the object that has a relation's grants. Grants are stored by name, so most relations outside schema `public`
 /// have none: a grant on `rotabase.sessions` must not apply to a view named `sessions`.
 fn restricted(entry: &Entry) -> Option<AclObject> {
+    if needs_grant_on_legs(entry.name()) && entry.is_built_in() {
+        return None;
+    }
+
     let shows_schedule = matches!(entry, Entry::Relation(it) if it.schema().read_as.is_some());
     (shows_schedule || entry.schema() == PUBLIC)
         .then(|| AclObject::Relation(entry.name().to_owned()))

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_queries::budget::PlanningBudget;
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View, is_house_rule_relation};
+use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View, any_role_may_hide};
 use rotabase_queries::error::{Result, SqlError, bail, error};
 use rotabase_queries::exec::Settings;
 use rotabase_queries::sql;
@@ -278,12 +278,9 @@ impl<'a> ViewEditor<'a> {
     }
 
     /// Only a superuser may own a view that shadows a built-in relation. The view replaces it for every role, and
-    /// shares its grants, which are stored by name. The relations of house rules use no grants, and are exempt.
+    /// shares its grants, which are stored by name. Some relations use no such grants, and are exempt.
     fn check_may_own(&self, name: &str, role: &str) -> Result<()> {
-        if self.objects.is_superuser(role)
-            || !self.is_built_in(name)
-            || is_house_rule_relation(name)
-        {
+        if self.objects.is_superuser(role) || !self.is_built_in(name) || any_role_may_hide(name) {
             return Ok(());
         }
         Err(error!(INSUFFICIENT_PRIVILEGE, "permission denied to hide built-in relation {name}")
