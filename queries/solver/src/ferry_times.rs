@@ -1,12 +1,13 @@
 //! Estimates the duration of a ferry flight from the legs of the schedule.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BinaryHeap};
 
 use crate::problem::{Airport, Problem};
 
 /// The known block times between airports, and the airports' minimum ground times.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct FerryTimes {
     /// The shortest block time of each route. Both directions have the same one.
     routes: BTreeMap<(Airport, Airport), i64>,
@@ -39,24 +40,35 @@ impl FerryTimes {
     /// Returns the block time of a route. A nonstop flight on an unknown route takes at most as long as the legs of a
     /// connection. Without a connection, the estimate is the longest known route.
     pub(crate) fn block_time(&self, from: Airport, to: Airport) -> i64 {
-        let known = self.routes.get(&(from, to)).copied().or_else(|| self.connection(from, to));
-        known.or_else(|| self.routes.values().copied().max()).unwrap_or(0)
+        let known = self.routes.get(&(from, to)).copied();
+        known.unwrap_or_else(|| self.block_times(from, &[to])[0])
     }
 
-    /// Returns the lowest total block time of routes that lead from one airport to another.
-    fn connection(&self, from: Airport, to: Airport) -> Option<i64> {
+    /// Returns whether a leg connects two airports, in either direction.
+    pub fn has_route(&self, from: Airport, to: Airport) -> bool {
+        self.routes.contains_key(&(from, to))
+    }
+
+    /// Returns the block times from one airport to several others.
+    pub fn block_times(&self, from: Airport, destinations: &[Airport]) -> Vec<i64> {
+        let connections = self.connections(from);
+        let longest = self.routes.values().copied().max().unwrap_or(0);
+        let known = |to: &Airport| self.routes.get(&(from, *to)).or(connections.get(to)).copied();
+        destinations.iter().map(|to| known(to).unwrap_or(longest)).collect()
+    }
+
+    /// Returns the lowest total block time of routes that lead from an airport to each other one.
+    fn connections(&self, from: Airport) -> BTreeMap<Airport, i64> {
         let mut waiting = BinaryHeap::from([Reverse((0_i64, from))]);
-        let mut visited = BTreeSet::new();
+        let mut times = BTreeMap::new();
         while let Some(Reverse((time, airport))) = waiting.pop() {
-            if airport == to {
-                return Some(time);
-            }
-            if visited.insert(airport) {
+            if let Entry::Vacant(entry) = times.entry(airport) {
+                entry.insert(time);
                 for ((_, next), more) in self.routes.range((airport, 0)..=(airport, Airport::MAX)) {
                     waiting.push(Reverse((time.saturating_add(*more), *next)));
                 }
             }
         }
-        None
+        times
     }
 }

@@ -25,7 +25,7 @@ pub struct Assignment {
 }
 
 /// A nonstop leg.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Leg {
     /// A number that no other leg of the problem has.
     pub id: usize,
@@ -41,10 +41,12 @@ pub struct Leg {
     pub minimum: i64,
     /// The id of the leg that the same airplane should fly next. No two legs name the same one.
     pub onward: Option<usize>,
+    /// The cost of leaving the leg open, which is usually [`OPEN_LEG_COST`]. It is negative for an optional ferry flight.
+    pub worth: i64,
 }
 
 /// Connected legs that move together.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Hash)]
 pub struct Flight {
     /// At least one leg, in departure order.
     pub legs: Vec<Leg>,
@@ -58,7 +60,7 @@ pub struct Flight {
 }
 
 /// A time in which an airplane cannot fly.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Period {
     /// The start.
     pub starts: i64,
@@ -69,7 +71,7 @@ pub struct Period {
 }
 
 /// An airplane with the legs around the window, which cannot change.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Hash)]
 pub struct Airplane {
     /// Its minimum ground time.
     pub minimum: i64,
@@ -134,6 +136,10 @@ impl Flight {
 
     pub(crate) fn last(&self) -> &Leg {
         &self.legs[self.legs.len() - 1]
+    }
+
+    pub(crate) fn worth(&self) -> i64 {
+        self.legs.iter().map(|leg| leg.worth).sum()
     }
 
     /// Returns the cost of giving the flight to an airplane, without that of delays and violations.

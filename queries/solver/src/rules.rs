@@ -13,7 +13,7 @@ use crate::problem::{
 #[derive(Clone, Copy)]
 pub(crate) struct Objective {
     pub(crate) options: Options,
-    /// The cost of a leg that loses its airplane.
+    /// The extra cost of a leg that loses its airplane.
     lost: i64,
     /// The extra cost of taking a pinned flight from its owner.
     unpinned: i64,
@@ -29,7 +29,7 @@ impl Objective {
     pub(crate) fn of_repair(options: Options) -> Self {
         Self {
             options,
-            lost: OPEN_LEG_COST,
+            lost: 0,
             // More than any other remedy, and less than a violation.
             unpinned: VIOLATION_COST / 2,
             // More than most swaps, and less than a lost leg.
@@ -46,7 +46,7 @@ impl Objective {
         let options = Options { max_delay: 0, delay_unit: 1, ferry_cost: harm };
         Self {
             options,
-            lost: harm,
+            lost: harm - OPEN_LEG_COST,
             unpinned: harm,
             shifted: harm,
             allows_lead_in: true,
@@ -61,7 +61,8 @@ impl Objective {
     }
 
     pub(crate) fn open_cost(&self, flight: &Flight) -> i64 {
-        count(flight.legs.len()) * if flight.owner.is_some() { self.lost } else { OPEN_LEG_COST }
+        let lost = if flight.owner.is_some() { self.lost } else { 0 };
+        flight.worth() + lost * count(flight.legs.len())
     }
 }
 
@@ -205,6 +206,11 @@ impl<'p> Rules<'p> {
         };
         rules.pinned = problem.flights.iter().map(is_pinned).collect();
         rules
+    }
+
+    /// Returns the reward for keeping all pinned flights.
+    pub(crate) fn pinned_reward(&self) -> i64 {
+        self.objective.unpinned * count(self.pinned.iter().filter(|is_pinned| **is_pinned).count())
     }
 
     /// Returns the latest end of the periods that overlap a leg.

@@ -22,13 +22,30 @@ const PENALTY_GROWTH: f64 = 1.015;
 /// The number of passes without improvement after which the search ends.
 const IDLE_PASSES_MAX: usize = 10;
 
-/// Returns the cheapest routes that the search finds within `steps_max` sweep steps, or `None` once `stopped` returns true.
+/// The conditions that end a search before it has proved its plan optimal.
+#[derive(Clone, Copy)]
+pub(crate) struct Effort {
+    /// The number of sweep steps.
+    pub(crate) steps_max: usize,
+    /// The number of passes without improvement.
+    pub(crate) idle_passes_max: usize,
+    /// The cost below which no plan exists.
+    pub(crate) cost_min: i64,
+}
+
+impl Effort {
+    pub(crate) fn of_steps(steps_max: usize) -> Self {
+        Self { steps_max, idle_passes_max: IDLE_PASSES_MAX, cost_min: i64::MIN }
+    }
+}
+
+/// Returns the cheapest routes that the search finds with some effort, or `None` once `stopped` returns true.
 /// They cost no more than the `known` ones.
 pub(crate) fn search(
     problem: &Problem,
     rules: &[Rules<'_>],
     known: Option<&Routes>,
-    steps_max: usize,
+    Effort { steps_max, idle_passes_max, cost_min }: Effort,
     stopped: &dyn Fn() -> bool,
 ) -> Option<Routes> {
     assert!(problem.flights.is_sorted_by_key(|it| it.first().departure), "the flights are sorted");
@@ -40,7 +57,11 @@ pub(crate) fn search(
         search.cost -= improve(rules, &mut search.best, known);
     }
     let mut idle_passes = 0;
-    while idle_passes < IDLE_PASSES_MAX && search.sweep.steps < steps_max && !search.is_optimal() {
+    while idle_passes < idle_passes_max
+        && search.cost > cost_min
+        && search.sweep.steps < steps_max
+        && !search.is_optimal()
+    {
         let before = search.cost;
         search.pass(stopped)?;
         idle_passes = if search.cost < before { 0 } else { idle_passes + 1 };
@@ -118,7 +139,7 @@ impl<'p> Search<'p> {
         }
         let markets = problem.flights.iter().zip(open_costs).map(|(flight, open_cost)| {
             let (legs, open_cost) = (real(count(flight.legs.len())), real(open_cost));
-            Market { legs, open_cost, price: 0.0, weight: 1.0, users: 0 }
+            Market { legs, open_cost, price: open_cost.min(0.0), weight: 1.0, users: 0 }
         });
         let (markets, random, order) = (markets.collect(), Random(0), (0..rules.len()).collect());
         Self { rules, networks, sweep, steps_max, markets, random, order, best, cost }

@@ -7,10 +7,13 @@ use std::ops::Range;
 use self::bridge::add_bridges;
 use crate::ferry::{Ferries, FerryPlanner, costly_stays};
 use crate::ferry_times::FerryTimes;
-use crate::problem::{Airplane, Assignment, Flight, Leg, Options, Plan, Problem, VIOLATION_COST};
+use crate::problem::{
+    Airplane, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Plan, Problem, VIOLATION_COST, count,
+};
 use crate::rejoin::{CHEAP_FERRY_COST, rejoin, replace_ferries};
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns, tolerated_turns};
-use crate::search::search;
+use crate::search::{Effort, search};
+use crate::season::open_legs_min;
 
 /// The number of sweep steps after which a search ends, without and with delays. Unlike a time limit, they keep the
 /// result deterministic.
@@ -19,6 +22,9 @@ const STEPS_WITH_DELAYS_MAX: usize = 500_000_000;
 
 /// Consecutive parts of a long window share one in this many flights, so that a round trip lies wholly in one of them.
 const OVERLAP_DIVISOR: usize = 4;
+
+/// The parts of a long window share the passes without improvement, but each gets at least this many.
+const IDLE_PASSES_MIN: usize = 2;
 
 /// The result of [`repair`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,10 +54,11 @@ pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -
     if !rules.iter().zip(&current).any(is_broken) {
         plans.push(problem.current());
     }
-    let routes = search(problem, &on_time, None, STEPS_MAX, stopped)?;
+    let routes = search(problem, &on_time, None, Effort::of_steps(STEPS_MAX), stopped)?;
     plans.push(plan_of(problem, &rules, &routes));
     if options.max_delay > 0 {
-        let routes = search(problem, &rules, Some(&routes), STEPS_WITH_DELAYS_MAX, stopped)?;
+        let effort = Effort::of_steps(STEPS_WITH_DELAYS_MAX);
+        let routes = search(problem, &rules, Some(&routes), effort, stopped)?;
         plans.push(plan_of(problem, &rules, &routes));
     }
     let plan = plans.into_iter().min_by_key(|plan| cost(problem, &rules, plan))?;
@@ -120,13 +127,15 @@ fn rejoin_all(problem: &Problem, options: Options, times: &FerryTimes, plan: &mu
 ///
 /// It solves the window in overlapping parts, in each of which the airplanes times the legs stay within `size_max`.
 pub fn fit(problem: &Problem, size_max: usize, stopped: &dyn Fn() -> bool) -> Option<Plan> {
-    let parts = parts(&problem.flights, size_max / problem.airplanes.len().max(1));
+    let parts = parts(&problem.flights, size_max / problem.airplanes.len().max(1), i64::MAX);
     let mut fitted = problem.clone();
     add_bridges(&mut fitted, &parts, stopped)?;
 
+    let mut effort = Effort::of_steps(STEPS_MAX);
+    effort.idle_passes_max = (effort.idle_passes_max / parts.len().max(1)).max(IDLE_PASSES_MIN);
     for part in parts {
         if fitted.flights[part.clone()].iter().any(|flight| flight.owner.is_none()) {
-            let plan = fit_whole(&part_of(&fitted, part.clone()), stopped)?;
+            let plan = fit_whole(&part_of(&fitted, part.clone()), effort, stopped)?;
             for (flight, assignment) in fitted.flights[part].iter_mut().zip(plan) {
                 flight.owner = assignment.map(|it| it.airplane);
             }
@@ -135,11 +144,14 @@ pub fn fit(problem: &Problem, size_max: usize, stopped: &dyn Fn() -> bool) -> Op
     Some(fitted.current())
 }
 
-/// Divides the flights into overlapping parts, each with one flight or at most `legs_max` legs.
-fn parts(flights: &[Flight], legs_max: usize) -> Vec<Range<usize>> {
+/// Divides the flights into overlapping parts, each with one flight or at most `legs_max` legs that depart within
+/// `duration_max`.
+pub(crate) fn parts(flights: &[Flight], legs_max: usize, duration_max: i64) -> Vec<Range<usize>> {
     let (mut parts, mut start) = (Vec::new(), 0);
     while start < flights.len() {
-        let sizes = flights[start..].iter().scan(0, |legs, flight| {
+        let until = flights[start].first().departure.saturating_add(duration_max);
+        let in_time = flights[start..].iter().take_while(|it| it.first().departure <= until);
+        let sizes = in_time.scan(0, |legs, flight| {
             *legs += flight.legs.len();
             Some(*legs)
         });
@@ -150,11 +162,20 @@ fn parts(flights: &[Flight], legs_max: usize) -> Vec<Range<usize>> {
     parts
 }
 
-fn fit_whole(problem: &Problem, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+fn fit_whole(problem: &Problem, mut effort: Effort, stopped: &dyn Fn() -> bool) -> Option<Plan> {
+    // The search's own bound rarely proves that a leg cannot fit.
+    let open = problem.flights.iter().filter(|flight| flight.owner.is_none());
+    let open_min = open_legs_min(problem, stopped)?;
+    if open_min == count(open.map(|flight| flight.legs.len()).sum()) {
+        return Some(problem.current());
+    }
+
     let current = problem.legs(&problem.current());
     let turns = tolerated_turns(problem, &current);
     let rules = rules_of(problem, Objective::of_fitting(problem), &turns, &current);
-    let plan = plan_of(problem, &rules, &search(problem, &rules, None, STEPS_MAX, stopped)?);
+    effort.cost_min =
+        OPEN_LEG_COST * open_min - rules.iter().map(Rules::pinned_reward).sum::<i64>();
+    let plan = plan_of(problem, &rules, &search(problem, &rules, None, effort, stopped)?);
     [problem.current(), plan].into_iter().min_by_key(|plan| cost(problem, &rules, plan))
 }
 

@@ -26,6 +26,7 @@ fn leg(departures: std::ops::Range<i64>) -> impl Strategy<Value = Leg> {
             to: (from + further) % 3,
             minimum,
             onward: None,
+            worth: 100,
         },
     )
 }
@@ -54,7 +55,16 @@ fn flight() -> impl Strategy<Value = Flight> {
         |(first, stop, owner)| {
             let onward = stop.map(|stop| {
                 let (departure, from, to) = (first.arrival + stop, first.to, first.from);
-                Leg { id: 0, departure, arrival: departure + 4, from, to, minimum: 1, onward: None }
+                Leg {
+                    id: 0,
+                    departure,
+                    arrival: departure + 4,
+                    from,
+                    to,
+                    minimum: 1,
+                    onward: None,
+                    worth: 100,
+                }
             });
             flight_of([first].into_iter().chain(onward).collect(), owner)
         },
@@ -362,7 +372,16 @@ fn fitting_harms_nothing_and_misses_no_flight_that_fits_as_it_is() {
 }
 
 fn hop(departure: i64, from: u16, to: u16) -> Leg {
-    Leg { id: 0, departure, arrival: departure + 10, from, to, minimum: 0, onward: None }
+    Leg {
+        id: 0,
+        departure,
+        arrival: departure + 10,
+        from,
+        to,
+        minimum: 0,
+        onward: None,
+        worth: 100,
+    }
 }
 
 fn airplanes_of(plan: &Plan) -> Vec<Option<usize>> {
@@ -475,4 +494,32 @@ fn ferry_flights_can_be_flown_and_only_reported_breaks_remain() {
         }
     }
     assert!(flown > 200, "only {flown} ferry flights");
+}
+
+/// The solver asks whether to stop once for each path of a flow, and once for each round of a search.
+#[test]
+fn round_trips_that_cannot_fit_cost_a_few_steps_per_part() {
+    const AIRPLANES: u16 = 6;
+    let steps = |days: i64| {
+        let mut flights = Vec::new();
+        for (day, trip) in (0..days).flat_map(|day| (0..=AIRPLANES).map(move |trip| (day, trip))) {
+            let owner = (trip < AIRPLANES).then_some(usize::from(trip));
+            let legs = [hop(100 * day, 0, trip + 1), hop(100 * day + 20, trip + 1, 0)];
+            flights.extend(legs.map(|leg| flight_of(vec![leg], owner)));
+        }
+        flights.sort_by_key(|flight| flight.legs[0].departure);
+        let problem = problem_of(vec![Airplane::default(); AIRPLANES.into()], flights);
+
+        let steps = std::cell::Cell::new(0);
+        let count = || {
+            steps.set(steps.get() + 1);
+            false
+        };
+        assert_eq!(fit(&problem, 1000, &count), Some(problem.current()));
+        steps.get()
+    };
+
+    for days in [20, 200] {
+        assert!(steps(days) <= days, "{} steps for {days} days", steps(days));
+    }
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 use proptest::strategy::ValueTree as _;
 use proptest::test_runner::TestRunner;
-use rotabase_solver::season::{Airplane, Fleet, Shortage, plan};
+use rotabase_solver::season::{
+    Airplane, FerryRules, Fleet, Replanner, Routing, Shortage, Task, plan,
+};
 use rotabase_solver::{Flight, Leg, Period};
 
 const AIRPORTS: u16 = 3;
@@ -23,6 +25,7 @@ fn leg(departure: i64, length: i64, from: u16, to: u16) -> Leg {
         to,
         minimum: to.into(),
         onward: None,
+        worth: 100,
     }
 }
 
@@ -259,4 +262,99 @@ fn the_soonest_check_after_the_season_decides_between_equal_plans() {
 #[test]
 fn a_stopped_call_has_no_plan() {
     assert!(plan(&shuttle(vec![Airplane::default()], 2), &|| true).is_none());
+}
+
+const FERRY_COST: i64 = 40;
+const FERRY_TIME: i64 = 2;
+
+fn with_ferries(fleet: Fleet) -> Task {
+    let airports = usize::from(AIRPORTS);
+    let rules = FerryRules {
+        cost: FERRY_COST,
+        window: -10..2 * SEASON,
+        unit: 1,
+        block_times: vec![vec![FERRY_TIME; airports]; airports],
+        minimums: (0..AIRPORTS).map(i64::from).collect(),
+        stored: Vec::new(),
+    };
+    let ferries = vec![Vec::new(); fleet.airplanes.len()];
+    Task { fleet, ferries, rules: Some(rules), part_duration: SEASON / 2 }
+}
+
+fn apply(task: &mut Task, routing: Routing) {
+    for (flight, owner) in task.fleet.flights.iter_mut().zip(routing.owners) {
+        flight.owner = owner;
+    }
+    task.ferries = routing.ferries;
+}
+
+fn planned_violations(task: &Task, airplane: usize) -> BTreeSet<Violation> {
+    let own = task.fleet.flights.iter().filter(|it| it.owner == Some(airplane));
+    let mut legs: Vec<Leg> =
+        own.flat_map(|it| &it.legs).chain(&task.ferries[airplane]).copied().collect();
+    legs.sort_by_key(|leg| leg.departure);
+    violations(&task.fleet.airplanes[airplane], &legs)
+}
+
+/// Returns the lowest cost of the left legs and the ferry flights, for airplanes with these `last` legs.
+fn lowest_cost(flights: &[Flight], last: &mut [Option<Leg>]) -> i64 {
+    let [Flight { legs, .. }, later @ ..] = flights else { return 0 };
+    let mut lowest = legs.iter().map(|leg| leg.worth).sum::<i64>() + lowest_cost(later, last);
+    for airplane in 0..last.len() {
+        let previous = std::mem::replace(&mut last[airplane], legs.last().copied());
+        let ferries = i64::from(previous.is_some_and(|leg| leg.to != legs[0].from));
+        let detour = ferries * (FERRY_TIME + i64::from(legs[0].from));
+        if previous.is_none_or(|leg| leg.arrival + leg.minimum + detour <= legs[0].departure) {
+            lowest = lowest.min(ferries * FERRY_COST + lowest_cost(later, last));
+        }
+        last[airplane] = previous;
+    }
+    lowest
+}
+
+#[test]
+fn airplanes_without_obligations_get_the_cheapest_ferry_flights() {
+    for mut task in fleets(Just(Airplane::default())).take(300).map(with_ferries) {
+        let routing = task.extend(&|| false).unwrap();
+        apply(&mut task, routing);
+
+        let Fleet { airplanes, flights, .. } = &task.fleet;
+        let left = flights.iter().filter(|it| it.owner.is_none()).flat_map(|it| &it.legs);
+        let ferries = task.ferries.iter().flatten().map(|_| FERRY_COST);
+        let cost: i64 = left.map(|leg| leg.worth).chain(ferries).sum();
+        assert_eq!(cost, lowest_cost(flights, &mut vec![None; airplanes.len()]), "{task:?}");
+        assert!(
+            (0..airplanes.len()).all(|it| planned_violations(&task, it).is_empty()),
+            "{task:?}"
+        );
+    }
+}
+
+#[test]
+fn replanning_any_routes_leaves_only_unreachable_checks_and_then_changes_nothing() {
+    let airplane = committed_airplane().prop_map(|it| Airplane { assigned: Vec::new(), ..it });
+    for mut task in fleets(airplane).take(300).map(with_ferries) {
+        for (at, flight) in task.fleet.flights.iter_mut().enumerate() {
+            flight.owner = Some(at % 3).filter(|it| *it < task.fleet.airplanes.len());
+        }
+        let mut replanner = Replanner::default();
+        let is_settled = (0..10).any(|_| {
+            let routing = replanner.improve(&task, &|| false).unwrap();
+            let is_better = routing.is_better;
+            apply(&mut task, routing);
+            !is_better
+        });
+        assert!(is_settled, "{task:?}");
+        assert!(!Replanner::default().improve(&task, &|| false).unwrap().is_better, "{task:?}");
+
+        for (index, Airplane { periods, .. }) in task.fleet.airplanes.iter().enumerate() {
+            // Only the start of the window or another period can be in the way of a ferry flight.
+            let is_near = |a: &Period, b: &Period| a.starts < b.ends + 6 && b.starts < a.ends + 6;
+            let is_tight = periods.iter().any(|it| it.starts < 0)
+                || matches!(&periods[..], [a, b] if is_near(a, b));
+            for violation in planned_violations(&task, index) {
+                assert!(is_tight && matches!(violation, Violation::Location { .. }), "{task:?}");
+            }
+        }
+    }
 }

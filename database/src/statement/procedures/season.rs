@@ -1,23 +1,30 @@
-//! `CALL plan_season(from_time, to_time, aircraft_types)`.
+//! `CALL plan_season(from_time, to_time, aircraft_types, replan, ferry_cost)`.
 
-use rotabase_engine::schedule::Leg;
-use rotabase_queries::error::Result;
-use rotabase_queries::planning::season::{self, AirplaneHours, SeasonLegs, SeasonReport, reason};
+use std::sync::Arc;
+
+use rotabase_engine::schedule::{AggregateId, Leg, LegId};
+use rotabase_queries::error::{Result, error};
+use rotabase_queries::planning::season::{
+    self, AddedFerry, AirplaneHours, SeasonLegs, SeasonOptions, SeasonReport, Shortage, reason,
+};
 use rotabase_queries::planning::{BrokenLink, LinkObstacle};
 use rotabase_queries::projection::Period;
 use rotabase_queries::types::Datum;
 
 use super::chain::links;
 use super::routing::{assumed_position, computation, window};
-use super::{PLANNED_LEGS, rotation_ids};
+use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
 use crate::state::session::outcome::{
-    LeftLegs, Links, Listed, Outcome, PlannedAirplane, SeasonOutcome, count, minutes,
+    LeftLegs, Links, Listed, Outcome, PlannedAirplane, PlannedFerry, Remedies, SeasonCheck,
+    SeasonLeg, SeasonOutcome, StrandedAirplane, count, minutes,
 };
 use crate::transaction::StatementContext;
 use crate::transaction::computed::ComputedChange;
 
-/// The number of entries in each list of the notice, which keeps it readable.
-const ENTRIES_MAX: usize = 10;
+const ENTRIES_MAX: usize = SeasonOutcome::ENTRIES_MAX;
+
+/// The number of opened legs, checks and airplanes that an outcome lists for a preview.
+const PREVIEW_ENTRIES_MAX: usize = 1000;
 
 /// Assigns the legs without an airplane to the airplanes of their type.
 pub(super) fn plan_season(
@@ -26,31 +33,60 @@ pub(super) fn plan_season(
     arguments: &[Datum],
 ) -> Result<ComputedChange> {
     let mut arguments = arguments.to_vec();
-    arguments.resize(3, Datum::Null);
+    arguments.resize(5, Datum::Null);
     for (time, unbounded) in arguments.iter_mut().zip([i64::MIN, i64::MAX]) {
         if matches!(time, Datum::Null) {
             *time = Datum::TimestampTz(unbounded);
         }
     }
     let (window, new_id) = (window(procedure, "plan", &arguments)?, rotation_ids(context));
+    let replan = matches!(arguments[3], Datum::Bool(true));
+    let options = SeasonOptions { replan, ferry_cost: ferry_cost(&arguments[4])? };
+
+    let config = &context.database.shared().config;
+    let (clock, random) = (Arc::clone(&config.clock), Arc::clone(&config.random));
+    let new_leg_id = move || LegId(random.uuid_v7(clock.now_microseconds()));
 
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, limits| {
-        let legs = SeasonLegs::read(snapshot, &window, limits)?;
-        let (rerouting, report) = season::plan_season(snapshot, &legs, limits, &new_id)?;
-        Ok(computation(rerouting, Outcome::Season(Box::new(outcome(legs.all(), &report)))))
+        let legs = SeasonLegs::read(snapshot, &window, options, limits)?;
+        let (rerouting, report) =
+            season::plan_season(snapshot, &legs, limits, &new_id, &new_leg_id)?;
+        Ok(computation(rerouting, Outcome::Season(Box::new(outcome(legs.all(), options, &report)))))
     }))
 }
 
-fn outcome(legs: &[Leg], report: &SeasonReport) -> SeasonOutcome {
+fn ferry_cost(argument: &Datum) -> Result<Option<i64>> {
+    match argument {
+        Datum::Int4(cost) if *cost < 1 => {
+            Err(error!(INVALID_PARAMETER_VALUE, "ferry_cost must be positive")
+                .with_detail(format!("The argument is {cost}."))
+                .with_hint("A left leg costs 100. Pass 40 to allow two ferry flights for one leg."))
+        }
+        Datum::Int4(cost) => Ok(Some(i64::from(*cost))),
+        _ => Ok(None),
+    }
+}
+
+fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> SeasonOutcome {
     let label = |at: &usize| {
         let designator = legs[*at].designator;
         format!("{designator} {}", designator.day_of_origin)
     };
+    let leg = |at: &usize| season_leg(legs, report, *at);
     let left_by_reason = report.left.iter().map(|(shortage, left)| LeftLegs {
         reason: reason(*shortage).to_owned(),
         legs: listed(left, label),
+        flights: listed(left, leg),
     });
     let idle: Vec<_> = report.airplanes.iter().filter(|it| it.legs == 0).collect();
+    let stranded = report.parked.stranded.iter().map(|(registration, leg)| StrandedAirplane {
+        registration: registration.to_string(),
+        airport: leg.arrival_airport.to_string(),
+        since: leg.block.arrival().to_string(),
+    });
+    let is_left_from = |shortage| report.left.range(shortage..).next().is_some();
+    let has_violations = report.remaining.of_routes > 0;
+    let is_grounded = !report.unreachable_periods.is_empty() || !report.parked.checks.is_empty();
 
     SeasonOutcome {
         assigned: count(report.assigned),
@@ -73,7 +109,60 @@ fn outcome(legs: &[Leg], report: &SeasonReport) -> SeasonOutcome {
         ),
         unknown_types: report.unknown_types.iter().map(ToString::to_string).collect(),
         airplanes: report.airplanes.iter().map(planned_airplane).collect(),
+        replan: options.replan,
+        allows_ferries: options.ferry_cost.is_some(),
+        moved: count(report.moved),
+        opened: Listed::first(PREVIEW_ENTRIES_MAX, report.opened.iter().map(leg)),
+        added_ferries: Listed::first(EXPLANATIONS_MAX, report.added_ferries.iter().map(ferry)),
+        deleted_ferries: Listed::first(EXPLANATIONS_MAX, report.deleted_ferries.iter().map(leg)),
+        ferry_minutes: report.added_ferries.iter().map(|it| block_minutes(&it.leg)).sum(),
+        missed_checks: checks(&report.remaining.missed_checks),
+        parking_checks: checks(&report.parked.checks),
+        stranded_airplanes: Listed::first(PREVIEW_ENTRIES_MAX, stranded),
+        remaining_violations: count(report.remaining.violations),
+        taken_from_other_types: count(report.taken_from_other_types),
+        remedies: Remedies {
+            moves: has_violations || (report.had_assigned_legs && is_left_from(Shortage::AllBusy)),
+            ferries: has_violations || is_grounded || is_left_from(Shortage::NoneAtAirport),
+        },
     }
+}
+
+fn season_leg(legs: &[Leg], report: &SeasonReport, at: usize) -> SeasonLeg {
+    let Leg { designator, arrival_airport, block, .. } = legs[at];
+    SeasonLeg {
+        flight: AggregateId::Flight(designator.flight).to_string(),
+        day_of_origin: designator.day_of_origin.to_string(),
+        from: designator.departure_airport.to_string(),
+        to: arrival_airport.to_string(),
+        departure: block.departure().to_string(),
+        registration: report.former_airplanes.get(&at).map(|it| it.registration.to_string()),
+    }
+}
+
+fn ferry(AddedFerry { leg, registration, is_estimated, .. }: &AddedFerry) -> PlannedFerry {
+    PlannedFerry {
+        flight: leg.flight().to_string(),
+        registration: registration.to_string(),
+        from: leg.designator.departure_airport.to_string(),
+        to: leg.arrival_airport.to_string(),
+        departure: leg.block.departure().to_string(),
+        block_minutes: block_minutes(leg),
+        estimated: *is_estimated,
+    }
+}
+
+fn block_minutes(leg: &Leg) -> u64 {
+    minutes(leg.block.arrival().0.saturating_sub(leg.block.departure().0))
+}
+
+fn checks(periods: &[Period]) -> Listed<SeasonCheck> {
+    let check = |period: &Period| SeasonCheck {
+        registration: period.registration.to_string(),
+        airport: period.airport.map(|code| code.to_string()).unwrap_or_default(),
+        starts: period.starts().to_string(),
+    };
+    Listed::first(PREVIEW_ENTRIES_MAX, periods.iter().map(check))
 }
 
 fn listed<T, U>(items: &[T], describe: impl Fn(&T) -> U) -> Listed<U> {

@@ -7,10 +7,10 @@ use rotabase_solver as solver;
 
 use crate::ground::GroundMinimums;
 
-#[derive(Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct AirportNumbers {
     /// The code of each number.
-    pub(super) codes: Vec<AirportCode>,
+    pub(crate) codes: Vec<AirportCode>,
     numbers: BTreeMap<AirportCode, solver::Airport>,
 }
 
@@ -20,6 +20,10 @@ impl AirportNumbers {
             self.codes.push(airport);
             solver::Airport::try_from(self.codes.len() - 1).expect("there are 26^3 airport codes")
         })
+    }
+
+    pub(crate) fn find(&self, airport: AirportCode) -> Option<solver::Airport> {
+        self.numbers.get(&airport).copied()
     }
 
     /// Returns a leg for the solver, without an onward leg.
@@ -32,6 +36,7 @@ impl AirportNumbers {
             to: self.number(leg.arrival_airport),
             minimum: minimums.at(leg.arrival_airport, leg.aircraft_type),
             onward: None,
+            worth: solver::OPEN_LEG_COST,
         }
     }
 }

@@ -76,17 +76,32 @@ impl Line {
             || self.periods.iter().any(|it| it.airport.is_some() && it.starts() < departure)
     }
 
-    fn find_conflict(&self, snapshot: &Snapshot, assigned: &[AssignedRotation]) -> Result<bool> {
+    /// Returns the sorted rotations that can gain or lose legs.
+    fn changing_rotations(&self) -> Vec<RotationId> {
         // The rotation of the leg after the window gains legs only if it is the airplane's first.
         let changing = &self.legs[..self.inside.end.max(1).min(self.legs.len())];
         let mut changing: Vec<RotationId> = changing.iter().map(|leg| leg.rotation).collect();
         changing.sort_shared();
         changing.dedup();
-        for rotation in &changing {
-            if snapshot.airplanes_of_rotation(*rotation)?.len() > 1 {
+        changing
+    }
+
+    /// Returns whether one of these rotations has a second airplane.
+    pub(crate) fn shares_rotation(&self, snapshot: &Snapshot) -> Result<bool> {
+        for rotation in self.changing_rotations() {
+            if snapshot.airplanes_of_rotation(rotation)?.len() > 1 {
                 return Ok(true);
             }
         }
+        Ok(false)
+    }
+
+    fn find_conflict(&self, snapshot: &Snapshot, assigned: &[AssignedRotation]) -> Result<bool> {
+        if self.shares_rotation(snapshot)? {
+            return Ok(true);
+        }
+
+        let changing = self.changing_rotations();
         let mut all: Vec<Ends> = assigned.iter().filter_map(|it| it.ends).collect();
         all.sort_shared_by_key(|ends| ends.first.departure);
         let is_changing = |ends: &Ends| changing.binary_search(&ends.first.rotation).is_ok();

@@ -187,18 +187,21 @@ pub fn rotation_name(
     given: &mut BTreeSet<String>,
 ) -> Result<String> {
     let name = format!("{} {}", first.designator, first.designator.day_of_origin);
-    unused_rotation_name(snapshot, &name, given)
+    unused_rotation_name(snapshot, &name, &BTreeSet::new(), given)
 }
 
-/// Appends a number to a name that is stored or is in `given`, to which it adds the result.
+/// Appends a number to a name that is stored or is in `given`, to which it adds the result. The names of the
+/// `deleted` rotations are free.
 pub(crate) fn unused_rotation_name(
     snapshot: &Snapshot,
     name: &str,
+    deleted: &BTreeSet<RotationId>,
     given: &mut BTreeSet<String>,
 ) -> Result<String> {
     let mut numbered = name.to_owned();
     for number in 2.. {
-        if !given.contains(&numbered) && snapshot.rotations_named(&numbered, 1)?.is_empty() {
+        let stored = snapshot.rotations_named(&numbered, deleted.len() + 1)?;
+        if !given.contains(&numbered) && stored.iter().all(|id| deleted.contains(id)) {
             break;
         }
         numbered = format!("{name} ({number})");

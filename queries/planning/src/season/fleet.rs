@@ -1,17 +1,16 @@
-//! Passes the airplanes and flights of each aircraft type to the solver.
+//! Passes the airplanes and flights of each aircraft type to the solver, for a call without options.
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AircraftType, Leg, Registration, UtcTime};
-use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::{AirplaneRow, Period, Snapshot};
+use rotabase_engine::schedule::{AircraftType, UtcTime};
+use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_solver::season::{self, Fleet, Shortage};
 use rotabase_values::error::Result;
 
 use super::model::Model;
+use super::route::{Plan, Route};
 use super::selection::Selection;
 use crate::ground::GroundMinimums;
-use crate::routing::Line;
 use crate::undo::Limits;
 
 /// The steps that the search may take for a whole call, and its further steps for each flight. The fleets share them in
@@ -19,62 +18,35 @@ use crate::undo::Limits;
 const STEPS_PER_CALL: usize = 400_000_000;
 const STEPS_PER_FLIGHT: usize = 40_000;
 
-/// An airplane with its stored legs and its new flights.
-pub(super) struct Route<'s> {
-    pub(super) airplane: AirplaneRow,
-    pub(super) line: Line,
-    /// The legs of each new flight, in departure order.
-    pub(super) flights: Vec<&'s [usize]>,
+/// Returns the steps for a fleet that has some of the `total` flights of a call.
+pub(super) fn steps_max(flights: usize, total: usize) -> usize {
+    flights.saturating_mul(STEPS_PER_FLIGHT + STEPS_PER_CALL / total.max(1))
 }
 
-#[derive(Default)]
-pub(super) struct Plan<'s> {
-    /// The airplanes of the selected types, ordered by registration.
-    pub(super) routes: Vec<Route<'s>>,
-    /// The legs that get no airplane, in departure order.
-    pub(super) left: BTreeMap<Shortage, Vec<usize>>,
-    /// The periods that keep an airplane on the ground because no flights lead to their airport.
-    pub(super) unreachable: Vec<Period>,
+/// Runs a function of the solver, which stops once the statement is cancelled.
+pub(super) fn cancellable<T>(
+    limits: &Limits,
+    solve: impl FnOnce(&dyn Fn() -> bool) -> Option<T>,
+) -> Result<T> {
+    let solution = solve(&|| limits.check().is_err());
+    limits.check()?;
+    Ok(solution.expect("only a cancellation stops the solver"))
 }
 
-impl Route<'_> {
-    pub(super) fn registration(&self) -> Registration {
-        self.airplane.registration
-    }
-
-    /// Returns the new legs in departure order.
-    pub(super) fn legs(&self) -> impl DoubleEndedIterator<Item = usize> {
-        self.flights.iter().copied().flatten().copied()
-    }
-
-    /// Returns the number of the line's stored legs that precede a new one.
-    pub(super) fn position(&self, leg: &Leg) -> usize {
-        self.line.legs.partition_point(|stored| stored.departure < leg.block.departure())
-    }
-}
-
-pub(super) fn solve_all<'s>(
+pub(super) fn solve_all(
     snapshot: &Snapshot,
-    selection: &'s Selection<'_>,
+    selection: &Selection<'_>,
     airplanes: &[AirplaneRow],
     minimums: &GroundMinimums,
     limits: &Limits,
-) -> Result<Plan<'s>> {
+) -> Result<Plan> {
     let mut plan = Plan::default();
     if selection.flights.is_empty() {
         return Ok(plan);
     }
 
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
-    for &airplane in airplanes {
-        limits.check()?;
-        if selection.legs.window.includes_type(airplane.aircraft_type) {
-            let mut line = Line::of_airplane(snapshot, airplane, time)?;
-            // The ids of the periods must not decide the numbers of the airports, which break ties.
-            line.periods.sort_shared_by_key(|it| (it.starts(), it.ends(), it.airport));
-            plan.routes.push(Route { airplane, line, flights: Vec::new() });
-        }
-    }
+    plan.routes = Route::read_all(snapshot, selection.legs, airplanes, time, limits)?;
 
     let mut by_type: BTreeMap<Option<AircraftType>, Vec<&[usize]>> = BTreeMap::new();
     for flight in &selection.flights {
@@ -83,38 +55,33 @@ pub(super) fn solve_all<'s>(
     for (aircraft_type, flights) in by_type {
         plan.solve(Model::new(selection, minimums), aircraft_type, &flights, limits)?;
     }
-
-    plan.left.values_mut().for_each(|legs| legs.sort_unstable());
     Ok(plan)
 }
 
-impl<'s> Plan<'s> {
+impl Plan {
     fn solve(
         &mut self,
         mut model: Model<'_>,
         aircraft_type: Option<AircraftType>,
-        flights: &[&'s [usize]],
+        flights: &[&[usize]],
         limits: &Limits,
     ) -> Result<()> {
-        let mut routes: Vec<&mut Route<'s>> = self.routes.iter_mut().collect();
+        let mut routes: Vec<&mut Route> = self.routes.iter_mut().collect();
         routes.retain(|it| aircraft_type.is_some() && it.airplane.aircraft_type == aircraft_type);
         let least = if routes.is_empty() { Shortage::NoAirplane } else { Shortage::AllBusy };
-        routes.retain(|route| !route.line.has_conflict);
+        routes.retain(|route| !route.is_skipped);
 
-        let steps_per_flight = STEPS_PER_FLIGHT + STEPS_PER_CALL / model.selection.flights.len();
         let fleet = Fleet {
-            airplanes: routes.iter().map(|route| model.airplane(&route.line)).collect(),
+            airplanes: routes.iter().map(|route| model.planned_airplane(route)).collect(),
             flights: flights.iter().map(|legs| model.new_flight(legs)).collect(),
             season: model.selection.time.clone(),
-            steps_max: flights.len().saturating_mul(steps_per_flight),
+            steps_max: steps_max(flights.len(), model.selection.flights.len()),
         };
-        let solution = season::plan(&fleet, &|| limits.check().is_err());
-        limits.check()?;
-        let solution = solution.expect("only a cancellation stops the solver");
+        let solution = cancellable(limits, |stopped| season::plan(&fleet, stopped))?;
 
         for (flight, airplane) in flights.iter().zip(solution.airplanes) {
             match airplane {
-                Ok(airplane) => routes[airplane].flights.push(flight),
+                Ok(airplane) => routes[airplane].gain_flight(flight, model.selection.legs.all()),
                 Err(shortage) => self.left.entry(shortage.max(least)).or_default().extend(*flight),
             }
         }

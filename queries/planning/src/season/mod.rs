@@ -1,22 +1,34 @@
 //! Puts the legs without an airplane on the fleet, for `plan_season`.
 //!
-//! `selection` reads the legs and joins them into flights. Each aircraft type is then solved by itself (`fleet`).
-//! `rotations` turns the result into commands, and `report` explains it.
+//! `selection` reads the legs and joins them into flights. Each aircraft type is then solved by itself (`fleet`), or
+//! in rounds if the call has options (`upkeep`). `rotations` turns the resulting `route` of each airplane
+//! into commands, and `report` explains it.
 
+mod automatic;
+mod ferries;
 mod fleet;
+mod holdings;
 mod model;
+mod parked;
 mod reasons;
+mod remaining;
 mod report;
 mod rotations;
+mod route;
 mod selection;
+mod task;
+mod upkeep;
 
-use rotabase_engine::schedule::{AggregateId, RotationId};
+use rotabase_engine::schedule::{AggregateId, LegId, RotationId};
 use rotabase_projection::key::table;
 use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_values::error::Result;
 
+pub use self::automatic::is_automatic;
+pub use self::parked::Parked;
 pub use self::reasons::{reason, unassigned_reasons};
-pub use self::report::{AirplaneHours, SeasonReport};
+pub use self::remaining::Remaining;
+pub use self::report::{AddedFerry, AirplaneHours, SeasonReport};
 use self::rotations::Commands;
 pub use self::selection::SeasonLegs;
 use self::selection::Selection;
@@ -26,17 +38,37 @@ use crate::routing::Rerouting;
 use crate::undo::Limits;
 pub use rotabase_solver::season::Shortage;
 
-/// Plans the selected legs. `new_id` generates the ids of new rotations.
+/// The options of `plan_season`.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct SeasonOptions {
+    /// Whether assigned legs may move or become open.
+    pub replan: bool,
+    /// The positive cost of an automatic ferry flight, or `None` to add and delete no legs.
+    pub ferry_cost: Option<i64>,
+}
+
+impl SeasonOptions {
+    fn has_any(self) -> bool {
+        self.replan || self.ferry_cost.is_some()
+    }
+}
+
+/// Plans the selected legs. `new_id` generates the ids of new rotations, and `new_leg_id` random ones for legs.
 pub fn plan_season(
     snapshot: &Snapshot,
     legs: &SeasonLegs,
     limits: &Limits,
     new_id: &dyn Fn() -> RotationId,
+    new_leg_id: &dyn Fn() -> LegId,
 ) -> Result<(Rerouting, SeasonReport)> {
     let minimums = GroundMinimums::read(snapshot)?;
     let airplanes = all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?;
     let selection = Selection::of(snapshot, legs, &minimums, limits)?;
-    let plan = fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?;
+    let plan = if legs.options.has_any() {
+        upkeep::solve_all(snapshot, &selection, &airplanes, &minimums, limits, new_leg_id)?
+    } else {
+        fleet::solve_all(snapshot, &selection, &airplanes, &minimums, limits)?
+    };
 
     let mut commands = Commands::new(snapshot, legs, new_id);
     for route in &plan.routes {
@@ -44,13 +76,15 @@ pub fn plan_season(
         commands.assign(route)?;
     }
     commands.open(plan.left.values().flatten().copied());
+    commands.delete(&plan.deleted);
 
-    let mut report = SeasonReport::of(&selection, &airplanes, &minimums, plan);
+    let mut report = SeasonReport::of(&selection, &airplanes, &minimums, &plan);
+    report.remaining = Remaining::of(snapshot, legs, &airplanes, &plan, &minimums, limits)?;
     report.dissolved = commands.dissolve(&minimums, limits)?;
     report.rotations = commands.created();
 
     // Any airplane could take a dissolved rotation in the meantime, and its legs would then no longer be selected.
-    let mut rerouting = commands.finish();
+    let mut rerouting = commands.finish()?;
     if !report.dissolved.is_empty() {
         let airplanes = airplanes.iter().map(|it| AggregateId::Airplane(it.registration));
         rerouting.depends_on.extend(airplanes);

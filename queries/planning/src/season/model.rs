@@ -5,15 +5,29 @@ use rotabase_projection::Period;
 use rotabase_solver as solver;
 use rotabase_solver::season::Airplane;
 
+use super::automatic::POSITIONING;
+use super::route::Route;
 use super::selection::Selection;
 use crate::ground::{GroundMinimums, continues};
 use crate::routing::{AirportNumbers, Line};
+
+/// The cost of leaving a positioning flight, which carries no load.
+const LEFT_POSITIONING_COST: i64 = 10;
+
+/// Returns the cost of leaving a leg without an airplane, in a call with an option.
+pub(super) fn worth(leg: &Leg) -> i64 {
+    if leg.service_type.as_str() == POSITIONING {
+        LEFT_POSITIONING_COST
+    } else {
+        solver::OPEN_LEG_COST
+    }
+}
 
 /// Translates one fleet for the solver. The id of a leg is its index.
 pub(super) struct Model<'m> {
     pub(super) selection: &'m Selection<'m>,
     minimums: &'m GroundMinimums,
-    airports: AirportNumbers,
+    pub(super) airports: AirportNumbers,
     /// An id above all indexes and all ids so far, for an assigned leg that the season lacks.
     unused_id: usize,
 }
@@ -24,16 +38,25 @@ impl<'m> Model<'m> {
         Self { selection, minimums, airports: AirportNumbers::default(), unused_id }
     }
 
-    pub(super) fn airplane(&mut self, line: &Line) -> Airplane {
-        let flights = line.rows.chunk_by(|row, next| continues(&row.leg, &next.leg));
-        let assigned = flights.map(|rows| {
-            solver::Flight::open(rows.iter().map(|row| self.assigned_leg(&row.leg)).collect())
+    /// Returns the airplane of a line, with the legs that it has to keep.
+    pub(super) fn airplane<'l>(
+        &mut self,
+        line: &Line,
+        legs: impl Iterator<Item = &'l Leg>,
+    ) -> Airplane {
+        let legs: Vec<&Leg> = legs.collect();
+        let assigned = legs.chunk_by(|leg, next| continues(leg, next)).map(|legs| {
+            solver::Flight::open(legs.iter().map(|leg| self.assigned_leg(leg)).collect())
         });
         Airplane {
             minimum: line.minimum(),
             assigned: assigned.collect(),
             periods: line.periods.iter().map(|period| self.period(period)).collect(),
         }
+    }
+
+    pub(super) fn planned_airplane(&mut self, route: &Route) -> Airplane {
+        self.airplane(&route.line, route.legs.iter().map(|it| &it.leg))
     }
 
     pub(super) fn period(&mut self, period: &Period) -> solver::Period {
@@ -46,13 +69,15 @@ impl<'m> Model<'m> {
         solver::Flight::open(legs.iter().map(|at| self.leg(*at, &all[*at])).collect())
     }
 
-    pub(super) fn assigned_leg(&mut self, leg: &Leg) -> solver::Leg {
+    fn assigned_leg(&mut self, leg: &Leg) -> solver::Leg {
         self.unused_id += 1;
         self.leg(self.selection.legs.assigned.get(&leg.id).copied().unwrap_or(self.unused_id), leg)
     }
 
-    pub(super) fn leg(&mut self, id: usize, leg: &Leg) -> solver::Leg {
+    fn leg(&mut self, id: usize, leg: &Leg) -> solver::Leg {
         let onward = self.selection.links.next.get(id).copied().flatten();
-        solver::Leg { onward, ..self.airports.leg(id, leg, self.minimums) }
+        let worth =
+            if self.selection.legs.options.has_any() { worth(leg) } else { solver::OPEN_LEG_COST };
+        solver::Leg { onward, worth, ..self.airports.leg(id, leg, self.minimums) }
     }
 }

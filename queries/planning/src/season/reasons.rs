@@ -9,6 +9,8 @@ use rotabase_solver::season::{self, Fleet, Shortage};
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
+use super::SeasonOptions;
+use super::fleet::cancellable;
 use super::model::Model;
 use super::selection::{LINK_MARGIN, SeasonLegs, Selection};
 use crate::ground::{GroundMinimums, all_rows};
@@ -46,7 +48,7 @@ pub fn unassigned_reasons(
         to: UtcTime(last.saturating_add(1)),
         aircraft_types: Some(types.clone()),
     };
-    let season = SeasonLegs::read(snapshot, &window, limits)?;
+    let season = SeasonLegs::read(snapshot, &window, SeasonOptions::default(), limits)?;
     let minimums = GroundMinimums::read(snapshot)?;
     let selection = Selection::of(snapshot, &season, &minimums, limits)?;
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
@@ -58,16 +60,15 @@ pub fn unassigned_reasons(
         for airplane in airplanes.iter().filter(|it| it.aircraft_type == aircraft_type) {
             let line = Line::of_airplane(snapshot, *airplane, time)?;
             if !line.has_conflict {
-                fleet.airplanes.push(model.airplane(&line));
+                fleet.airplanes.push(model.airplane(&line, line.rows.iter().map(|row| &row.leg)));
             }
         }
         let flights = selection.flights.iter();
         let flights = flights.filter(|it| season.all()[it[0]].aircraft_type == aircraft_type);
         fleet.flights = flights.map(|legs| model.new_flight(legs)).collect();
 
-        let shortages = season::explain(&fleet, &|| limits.check().is_err());
-        limits.check()?;
-        for (flight, shortage) in fleet.flights.iter().zip(shortages.into_iter().flatten()) {
+        let shortages = cancellable(limits, |stopped| season::explain(&fleet, stopped))?;
+        for (flight, shortage) in fleet.flights.iter().zip(shortages) {
             let text = shortage.map_or("not planned", reason);
             reasons.extend(flight.legs.iter().map(|leg| (season.all()[leg.id].id, text)));
         }

@@ -4,13 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, Registration};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::{AirplaneRow, Period};
+use rotabase_projection::{AirplaneLegs, AirplaneRow, Period};
 use rotabase_solver::season::Shortage;
 
-use super::fleet::{Plan, Route};
+use super::parked::Parked;
+use super::remaining::Remaining;
+use super::route::{Plan, Route};
 use super::selection::Selection;
 use crate::chain::{BrokenLink, LinkObstacle};
 use crate::ground::GroundMinimums;
+use crate::open_legs::needs_planning;
 
 /// The result of [`plan_season`](super::plan_season). Legs are identified by their index in
 /// [`SeasonLegs::all`](super::SeasonLegs::all).
@@ -41,6 +44,36 @@ pub struct SeasonReport {
     pub unknown_types: BTreeSet<AircraftType>,
     /// The airplanes of the selected types, unless no leg is selected.
     pub airplanes: Vec<AirplaneHours>,
+    /// The number of legs that change airplanes.
+    pub moved: usize,
+    /// The number of those that leave another type's airplane for their own type.
+    pub taken_from_other_types: usize,
+    /// The former airplane of each leg that is moved, opened or deleted.
+    pub former_airplanes: BTreeMap<usize, AirplaneRow>,
+    /// The legs that lose their airplane, in departure order.
+    pub opened: Vec<usize>,
+    /// The new ferry flights, starting with the estimated ones.
+    pub added_ferries: Vec<AddedFerry>,
+    /// The deleted automatic flights, in departure order.
+    pub deleted_ferries: Vec<usize>,
+    /// The violations that remain.
+    pub remaining: Remaining,
+    /// The causes of airplanes that do not fly.
+    pub parked: Parked,
+    /// Whether the airplanes had legs in the planned time before.
+    pub had_assigned_legs: bool,
+}
+
+/// A new automatic flight.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct AddedFerry {
+    /// The leg.
+    pub leg: Leg,
+    /// Its airplane.
+    pub registration: Registration,
+    /// Whether no scheduled leg gives the block time of its route.
+    pub is_estimated: bool,
 }
 
 /// The stored and the new legs of an airplane between the first selected departure and the last selected arrival.
@@ -60,68 +93,102 @@ impl SeasonReport {
         selection: &Selection<'_>,
         airplanes: &[AirplaneRow],
         minimums: &GroundMinimums,
-        plan: Plan<'_>,
+        plan: &Plan,
     ) -> Self {
         let legs = selection.legs.all();
+        let mut left = plan.left.clone();
+        left.retain(|_, left| {
+            left.retain(|at| needs_planning(&legs[*at]));
+            left.sort_unstable();
+            !left.is_empty()
+        });
+
         let mut unknown_types = selection.legs.window.aircraft_types.clone().unwrap_or_default();
-        unknown_types.extend(selection.flights.iter().filter_map(|it| legs[it[0]].aircraft_type));
+        unknown_types.extend(left.values().flatten().filter_map(|at| legs[*at].aircraft_type));
         unknown_types.retain(|ty| airplanes.iter().all(|it| it.aircraft_type != Some(*ty)));
         let mut report = Self {
-            broken_links: broken_links(selection, &plan.routes),
-            left: plan.left,
-            unreachable_periods: plan.unreachable,
+            broken_links: broken_links(selection, plan),
+            left,
+            parked: Parked::of(selection, plan),
+            deleted_ferries: plan.deleted.clone(),
+            unreachable_periods: plan.unreachable.clone(),
             unknown_types,
             ..Self::default()
         };
 
+        report.add_changes(selection, plan);
         for route in &plan.routes {
-            report.assigned += route.legs().count();
-            report.airplanes.push(hours(route, legs));
-            report.skipped.extend(route.line.has_conflict.then_some(route.registration()));
-            if let Some(first) = route.legs().next().map(|at| &legs[at])
+            report.had_assigned_legs |= !route.line.inside.is_empty();
+            report.airplanes.push(hours(route, selection));
+            report.skipped.extend(route.is_skipped.then_some(route.registration()));
+            if let Some(first) = route.gained().next().map(|it| &it.leg)
                 && !route.line.has_position(first.block.departure())
             {
                 let airport = first.designator.departure_airport;
                 report.assumed_positions.push((route.registration(), airport));
             }
             if route.line.minimum() == 0 {
-                let turns = route.legs().rev().skip(1).map(|at| legs[at].arrival_airport);
+                let turns = route.gained().rev().skip(1).map(|it| it.leg.arrival_airport);
                 report
                     .unregistered_airports
                     .extend(turns.filter(|it| !minimums.is_registered(*it)));
             }
-            if let Some(last) = route.legs().next_back() {
-                report.add_missed_periods(route, &legs[last]);
-            }
+            report.add_missed_periods(route, selection.time.end);
         }
 
         report.missed_periods.sort_shared_by_key(|(period, _)| period.starts());
         report
     }
 
-    /// Adds the periods after an airplane's last new leg that the airplane did not miss before.
-    fn add_missed_periods(&mut self, route: &Route<'_>, last: &Leg) {
-        let (earlier, later) = route.line.legs.split_at(route.position(last));
-        let next = later.first();
-        let former_airport =
-            earlier.last().map(|leg| leg.arrival_airport).or(next.map(|leg| leg.departure_airport));
+    /// Adds the legs that gain, change or lose their airplane.
+    fn add_changes(&mut self, selection: &Selection<'_>, plan: &Plan) {
+        for route in &plan.routes {
+            self.former_airplanes.extend(route.lost.iter().map(|at| (*at, route.airplane)));
+        }
+        let left = plan.left.values().flatten().copied();
+        self.opened = left.filter(|at| self.former_airplanes.contains_key(at)).collect();
+        self.opened.sort_unstable();
 
-        for period in &route.line.periods {
-            let Some(airport) = period.airport else { continue };
-            let follows = last.block.arrival() <= period.starts()
-                && next.is_none_or(|leg| period.ends() <= leg.departure);
-            let was_missed = former_airport.is_some_and(|it| it != airport);
-            if follows && !was_missed && airport != last.arrival_airport {
-                self.missed_periods.push((*period, last.arrival_airport));
+        for route in &plan.routes {
+            for planned in route.gained() {
+                match planned.index.map(|at| self.former_airplanes.get(&at)) {
+                    Some(None) => self.assigned += 1,
+                    Some(Some(former)) => {
+                        self.moved += 1;
+                        self.taken_from_other_types +=
+                            usize::from(former.aircraft_type != route.airplane.aircraft_type);
+                    }
+                    None => self.added_ferries.push(AddedFerry {
+                        leg: planned.leg,
+                        registration: route.registration(),
+                        is_estimated: !selection.legs.ferries.has_route(&planned.leg),
+                    }),
+                }
+            }
+        }
+        self.added_ferries
+            .sort_shared_by_key(|it| (!it.is_estimated, it.leg.block.departure(), it.registration));
+    }
+
+    /// Adds the periods after the `end` of the season that an airplane misses, and did not miss before.
+    fn add_missed_periods(&mut self, route: &Route, end: i64) {
+        let stored = AirplaneLegs::new(route.line.legs.clone());
+        for period in route.line.periods.iter().filter(|it| it.starts().0 > end) {
+            let flown = route.legs.partition_point(|it| it.leg.block.departure() < period.ends());
+            if let Some(last) = route.legs[..flown].last()
+                && period.airport.is_some_and(|it| it != last.leg.arrival_airport)
+                && stored.check(period).is_empty()
+            {
+                self.missed_periods.push((*period, last.leg.arrival_airport));
             }
         }
     }
 }
 
-fn hours(route: &Route<'_>, legs: &[Leg]) -> AirplaneHours {
-    let stored = route.line.rows[route.line.inside.clone()].iter().map(|row| &row.leg);
+fn hours(route: &Route, selection: &Selection<'_>) -> AirplaneHours {
     let mut hours = AirplaneHours { airplane: route.airplane, legs: 0, block_time: 0 };
-    for Leg { block, .. } in stored.chain(route.legs().map(|at| &legs[at])) {
+    let blocks = route.legs.iter().map(|it| it.leg.block);
+    for block in blocks.filter(|block| selection.time.contains(&block.departure().0)) {
         let block_time = block.arrival().0.saturating_sub(block.departure().0);
         hours.block_time = hours.block_time.saturating_add(block_time);
         hours.legs += 1;
@@ -138,26 +205,27 @@ enum Status {
 }
 
 /// Returns the links of selected legs that no plan can keep, and those that this plan breaks.
-fn broken_links(selection: &Selection<'_>, routes: &[Route<'_>]) -> Vec<BrokenLink> {
+fn broken_links(selection: &Selection<'_>, plan: &Plan) -> Vec<BrokenLink> {
     let season = selection.legs;
     let mut statuses = vec![Status::NotSelected; season.all().len()];
-    for leg in selection.flights.iter().flatten() {
+    for leg in plan.left.values().flatten() {
         statuses[*leg] = Status::Left;
     }
 
     let mut successors = vec![None; statuses.len()];
-    for route in routes {
-        route.legs().for_each(|leg| statuses[leg] = Status::Planned);
-        let stored = route.line.legs.iter().filter_map(|leg| season.assigned.get(&leg.id));
-        let mut legs: Vec<usize> = stored.copied().chain(route.legs()).collect();
-        legs.sort_unstable();
+    for route in &plan.routes {
+        route.gained().filter_map(|it| it.index).for_each(|leg| statuses[leg] = Status::Planned);
+        let legs: Vec<usize> = route.legs.iter().filter_map(|it| it.index).collect();
         for pair in legs.windows(2) {
             successors[pair[0]] = Some(pair[1]);
         }
     }
 
     let is_selected = |leg: usize| statuses[leg] != Status::NotSelected;
-    let is_flown = |leg: usize| statuses[leg] == Status::Planned || season.has_airplane(leg);
+    let is_flown = |leg: usize| match statuses[leg] {
+        Status::NotSelected => season.has_airplane(leg),
+        status => status == Status::Planned,
+    };
     let mut broken = selection.links.broken.clone();
     for (leg, next) in selection.links.next.iter().enumerate() {
         let Some(next) = next.filter(|next| successors[leg] != Some(*next)) else { continue };

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AggregateId, Command, DayOfOrigin, Leg, LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_executor::tables::CommandRequest;
 use rotabase_executor::tables::command::request;
-use rotabase_executor::tables::legs::move_leg;
+use rotabase_executor::tables::legs::{add_leg, move_leg, remove_leg};
 use rotabase_projection::row::corrupted;
 use rotabase_projection::{RotationLeg, Snapshot};
-use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
-use super::fleet::Route;
+use super::automatic::is_automatic;
+use super::route::{PlannedLeg, Route, utc_date};
 use super::selection::SeasonLegs;
 use crate::ground::GroundMinimums;
 use crate::routing::{Rerouting, unused_rotation_name};
@@ -21,9 +22,12 @@ pub(super) struct Commands<'c> {
     snapshot: &'c Snapshot,
     legs: &'c SeasonLegs,
     new_id: &'c dyn Fn() -> RotationId,
+    /// The commands that take legs from airplanes. They come first, so that no leg overlaps one that has yet to move.
+    releases: Vec<CommandRequest>,
     rerouting: Rerouting,
-    /// The names of the new rotations.
-    names: BTreeSet<String>,
+    /// The new rotations, each with the name that it gets unless that is taken.
+    created: Vec<(RotationId, String)>,
+    deleted: BTreeSet<RotationId>,
     /// The legs that each former rotation loses.
     removed: BTreeMap<RotationId, BTreeSet<LegId>>,
 }
@@ -34,37 +38,86 @@ impl<'c> Commands<'c> {
         legs: &'c SeasonLegs,
         new_id: &'c dyn Fn() -> RotationId,
     ) -> Self {
-        let (rerouting, names, removed) = Default::default();
-        Self { snapshot, legs, new_id, rerouting, names, removed }
+        let (releases, rerouting, created, deleted, removed) = Default::default();
+        Self { snapshot, legs, new_id, releases, rerouting, created, deleted, removed }
     }
 
-    /// Moves an airplane's new flights into its rotations. A flight between two legs of one rotation joins it. Other
+    /// Moves an airplane's new legs into its rotations. A leg between two legs of one rotation joins it. Other
     /// consecutive flights get one rotation per week.
-    pub(super) fn assign(&mut self, route: &Route<'_>) -> Result<()> {
-        if route.flights.is_empty() {
+    pub(super) fn assign(&mut self, route: &Route) -> Result<()> {
+        if route.is_skipped {
             return Ok(());
         }
-        let legs = self.legs.all();
-        let airports = route.legs().map(|leg| AggregateId::Airport(legs[leg].arrival_airport));
-        self.rerouting.depends_on.extend(route.line.aggregates().chain(airports));
+        let commands = self.rerouting.commands.len();
+        let rotations = self.surrounding_rotations(route);
 
-        let group = |flight: &[usize]| (route.position(&legs[flight[0]]), monday(&legs[flight[0]]));
-        for flights in route.flights.chunk_by(|flight, next| group(flight) == group(next)) {
-            let first = &legs[flights[0][0]];
-            let rotation = match route.line.legs.split_at(route.position(first)) {
-                ([.., before], [after, ..]) if before.rotation == after.rotation => before.rotation,
-                _ => {
-                    let id = self.create(route.registration().as_str(), first)?;
-                    let airplane = AggregateId::Airplane(route.registration());
-                    self.rerouting.commands.push(request(airplane, Command::AddRotation(id)));
-                    id
-                }
+        let positions: Vec<usize> = (0..route.legs.len()).collect();
+        let group = |at: &usize| (rotations[*at], route.legs[*at].monday);
+        for run in positions.chunk_by(|at, next| group(at) == group(next)) {
+            let (start, end) = (run[0], run[0] + run.len());
+            let rotation = if let Some(rotation) = rotations[start] {
+                rotation
+            } else {
+                let neighbours = rotations[..start].last().into_iter().chain(rotations.get(end));
+                self.weekly_rotation(route, &route.legs[start], neighbours.flatten().copied())?
             };
-            for leg in flights.iter().copied().flatten() {
-                self.move_to(*leg, Some(rotation));
+            for planned in route.legs[start..end].iter().filter(|it| it.kept_in != Some(rotation)) {
+                match planned.index {
+                    Some(at) => self.move_to(at, Some(rotation)),
+                    None => self.rerouting.commands.push(add_leg(&planned.leg, Some(rotation))),
+                }
             }
         }
+
+        if self.rerouting.commands.len() > commands || !route.lost.is_empty() {
+            let airports = route.gained().map(|it| AggregateId::Airport(it.leg.arrival_airport));
+            self.rerouting.depends_on.extend(route.line.aggregates().chain(airports));
+        }
         Ok(())
+    }
+
+    /// Returns for each leg of a route the stored rotation that it stays in or lies within. Replanning thereby also
+    /// separates overlapping rotations.
+    fn surrounding_rotations(&self, route: &Route) -> Vec<Option<RotationId>> {
+        let legs = || route.legs.iter().enumerate();
+        let ends: BTreeMap<RotationId, usize> =
+            legs().filter_map(|(at, it)| Some((it.kept_in?, at))).collect();
+
+        let (mut rotations, mut current) = (Vec::new(), None);
+        for (at, planned) in legs() {
+            current = current.filter(|rotation| at <= ends[rotation]).or(planned.kept_in);
+            let may_move = self.legs.options.replan
+                && planned.index.is_some()
+                && self.legs.window.includes_departure(&planned.leg);
+            rotations.push(if may_move { current } else { planned.kept_in.or(current) });
+        }
+        rotations
+    }
+
+    /// Returns the rotation for the legs from `first` on. Replanning extends a neighbour that is named for their week, or
+    /// each call would divide the weeks further.
+    fn weekly_rotation(
+        &mut self,
+        route: &Route,
+        first: &PlannedLeg,
+        neighbours: impl Iterator<Item = RotationId>,
+    ) -> Result<RotationId> {
+        let registration = route.registration();
+        if self.legs.options.replan {
+            for id in neighbours {
+                let name = self.snapshot.rotation(id)?.and_then(|it| it.name).unwrap_or_default();
+                let mut days = (first.monday..first.monday + 7).map(DayOfOrigin);
+                if days.any(|day| name.starts_with(&format!("{registration} {day}")))
+                    && self.snapshot.airplanes_of_rotation(id)?.len() == 1
+                {
+                    return Ok(id);
+                }
+            }
+        }
+
+        let id = self.create(registration.as_str(), &first.leg);
+        self.push(AggregateId::Airplane(registration), Command::AddRotation(id));
+        Ok(id)
     }
 
     /// Makes legs open, unless they already are.
@@ -74,7 +127,17 @@ impl<'c> Commands<'c> {
         }
     }
 
-    /// Deletes or splits the rotations that have lost legs, and returns their sorted names.
+    /// Deletes automatic flights. The command fails if a planner has edited one in the meantime.
+    pub(super) fn delete(&mut self, legs: &[usize]) {
+        for at in legs {
+            let leg = &self.legs.all()[*at];
+            assert!(is_automatic(leg), "only automatic flights are deleted");
+            self.take_out(*at, remove_leg(leg, self.legs.rotations[*at]));
+        }
+    }
+
+    /// Deletes the rotations that have lost all legs, and splits those without an airplane that no longer connect.
+    /// Returns the sorted names of the changed rotations without an airplane.
     pub(super) fn dissolve(
         &mut self,
         minimums: &GroundMinimums,
@@ -85,19 +148,24 @@ impl<'c> Commands<'c> {
             limits.check()?;
             let rotation = self.snapshot.rotation(id)?;
             let rotation = rotation.ok_or_else(|| corrupted("a leg has a missing rotation"))?;
-            let name = rotation.name.unwrap_or_else(|| id.to_string());
+            let airplane = self.snapshot.first_airplane_of(id)?;
             self.rerouting.depends_on.insert(AggregateId::Rotation(id));
 
             let parts = remaining_parts(&self.snapshot.rotation_legs(id)?, &removed, minimums);
             if parts.is_empty() {
-                self.rerouting
-                    .commands
-                    .push(request(AggregateId::Rotation(id), Command::RemoveRotation));
+                if let Some(airplane) = airplane {
+                    self.push(AggregateId::Airplane(airplane), Command::UnassignRotation(Some(id)));
+                }
+                self.push(AggregateId::Rotation(id), Command::RemoveRotation);
+                self.deleted.insert(id);
             }
-            for part in parts.iter().skip(1) {
-                self.split_off(id, &name, part)?;
+            if airplane.is_none() {
+                let name = rotation.name.unwrap_or_else(|| id.to_string());
+                for part in parts.iter().skip(1) {
+                    self.split_off(id, &name, part)?;
+                }
+                names.push(name);
             }
-            names.push(name);
         }
         names.sort_shared();
         Ok(names)
@@ -105,29 +173,38 @@ impl<'c> Commands<'c> {
 
     /// Returns the number of new rotations.
     pub(super) fn created(&self) -> usize {
-        self.names.len()
+        self.created.len()
     }
 
-    pub(super) fn finish(self) -> Rerouting {
-        self.rerouting
+    /// Names the new rotations, now that the names of the deleted ones are free, and returns all commands.
+    pub(super) fn finish(self) -> Result<Rerouting> {
+        let (mut commands, mut names) = (self.releases, BTreeSet::new());
+        for (id, name) in self.created {
+            let name = unused_rotation_name(self.snapshot, &name, &self.deleted, &mut names)?;
+            commands.push(request(AggregateId::Rotation(id), Command::CreateRotation(Some(name))));
+        }
+
+        let mut rerouting = self.rerouting;
+        rerouting.commands.splice(..0, commands);
+        Ok(rerouting)
+    }
+
+    fn push(&mut self, id: AggregateId, command: Command) {
+        self.rerouting.commands.push(request(id, command));
     }
 
     /// Creates a rotation, whose name ends with the date of its first leg.
-    fn create(&mut self, prefix: &str, first: &Leg) -> Result<RotationId> {
-        let name = format!("{prefix} {}", utc_date(first));
-        let name = unused_rotation_name(self.snapshot, &name, &mut self.names)?;
+    fn create(&mut self, prefix: &str, first: &Leg) -> RotationId {
         let id = (self.new_id)();
-        self.rerouting
-            .commands
-            .push(request(AggregateId::Rotation(id), Command::CreateRotation(Some(name))));
-        Ok(id)
+        self.created.push((id, format!("{prefix} {}", utc_date(first.block.departure()))));
+        id
     }
 
     /// Moves some legs of a rotation into a new one without an airplane.
     fn split_off(&mut self, former: RotationId, name: &str, legs: &[LegId]) -> Result<()> {
         let rows: Option<Vec<_>> = self.snapshot.legs(legs)?.into_iter().collect();
         let rows = rows.ok_or_else(|| corrupted("an index refers to a missing leg"))?;
-        let id = self.create(without_date(name), &rows[0].leg)?;
+        let id = self.create(without_date(name), &rows[0].leg);
         for row in rows {
             self.rerouting.commands.extend(move_leg(&row.leg, Some(former), &row.leg, Some(id)));
         }
@@ -135,10 +212,20 @@ impl<'c> Commands<'c> {
     }
 
     fn move_to(&mut self, at: usize, rotation: Option<RotationId>) {
-        let (leg, former) = (&self.legs.all()[at], self.legs.rotations[at]);
-        self.rerouting.commands.extend(move_leg(leg, former, leg, rotation));
-        if let Some(former) = former {
-            self.removed.entry(former).or_default().insert(leg.id);
+        let leg = &self.legs.all()[at];
+        let [removal, addition] = move_leg(leg, self.legs.rotations[at], leg, rotation);
+        self.take_out(at, removal);
+        self.rerouting.commands.push(addition);
+    }
+
+    fn take_out(&mut self, at: usize, removal: CommandRequest) {
+        if self.legs.has_airplane(at) {
+            self.releases.push(removal);
+        } else {
+            self.rerouting.commands.push(removal);
+        }
+        if let Some(former) = self.legs.rotations[at] {
+            self.removed.entry(former).or_default().insert(self.legs.all()[at].id);
         }
     }
 }
@@ -167,16 +254,4 @@ fn without_date(name: &str) -> &str {
         Some((prefix, last)) if shape(last) == "0000-00-00" => prefix,
         _ => name,
     }
-}
-
-/// Returns the date of a leg's departure in UTC.
-fn utc_date(leg: &Leg) -> DayOfOrigin {
-    let days = leg.block.departure().0.div_euclid(DAY);
-    DayOfOrigin(i32::try_from(days).expect("2^63 microseconds are fewer than 2^27 days"))
-}
-
-/// Returns the day on which the UTC week of a leg's departure begins.
-fn monday(leg: &Leg) -> i32 {
-    let date = utc_date(leg);
-    date.0 - i32::from(date.weekday())
 }

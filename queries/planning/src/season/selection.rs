@@ -12,6 +12,9 @@ use rotabase_values::error::{Result, error};
 use rotabase_values::wording::{counted, grouped};
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::SeasonOptions;
+use super::automatic::is_automatic;
+use super::ferries::FerrySchedule;
 use crate::chain::{ScheduledLinks, scheduled_links};
 use crate::filed_links::Filings;
 use crate::ground::{GroundMinimums, all_rows, try_scan};
@@ -37,20 +40,28 @@ const SELECTED_LEG_BYTES: usize = 600;
 #[derive(Debug)]
 pub struct SeasonLegs {
     pub(super) window: RoutingWindow,
+    pub(super) options: SeasonOptions,
     /// The legs in departure order.
     legs: Vec<Leg>,
     /// The rotation of each leg.
     pub(super) rotations: Vec<Option<RotationId>>,
     /// The indexes of the legs that have an airplane.
     pub(super) assigned: FxHashMap<LegId, usize>,
-    /// The time from the first departure to the last arrival of the whole schedule.
+    /// The time from the first departure to the last arrival of the whole schedule, without automatic flights.
     pub(super) schedule: Range<i64>,
+    /// The facts that new ferry flights need. They are empty unless the options allow such flights.
+    pub(super) ferries: FerrySchedule,
     _memory: Reservation,
 }
 
 impl SeasonLegs {
     /// Reads the legs. Fails with 54000 or 53200 as soon as they are too many to plan.
-    pub fn read(snapshot: &Snapshot, window: &RoutingWindow, limits: &Limits) -> Result<Self> {
+    pub fn read(
+        snapshot: &Snapshot,
+        window: &RoutingWindow,
+        options: SeasonOptions,
+        limits: &Limits,
+    ) -> Result<Self> {
         let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
         let flown: FxHashSet<RotationId> = assignments.iter().map(|it| it.rotation).collect();
         let has_airplane =
@@ -61,16 +72,20 @@ impl SeasonLegs {
         let mut size = Size::of(&all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?);
         let (mut rows, mut memory) = (Vec::new(), limits.reservation());
         let mut schedule = Range { start: i64::MAX, end: i64::MIN };
+        let mut ferries = FerrySchedule::default();
         try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {
             let row = LegRow::decode(key, value)?;
-            if needs_planning(&row.leg) {
+            if options.ferry_cost.is_some() {
+                ferries.add(&row.leg, &near, &mut memory)?;
+            }
+            if needs_planning(&row.leg) && !is_automatic(&row.leg) {
                 schedule.start = schedule.start.min(row.leg.block.departure().0);
                 schedule.end = schedule.end.max(row.leg.block.arrival().0);
             }
             if !needs_airplane(&row.leg) || !near.contains(&row.leg.block.departure().0) {
                 return Ok(());
             }
-            if window.contains(&row.leg) && !has_airplane(row.rotation()) {
+            if window.contains(&row.leg) && (options.replan || !has_airplane(row.rotation())) {
                 size.add_leg(row.leg.aircraft_type)?;
                 memory.grow(SELECTED_LEG_BYTES)?;
             }
@@ -83,7 +98,16 @@ impl SeasonLegs {
         let (legs, rotations): (Vec<Leg>, Vec<_>) = rows.into_iter().unzip();
         let assigned = (0..legs.len()).filter(|at| has_airplane(rotations[*at]));
         let assigned = assigned.map(|at| (legs[at].id, at)).collect();
-        Ok(Self { window: window.clone(), legs, rotations, assigned, schedule, _memory: memory })
+        Ok(Self {
+            window: window.clone(),
+            options,
+            legs,
+            rotations,
+            assigned,
+            schedule,
+            ferries,
+            _memory: memory,
+        })
     }
 
     /// Returns the legs in departure order.
@@ -102,9 +126,12 @@ impl RoutingWindow {
         types.is_none_or(|types| aircraft_type.is_some_and(|it| types.contains(&it)))
     }
 
-    fn contains(&self, leg: &Leg) -> bool {
+    pub(super) fn includes_departure(&self, leg: &Leg) -> bool {
         (self.from..self.to).contains(&leg.block.departure())
-            && self.includes_type(leg.aircraft_type)
+    }
+
+    pub(super) fn contains(&self, leg: &Leg) -> bool {
+        self.includes_departure(leg) && self.includes_type(leg.aircraft_type)
     }
 }
 
@@ -163,7 +190,8 @@ pub(super) struct Selection<'s> {
     pub(super) links: ScheduledLinks,
     /// The legs of each flight, ordered by first departure. The assigned legs of a flight divide the others.
     pub(super) flights: Vec<Vec<usize>>,
-    /// The time from the first selected departure to the last selected arrival.
+    /// The time from the first selected departure to the last selected arrival. With an option, it spans all scheduled
+    /// flights of the window.
     pub(super) time: Range<i64>,
 }
 
@@ -195,9 +223,18 @@ impl<'s> Selection<'s> {
             }
         }
 
-        let blocks = || flights.iter().flatten().map(|leg| legs[*leg].block);
-        let start = blocks().map(|block| block.departure().0).min().unwrap_or(0);
-        let end = blocks().map(|block| block.arrival().0).max().unwrap_or(0);
+        let spanned: Vec<usize> = if season.options.has_any() {
+            let is_scheduled = |leg: &Leg| needs_planning(leg) && !is_automatic(leg);
+            let inside = (0..legs.len()).filter(|at| {
+                season.window.includes_departure(&legs[*at]) && is_scheduled(&legs[*at])
+            });
+            inside.flat_map(|at| std::iter::successors(Some(at), |it| links.through[*it])).collect()
+        } else {
+            flights.concat()
+        };
+        let blocks = || spanned.iter().map(|leg| legs[*leg].block);
+        let start = blocks().map(|block| block.departure().0).min().unwrap_or(season.window.from.0);
+        let end = blocks().map(|block| block.arrival().0).max().unwrap_or(start);
         Ok(Self { legs: season, links, flights, time: start..end })
     }
 }

@@ -4,15 +4,21 @@
 //! of the airplane's next one is a *duty*, which any airplane can serve, and which earns more than any route.
 
 use super::flights::Flights;
-use super::flow::{Arc, Flow};
-use super::gap::Gap;
-use super::proceed;
+use super::flow::{Arc, Flow, Shortcuts};
+use super::gap::{self, Gap};
 use super::slot::Slot;
 use super::timeline::Timeline;
-use crate::problem::{Airport, Period, count};
+use super::{FerryRules, proceed};
+use crate::problem::{Airport, Leg, OPEN_LEG_COST, Period, count};
 
-/// The reward for a duty in legs, which is more than an airplane flies in a year.
-const DUTY_LEGS: i64 = 1 << 12;
+/// The worth of a duty, which is more than that of an airplane's legs in a year.
+const DUTY_WORTH: i64 = OPEN_LEG_COST << 12;
+
+/// The highest cost of a ferry flight in the flow. A duty is worth the flights to it and back.
+const FERRY_COST_MAX: i64 = DUTY_WORTH / 4;
+
+/// The reward for a link. A ferry flight costs 1 more for each doubling of its block time, which stays below that.
+const LINK_REWARD: i64 = 64;
 
 pub(super) struct Cover {
     /// Whether each flight is flown.
@@ -21,6 +27,10 @@ pub(super) struct Cover {
     pub(super) waiting: Vec<i32>,
     /// Whether no plan has more legs. That is uncertain if a duty was guessed or not served.
     pub(super) is_upper_bound: bool,
+    /// The ferry flights.
+    pub(super) ferries: Vec<Leg>,
+    /// A lower bound for the cost of the left legs and the ferry flights of any plan that meets all checks.
+    pub(super) cost_min: i64,
 }
 
 /// A time in which one airplane is away from the nodes.
@@ -45,7 +55,16 @@ struct Demand<'d> {
 }
 
 impl Cover {
-    /// Returns the cover with the most legs, and among those with the most links.
+    pub(super) fn of_slots(
+        flights: &Flights<'_>,
+        slots: &[Slot],
+        stopped: &dyn Fn() -> bool,
+    ) -> Option<Self> {
+        let gaps = gap::usable(slots, flights);
+        Self::best(flights, slots, &gaps, &Timeline::new(flights, &gaps), stopped)
+    }
+
+    /// Returns the cover with the lowest cost, and among those with the most links.
     pub(super) fn best(
         flights: &Flights<'_>,
         slots: &[Slot],
@@ -58,10 +77,13 @@ impl Cover {
 
         if !demand.place_periods(slots, gaps, cover.waiting.clone()) {
             let legs_max = cover.legs(flights);
-            cover = demand.solve(stopped)?;
+            cover = Self { cost_min: cover.cost_min, ..demand.solve(stopped)? };
             cover.is_upper_bound &= cover.legs(flights) == legs_max;
         }
-        cover.is_upper_bound &= !gaps.iter().any(|gap| gap.is_narrowed(flights));
+        if gaps.iter().any(|gap| gap.is_narrowed(flights)) {
+            cover.is_upper_bound = false;
+            cover.cost_min = 0;
+        }
         Some(cover)
     }
 
@@ -142,17 +164,19 @@ impl<'d> Demand<'d> {
         self.duties.sort_by_key(|duty| duty.leaves);
         let network = Network::of(self);
         let excess = network.unplaced - self.unplaced;
+        let ferries = self.flights.ferries.map(|rules| FerryArcs { demand: self, rules });
+        let shortcuts = ferries.as_ref().map(|it| -> &dyn Shortcuts { it });
 
         // Each path adds or removes one airplane. A fleet is usually close to the size that serves everything.
         let mut flow;
         if i64::from(excess) <= count(self.positions.len()) + i64::from(self.unplaced) {
-            flow = Flow::full(network.nodes, &network.arcs);
+            flow = Flow::full(network.nodes, &network.arcs, shortcuts);
             for _ in 0..excess {
                 proceed(stopped)?;
                 flow.send(network.sink, network.source);
             }
         } else {
-            flow = Flow::empty(network.nodes, &network.arcs);
+            flow = Flow::empty(network.nodes, &network.arcs, shortcuts);
             let unplaced = (0..self.unplaced).map(|_| &network.source);
             for node in self.positions.iter().chain(unplaced) {
                 proceed(stopped)?;
@@ -162,7 +186,7 @@ impl<'d> Demand<'d> {
         Some(self.cover_of(&network, &flow))
     }
 
-    fn cover_of(&self, network: &Network, flow: &Flow) -> Cover {
+    fn cover_of(&self, network: &Network, flow: &Flow<'_>) -> Cover {
         let timeline = self.timeline;
         let is_used = |arc: &usize| flow.units(*arc) > 0;
         let is_flown: Vec<bool> = network.flight_arcs.iter().map(is_used).collect();
@@ -179,9 +203,51 @@ impl<'d> Demand<'d> {
             waiting[timeline.departures[flight]] -= 1;
             waiting[timeline.arrivals[flight]] += 1;
         }
+
+        let left = self.flights.iter().zip(&is_flown).filter(|(_, is_flown)| !**is_flown);
+        let mut cost: i64 = left.map(|(flight, _)| flight.worth()).sum();
+        let mut ferries = Vec::new();
+        if let Some(rules) = self.flights.ferries {
+            for (tail, head) in flow.used_shortcuts() {
+                waiting[tail] -= 1;
+                waiting[head] += 1;
+                cost += rules.cost.min(FERRY_COST_MAX);
+                let (time, from) = timeline.nodes[tail];
+                ferries.extend(rules.leg(from, timeline.nodes[head].1, time));
+            }
+        }
         timeline.accumulate(&mut waiting);
 
-        Cover { is_flown, waiting, is_upper_bound: network.duty_arcs.iter().all(is_used) }
+        let is_upper_bound = network.duty_arcs.iter().all(is_used);
+        let cost_min = if is_upper_bound { cost } else { 0 };
+        Cover { is_flown, waiting, is_upper_bound, ferries, cost_min }
+    }
+
+    /// Returns the reward for one unit of worth, which exceeds that for all links.
+    fn unit_reward(&self) -> i64 {
+        LINK_REWARD * (count(self.flights.len()) + 1)
+    }
+}
+
+/// The ferry flights from each node of the timeline to each other airport.
+struct FerryArcs<'f> {
+    demand: &'f Demand<'f>,
+    rules: &'f FerryRules,
+}
+
+impl Shortcuts for FerryArcs<'_> {
+    fn earlier(&self, tail: usize) -> Option<usize> {
+        *self.demand.timeline.previous.get(tail)?
+    }
+
+    fn visit(&self, tail: usize, visit: &mut dyn FnMut(usize, i64)) {
+        let Demand { flights, timeline, .. } = self.demand;
+        let Some((time, from)) = timeline.nodes.get(tail) else { return };
+        let cost = self.rules.cost.min(FERRY_COST_MAX) * self.demand.unit_reward();
+        for leg in flights.airports.iter().filter_map(|to| self.rules.leg(*from, *to, *time)) {
+            let doublings = ((leg.arrival - leg.departure) / self.rules.unit).ilog2();
+            visit(timeline.node(leg.to, flights.ready(&leg)), cost + i64::from(doublings));
+        }
     }
 }
 
@@ -229,21 +295,20 @@ impl Network {
             network.add_wait(source, first_node, airplanes);
         }
 
-        // A leg is worth more than all links.
-        let leg_reward = count(flights.len()) + 1;
+        let unit_reward = demand.unit_reward();
         let mut link_heads = vec![None; flights.len()];
         for (node, (time, _)) in timeline.nodes.iter().enumerate() {
             while let Some(flight) = flights.get(network.flight_arcs.len())
                 && flight.first().departure <= *time
             {
-                network.add_flight(demand, leg_reward * count(flight.legs.len()), &mut link_heads);
+                network.add_flight(demand, unit_reward * flight.worth(), &mut link_heads);
             }
             while let Some(duty) = duties.get(network.duty_arcs.len())
                 && duty.leaves == node
             {
                 network.duty_arcs.push(network.arcs.len());
                 let head = duty.returns.unwrap_or(network.sink);
-                network.add_reward(node, head, DUTY_LEGS * leg_reward);
+                network.add_reward(node, head, DUTY_WORTH * unit_reward);
             }
             network.add_wait(node, timeline.next[node].unwrap_or(network.sink), waiting[node]);
         }
@@ -269,7 +334,7 @@ impl Network {
         self.nodes += 2;
         self.add_reward(tail, link_tail, reward);
         self.add_wait(link_tail, arrival, 0);
-        self.add_reward(link_tail, link_head, 1);
+        self.add_reward(link_tail, link_head, LINK_REWARD);
         assert!(link_heads[onward].replace(link_head).is_none(), "one link leads to a flight");
     }
 

@@ -4,11 +4,14 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::{Deref, Range};
 
-use super::Fleet;
+use super::slot::Slot;
+use super::{FerryRules, Fleet};
 use crate::problem::{Airport, Flight, Leg};
 
 pub(super) struct Flights<'f> {
     all: &'f [Flight],
+    /// The rules for ferry flights, if the flow may add any.
+    pub(super) ferries: Option<&'f FerryRules>,
     /// The smallest minimum ground time of the airplanes.
     pub(super) minimum: i64,
     /// All airports of the fleet, starting with the one that has the most departures.
@@ -35,15 +38,42 @@ impl Deref for Flights<'_> {
 
 impl<'f> Flights<'f> {
     pub(super) fn of(fleet: &'f Fleet) -> Self {
-        let all = fleet.flights.as_slice();
-        assert!(all.is_sorted_by_key(|it| it.first().departure), "the flights are sorted");
         let minimum = fleet.airplanes.iter().map(|it| it.minimum).min().unwrap_or(0);
+        Self::new(&fleet.flights, minimum, highest_airport(fleet), None)
+    }
 
-        let mut airports: Vec<Airport> = (0..=highest_airport(fleet)).collect();
+    pub(super) fn of_slots(
+        all: &'f [Flight],
+        slots: &[Slot],
+        ferries: Option<&'f FerryRules>,
+    ) -> Self {
+        let airplanes = || slots.iter().map(|slot| &slot.airplane);
+        let around = airplanes().flat_map(|it| it.before.iter().chain(&it.after));
+        let legs = all.iter().flat_map(|it| &it.legs).chain(around);
+        let checks = airplanes().flat_map(|it| &it.periods).filter_map(|it| it.airport);
+        let highest = legs.map(|leg| leg.from.max(leg.to)).chain(checks).max().unwrap_or(0);
+        Self::new(all, airplanes().map(|it| it.minimum).min().unwrap_or(0), highest, ferries)
+    }
+
+    fn new(
+        all: &'f [Flight],
+        minimum: i64,
+        highest: Airport,
+        ferries: Option<&'f FerryRules>,
+    ) -> Self {
+        assert!(all.is_sorted_by_key(|it| it.first().departure), "the flights are sorted");
+
+        let mut airports: Vec<Airport> = (0..=highest).collect();
         let mut turn_times = vec![minimum; airports.len()];
+        for (turn_time, at_airport) in
+            turn_times.iter_mut().zip(ferries.iter().flat_map(|it| &it.minimums))
+        {
+            *turn_time = minimum.max(*at_airport);
+        }
         let mut departures = vec![0_usize; airports.len()];
         for flight in all {
-            turn_times[usize::from(flight.last().to)] = flight.last().minimum.max(minimum);
+            let turn_time = &mut turn_times[usize::from(flight.last().to)];
+            *turn_time = flight.last().minimum.max(*turn_time);
             departures[usize::from(flight.first().from)] += 1;
         }
         airports.sort_by_key(|airport| Reverse(departures[usize::from(*airport)]));
@@ -57,6 +87,7 @@ impl<'f> Flights<'f> {
         let onward = Vec::new();
         let mut flights = Self {
             all,
+            ferries,
             minimum,
             airports,
             onward,

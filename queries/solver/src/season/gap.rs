@@ -118,7 +118,11 @@ pub(super) fn first_unreachable(slot: &Slot, flights: &Flights<'_>) -> Option<Vi
 pub(super) fn usable(slots: &[Slot], flights: &Flights<'_>) -> Vec<Gap> {
     let mut gaps: Vec<Gap> = Vec::new();
     let all = slots.iter().enumerate().flat_map(|(index, slot)| gaps_of(index, slot));
-    for gap in all.filter(|gap| flights.any_between(gap.starts, gap.ends)) {
+    let needs_ferry = |gap: &Gap| {
+        let changes_airport = gap.from.zip(gap.to).is_some_and(|(from, to)| from != to);
+        flights.ferries.is_some() && changes_airport && gap.starts < gap.ends
+    };
+    for gap in all.filter(|gap| flights.any_between(gap.starts, gap.ends) || needs_ferry(gap)) {
         if let Some(previous) = gaps.last_mut().filter(|it| it.slot == gap.slot) {
             previous.ready_by = gap.starts - 1;
         }

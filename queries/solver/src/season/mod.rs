@@ -13,11 +13,15 @@
 //!
 //! The legs and links are optimal if the airplanes have no periods, no assigned legs and equal minimum ground times.
 //! Otherwise the problem is NP-hard. Steps 2 to 4 then count their work instead of their time, and so stay deterministic.
+//!
+//! `upkeep` builds on these steps to add ferry flights and to move assigned legs.
 
+mod bound;
 mod connect;
 mod cover;
 mod deal;
 mod exchange;
+mod ferries;
 mod flights;
 mod flow;
 mod gap;
@@ -25,14 +29,18 @@ mod leftover;
 mod recover;
 mod slot;
 mod timeline;
+mod upkeep;
 
 use std::ops::Range;
 
+pub(crate) use self::bound::open_legs_min;
 use self::cover::Cover;
+pub use self::ferries::{FerryRules, NEW_FERRY};
 use self::flights::Flights;
 pub use self::leftover::explain;
 use self::slot::{Score, Slot};
 use self::timeline::Timeline;
+pub use self::upkeep::{Replanner, Routing, Task};
 use crate::problem::{Flight, Period};
 
 /// The maximum number of times that steps 1 to 3 run. Each repetition omits checks or airplanes that have failed.
@@ -43,7 +51,7 @@ const ATTEMPTS_MAX: usize = 3;
 pub struct Fleet {
     /// The airplanes.
     pub airplanes: Vec<Airplane>,
-    /// The flights, which have no owner, ordered by first departure.
+    /// The flights, ordered by first departure. Only those of a [`Task`] can have an owner.
     pub flights: Vec<Flight>,
     /// The time over which block hours are compared. The airport of a period that starts later is only a preference,
     /// because further flights can still lead there.
@@ -61,6 +69,13 @@ pub struct Airplane {
     pub assigned: Vec<Flight>,
     /// Its maintenance periods.
     pub periods: Vec<Period>,
+}
+
+impl Airplane {
+    fn without_legs(&self) -> crate::Airplane {
+        let periods = self.periods.clone();
+        crate::Airplane { minimum: self.minimum, periods, ..crate::Airplane::default() }
+    }
 }
 
 /// The reason why a flight has no airplane. A later reason means that an airplane came closer to flying it.
@@ -94,12 +109,7 @@ pub fn plan(fleet: &Fleet, stopped: &dyn Fn() -> bool) -> Option<SeasonPlan> {
 
     let flights = Flights::of(fleet);
     let mut slots = Slot::all(fleet, &flights);
-    for slot in &mut slots {
-        while let Some(missed) = gap::first_unreachable(slot, &flights) {
-            proceed(stopped)?;
-            slot.give_up(missed, &flights);
-        }
-    }
+    give_up_unreachable(&mut slots, &flights, stopped)?;
 
     let mut slots = route(slots, &flights, fleet.steps_max, stopped)?;
     exchange::improve(fleet, &flights, &mut slots, stopped)?;
@@ -107,6 +117,21 @@ pub fn plan(fleet: &Fleet, stopped: &dyn Fn() -> bool) -> Option<SeasonPlan> {
 
     let unreachable = slots.iter().filter_map(|it| Some((it.owner, it.grounding_check(&flights)?)));
     Some(SeasonPlan { airplanes, unreachable: unreachable.collect() })
+}
+
+/// Lets the slots give up the checks and legs to which no flights lead.
+fn give_up_unreachable(
+    slots: &mut [Slot],
+    flights: &Flights<'_>,
+    stopped: &dyn Fn() -> bool,
+) -> Option<()> {
+    for slot in slots {
+        while let Some(missed) = gap::first_unreachable(slot, flights) {
+            proceed(stopped)?;
+            slot.give_up(missed, flights);
+        }
+    }
+    Some(())
 }
 
 /// Returns the slots with valid routes.

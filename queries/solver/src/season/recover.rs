@@ -12,7 +12,7 @@ use super::slot::{Score, Slot, open_flights};
 use crate::network::{Network, real};
 use crate::problem::{OPEN_LEG_COST, Problem, VIOLATION_COST, count};
 use crate::rules::{Departure, Objective, Routes, Rules, ToleratedTurns};
-use crate::search::{Random, search};
+use crate::search::{Effort, Random, search};
 use crate::sweep::Sweep;
 
 /// The flights per airplane in the windows of successive rounds. Short windows are cheap, and long ones let airplanes
@@ -207,7 +207,8 @@ impl<'d> Draft<'d> {
 
         let known: Routes = parts.iter().map(|part| window.departures(&part.route)).collect();
         let rules = window.rules(VIOLATION_COST);
-        let routes = search(&window.problem, &rules, Some(&known), steps, stopped)?;
+        let routes =
+            search(&window.problem, &rules, Some(&known), Effort::of_steps(steps), stopped)?;
         for (part, route) in parts.iter_mut().zip(&routes) {
             part.route = window.route(route);
         }

@@ -22,6 +22,8 @@ pub(super) struct Slot {
     pub(super) route: Vec<usize>,
     /// The violation for which the slot gets no route.
     pub(super) closed_by: Option<Violation>,
+    /// Whether the airplane keeps flying if it cannot reach a check.
+    pub(super) may_miss_checks: bool,
 }
 
 /// The airport at which an airplane should end the season.
@@ -101,28 +103,36 @@ impl Slot {
     pub(super) fn all(fleet: &Fleet, flights: &Flights<'_>) -> Vec<Self> {
         let mut slots = Vec::new();
         for (owner, airplane) in fleet.airplanes.iter().enumerate() {
-            let mut periods = airplane.periods.clone();
-            periods.sort_by_key(|it| (it.starts, it.ends, it.airport));
-            let mut destination = None;
-            for later in periods.iter_mut().filter(|it| it.starts > fleet.season.end) {
-                let due_in = later.starts.abs_diff(fleet.season.end);
-                let check = later.airport.take().map(|airport| Destination { airport, due_in });
-                destination = destination.or(check);
-            }
-            let minimum = airplane.minimum;
-            let season = Self::new(owner, Airplane { minimum, periods, ..Airplane::default() });
+            let mut season = Self::of(owner, airplane.without_legs());
+            season.ignore_checks_after(fleet.season.end);
 
             for at in 0..=airplane.assigned.len() {
                 let (earlier, later) = airplane.assigned.split_at(at);
                 let leg = earlier.last().map(Flight::last);
                 let turn = Turn { leg, next: later.first().map(Flight::first) };
                 if flights.any_between(turn.starts(), turn.ends()) {
-                    let destination = destination.filter(|_| later.is_empty());
+                    let destination = season.destination.filter(|_| later.is_empty());
                     slots.push(Self { destination, ..season.between(turn) });
                 }
             }
         }
         slots
+    }
+
+    /// Returns the empty slot between the two legs of an airplane.
+    pub(super) fn of(owner: usize, mut airplane: Airplane) -> Self {
+        airplane.periods.sort_by_key(|it| (it.starts, it.ends, it.airport));
+        let whole = Self::new(owner, airplane);
+        whole.between(whole.bounds())
+    }
+
+    /// Makes the airports of the periods after a time a mere preference.
+    pub(super) fn ignore_checks_after(&mut self, time: i64) {
+        for later in self.airplane.periods.iter_mut().filter(|it| it.starts > time) {
+            let due_in = later.starts.abs_diff(time);
+            let check = later.airport.take().map(|airport| Destination { airport, due_in });
+            self.destination = self.destination.or(check);
+        }
     }
 
     fn new(owner: usize, airplane: Airplane) -> Self {
@@ -137,11 +147,12 @@ impl Slot {
             destination: None,
             route: Vec::new(),
             closed_by: None,
+            may_miss_checks: false,
         }
     }
 
     /// Returns an empty slot for the time between two legs.
-    fn between(&self, turn: Turn<'_>) -> Self {
+    pub(super) fn between(&self, turn: Turn<'_>) -> Self {
         // A period that overlaps a leg has no wrong location.
         let periods = self.periods_during(turn.starts(), turn.ends()).map(|period| {
             let is_inside = turn.starts() <= period.starts && period.ends <= turn.ends();
@@ -158,7 +169,7 @@ impl Slot {
     }
 
     /// Returns the slot in which only the flights at some positions of the route can change.
-    pub(super) fn part(&self, positions: Range<usize>, flights: &Flights<'_>) -> Self {
+    pub(super) fn part(&self, positions: Range<usize>, flights: &[Flight]) -> Self {
         let around = self.around(positions.clone(), flights);
         Self { route: self.route[positions].to_vec(), ..self.between(around) }
     }
@@ -241,7 +252,10 @@ impl Slot {
         let Turn { leg, next } = self.bounds();
         let position = leg.map(|leg| leg.to).or(next.map(|leg| leg.from));
         let start = self.starting_check(flights);
-        let may_miss = |check: &Period| is_elsewhere(check, position) && Some(*check) != start;
+        let may_miss = |check: &Period| match violation {
+            Violation::Check(missed) if self.may_miss_checks => *check == missed,
+            _ => is_elsewhere(check, position) && Some(*check) != start,
+        };
 
         let mut periods = self.airplane.periods.iter_mut();
         match periods.rfind(|it| it.starts <= violation.time() && may_miss(it)) {

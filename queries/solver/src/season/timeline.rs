@@ -11,6 +11,8 @@ pub(super) struct Timeline {
     pub(super) nodes: Vec<(i64, Airport)>,
     /// The following node at the same airport.
     pub(super) next: Vec<Option<usize>>,
+    /// The preceding one.
+    pub(super) previous: Vec<Option<usize>>,
     /// The node from which each flight departs.
     pub(super) departures: Vec<usize>,
     /// The first node at which an airplane can be ready after each flight.
@@ -30,17 +32,25 @@ impl Timeline {
         nodes.dedup();
 
         let mut next = vec![None; nodes.len()];
+        let mut previous = Vec::with_capacity(nodes.len());
         let mut by_airport = vec![Vec::<usize>::new(); flights.airports.len()];
         for (node, (_, airport)) in nodes.iter().enumerate() {
             let earlier = &mut by_airport[usize::from(*airport)];
             if let Some(previous) = earlier.last() {
                 next[*previous] = Some(node);
             }
+            previous.push(earlier.last().copied());
             earlier.push(node);
         }
 
-        let mut timeline =
-            Self { nodes, next, departures: Vec::new(), arrivals: Vec::new(), by_airport };
+        let mut timeline = Self {
+            nodes,
+            next,
+            previous,
+            departures: Vec::new(),
+            arrivals: Vec::new(),
+            by_airport,
+        };
         for flight in flights.iter() {
             let (first, last) = (flight.first(), flight.last());
             timeline.departures.push(timeline.node(first.from, first.departure));

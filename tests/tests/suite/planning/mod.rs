@@ -17,5 +17,6 @@ mod whole_job;
 
 super::transcripts! {
     fixes_and_repairs, house_rules, maintenance, planning_procedures, planning_views,
-    scenario_merges, scenarios, season, unassigned_legs, undo, undo_combinations, violations,
+    scenario_merges, scenarios, season, season_options, unassigned_legs, undo, undo_combinations,
+    violations,
 }

@@ -9,7 +9,11 @@ mod text;
 pub use rotabase_queries::planning::merge::LegCounts;
 use serde::Serialize;
 
-pub use self::season::{LeftLegs, PlannedAirplane, SeasonOutcome};
+pub(crate) use self::season::Remedies;
+pub use self::season::{
+    LeftLegs, PlannedAirplane, PlannedFerry, SeasonCheck, SeasonLeg, SeasonOutcome,
+    StrandedAirplane,
+};
 pub use self::text::Figure;
 
 /// The result of a procedure or an import. In JSON, the field `kind` names the variant in snake case.

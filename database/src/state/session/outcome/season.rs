@@ -3,7 +3,7 @@
 use rotabase_queries::types::wording::counted_plain;
 use serde::Serialize;
 
-use super::text::{POSITION_HINT, link_line, position_line, skipped_line, unknown_type_line};
+use super::text::{POSITION_HINT, link_line, skipped_line, unknown_type_line};
 use super::{AssumedPosition, Links, Listed};
 
 /// The result of `plan_season`.
@@ -38,6 +38,101 @@ pub struct SeasonOutcome {
     pub unknown_types: Vec<String>,
     /// The airplanes of the selected types, unless no leg was selected.
     pub airplanes: Vec<PlannedAirplane>,
+    /// Whether the call could move assigned legs.
+    pub replan: bool,
+    /// Whether the call had a `ferry_cost`.
+    pub allows_ferries: bool,
+    /// The number of legs that changed airplanes.
+    pub moved: u64,
+    /// The legs that lost their airplane. They also count as left.
+    pub opened: Listed<SeasonLeg>,
+    /// The new ferry flights, starting with the estimated ones.
+    pub added_ferries: Listed<PlannedFerry>,
+    /// The automatic ferry flights that were no longer needed.
+    pub deleted_ferries: Listed<SeasonLeg>,
+    /// The total block time of the new ferry flights.
+    pub ferry_minutes: u64,
+    /// The checks in the window during which the airplane is at another airport.
+    pub missed_checks: Listed<SeasonCheck>,
+    /// The checks that keep an airplane idle or parked, apart from `unreachable_periods`.
+    pub parking_checks: Listed<SeasonCheck>,
+    /// The airplanes that end where no later flight departs, while legs are left.
+    pub stranded_airplanes: Listed<StrandedAirplane>,
+    /// The number of violations that remain in the window, including the missed checks.
+    pub remaining_violations: u64,
+    /// The number of legs that left another type's airplane for their own type.
+    pub taken_from_other_types: u64,
+    #[serde(skip)]
+    pub(crate) remedies: Remedies,
+}
+
+/// The kinds of changes that could improve a plan.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Remedies {
+    pub(crate) moves: bool,
+    pub(crate) ferries: bool,
+}
+
+/// A leg that was left or deleted.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct SeasonLeg {
+    /// The flight, such as `LH400`.
+    pub flight: String,
+    /// The day of origin, such as `2026-03-29`.
+    pub day_of_origin: String,
+    /// The code of the departure airport.
+    pub from: String,
+    /// The code of the arrival airport.
+    pub to: String,
+    /// The departure time, such as `2026-03-29T08:00:00Z`.
+    pub departure: String,
+    /// Its airplane before the call, if it had one.
+    pub registration: Option<String>,
+}
+
+/// A ferry flight that was added.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct PlannedFerry {
+    /// The flight, such as `LH9001`.
+    pub flight: String,
+    /// The airplane.
+    pub registration: String,
+    /// The code of the departure airport.
+    pub from: String,
+    /// The code of the arrival airport.
+    pub to: String,
+    /// The departure time, such as `2026-03-29T08:00:00Z`.
+    pub departure: String,
+    /// The block time.
+    pub block_minutes: u64,
+    /// Whether no scheduled leg gives the block time of the route.
+    pub estimated: bool,
+}
+
+/// A maintenance period with an airport.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct SeasonCheck {
+    /// The airplane.
+    pub registration: String,
+    /// The code of the airport.
+    pub airport: String,
+    /// The start, such as `2026-03-29T08:00:00Z`.
+    pub starts: String,
+}
+
+/// An airplane that no scheduled flight takes away from its last airport.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct StrandedAirplane {
+    /// The airplane.
+    pub registration: String,
+    /// The code of the airport.
+    pub airport: String,
+    /// The time of its arrival there.
+    pub since: String,
 }
 
 /// The legs that got no airplane for one reason.
@@ -48,6 +143,8 @@ pub struct LeftLegs {
     pub reason: String,
     /// The legs by designator and day of origin, such as `LH400 FRA 2026-03-29`.
     pub legs: Listed<String>,
+    /// The same legs with their routes and times.
+    pub flights: Listed<SeasonLeg>,
 }
 
 /// An airplane with all its legs between the first selected departure and the last selected arrival.
@@ -65,9 +162,8 @@ pub struct PlannedAirplane {
 }
 
 impl SeasonOutcome {
-    pub(super) fn message(&self) -> String {
-        format!("{} assigned, {} left", counted_plain(self.assigned, "leg", "legs"), self.left)
-    }
+    /// The number of entries in each list of the notice, which keeps it readable.
+    pub(crate) const ENTRIES_MAX: usize = 10;
 
     /// Returns the lines of DETAIL, with the causes before their effects.
     pub(super) fn lines(&self) -> Vec<String> {
@@ -75,12 +171,42 @@ impl SeasonOutcome {
             self.unknown_types.iter().map(|it| unknown_type_line(it)).collect();
         lines.extend(self.unreachable_periods.lines(|it| format!("out of reach: airplane {it}")));
         lines.extend(self.missed_periods.lines(|it| format!("new violation: airplane {it}")));
+        lines.extend(first_lines(&self.missed_checks, |it| {
+            format!(
+                "missed check: airplane {} is due in {} at {}",
+                it.registration, it.airport, it.starts
+            )
+        }));
+        lines.extend(first_lines(&self.parking_checks, |it| {
+            format!(
+                "parked: airplane {} stays in {}, the airport of its check at {}",
+                it.registration, it.airport, it.starts
+            )
+        }));
+        lines.extend(first_lines(&self.stranded_airplanes, |it| {
+            format!(
+                "stranded: airplane {} stays in {} from {}",
+                it.registration, it.airport, it.since
+            )
+        }));
+        if self.remaining_violations > 0 {
+            let count =
+                counted_plain(self.remaining_violations, "violation remains", "violations remain");
+            lines.push(format!("{count} in the window"));
+        }
         lines.extend(self.skipped_airplanes.lines(|it| skipped_line(it)));
         lines.extend(in_one_line("no minimum ground time", &self.unregistered_airports));
 
-        for LeftLegs { reason, legs } in &self.left_by_reason {
+        for LeftLegs { reason, legs, flights } in &self.left_by_reason {
             lines.push(format!("{reason}: {}", counted_plain(legs.count, "leg", "legs")));
-            lines.extend(indented(legs.lines(|leg| format!("{leg}: {reason}"))));
+            lines.extend(indented(flights.lines(leg_line)));
+        }
+        lines.extend(section("legs that lost their airplane", &self.opened, leg_line));
+        lines.extend(section("added ferry flights", &self.added_ferries, ferry_line));
+        lines.extend(section("deleted ferry flights", &self.deleted_ferries, leg_line));
+        if self.taken_from_other_types > 0 {
+            let legs = counted_plain(self.taken_from_other_types, "leg", "legs");
+            lines.push(format!("{legs} taken from another type"));
         }
         if self.broken_links.count > 0 {
             let Links { count, series } = &self.broken_links;
@@ -88,7 +214,16 @@ impl SeasonOutcome {
             lines.extend(indented(series.lines(link_line)));
         }
 
-        lines.extend(self.assumed_positions.lines(position_line));
+        if self.assumed_positions.count > 0 {
+            let count = counted_plain(
+                self.assumed_positions.count,
+                "assumed position",
+                "assumed positions",
+            );
+            let starts =
+                self.assumed_positions.lines(|it| format!("{} at {}", it.registration, it.airport));
+            lines.push(format!("{count}: {}", starts.join(", ")));
+        }
         lines.extend(in_one_line(
             "airplanes without legs in the planned time",
             &self.idle_airplanes,
@@ -100,12 +235,18 @@ impl SeasonOutcome {
     pub(super) fn hint(&self) -> Option<String> {
         let hints = [
             (self.left > 0).then_some(
-                "The view open_legs has the left legs, \
+                "The view unassigned_legs has the left legs, \
                  and fleet_requirements counts the airplanes that the schedule needs.",
             ),
-            (self.unreachable_periods.count > 0).then_some(
-                "A period that is out of reach grounds its airplane: \
-                 add ferry flights as legs, or clear the period's airport.",
+            (self.remedies.moves && !self.replan).then_some(
+                "To let the call move assigned legs, \
+                 pass replan => true and a future from_time.",
+            ),
+            (self.remedies.ferries && !self.allows_ferries)
+                .then_some("To let the call add ferry flights, pass ferry_cost => 40."),
+            (self.missed_checks.count > 0 && self.replan && self.allows_ferries).then_some(
+                "No ferry flight in the window reaches a missed check: \
+                 move it, or change its airport.",
             ),
             (self.unregistered_airports.count > 0).then_some(
                 "Register the airports of unregistered_airports with their minimum ground times \
@@ -116,6 +257,30 @@ impl SeasonOutcome {
         let hints: Vec<&str> = hints.into_iter().flatten().collect();
         (!hints.is_empty()).then(|| hints.join(" "))
     }
+}
+
+fn leg_line(SeasonLeg { flight, day_of_origin, from, to, departure, .. }: &SeasonLeg) -> String {
+    let time = departure.strip_prefix(&format!("{day_of_origin}T")).unwrap_or(departure);
+    format!("{flight} {from}-{to} {day_of_origin} at {time}")
+}
+
+fn ferry_line(ferry: &PlannedFerry) -> String {
+    let PlannedFerry { flight, registration, from, to, departure, block_minutes, .. } = ferry;
+    let mark = if ferry.estimated { ", estimated" } else { "" };
+    format!(
+        "{flight} {from}-{to} at {departure}, airplane {registration}, {block_minutes} min{mark}"
+    )
+}
+
+/// Returns the lines of a list that can be longer than a notice allows.
+fn first_lines<T>(list: &Listed<T>, line: impl Fn(&T) -> String) -> Vec<String> {
+    let items = list.items.iter().take(SeasonOutcome::ENTRIES_MAX).collect();
+    Listed { items, count: list.count }.lines(|item| line(item))
+}
+
+fn section<T>(heading: &str, list: &Listed<T>, line: impl Fn(&T) -> String) -> Vec<String> {
+    let heading = (list.count > 0).then(|| format!("{heading}: {}", list.count));
+    heading.into_iter().chain(indented(first_lines(list, line))).collect()
 }
 
 fn indented(lines: Vec<String>) -> impl Iterator<Item = String> {

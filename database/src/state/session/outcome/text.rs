@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use super::{
     AssignOutcome, AssumedPosition, ChainOutcome, DelayOutcome, IdleAirplane, ImportOutcome,
-    LinkSeries, Listed, NeededFerryFlight, Outcome, RepairOutcome, UnreachableAirport, minutes,
+    LinkSeries, Listed, NeededFerryFlight, Outcome, RepairOutcome, SeasonOutcome,
+    UnreachableAirport, minutes,
 };
 use crate::state::sqlstate;
 
@@ -97,6 +98,20 @@ impl Figures {
         self.clause("unreachable", it.unreachable.count, "check(s) or departure(s) out of reach");
     }
 
+    fn of_season(&mut self, it: &SeasonOutcome) {
+        self.add("", "assigned", it.assigned, "leg(s) assigned");
+        self.add(", ", "left", it.left, "left");
+        if it.replan {
+            self.add("; ", "moved", it.moved, "moved");
+        }
+        if it.allows_ferries {
+            self.add("; ", "added_ferries", it.added_ferries.count, "ferry flight(s) added");
+        }
+        if it.replan && it.allows_ferries {
+            self.add(", ", "deleted_ferries", it.deleted_ferries.count, "deleted");
+        }
+    }
+
     fn of_violations(&mut self, appeared: u64, ended: u64) {
         self.add("; ", "appeared", appeared, "violation(s) appeared");
         self.add(", ", "ended", ended, "ended");
@@ -132,10 +147,7 @@ impl Outcome {
                     if it.still_open == 1 { "leg remains open" } else { "legs remain open" };
                 figures.add("; ", "still_open", it.still_open, label);
             }
-            Self::Season(it) => {
-                figures.add("", "assigned", it.assigned, "leg(s) assigned");
-                figures.add(", ", "left", it.left, "left");
-            }
+            Self::Season(it) => figures.of_season(it),
             Self::Merge(it) => {
                 figures.add("", "rows", it.rows, "row(s) merged");
                 figures.of_violations(it.appeared, it.ended);
@@ -179,7 +191,8 @@ impl Outcome {
                 lines
             }
             Self::Season(it) => {
-                notice.message = it.message();
+                let plain = |it: &Figure| format!("{}{} {}", it.separator, it.count, it.label);
+                notice.message = self.figures().iter().map(plain).collect();
                 notice.hint = it.hint();
                 it.lines()
             }
@@ -258,7 +271,7 @@ pub(super) fn skipped_line(registration: &str) -> String {
     format!("skipped: airplane {registration} has overlapping or shared rotations")
 }
 
-pub(super) fn position_line(AssumedPosition { registration, airport }: &AssumedPosition) -> String {
+fn position_line(AssumedPosition { registration, airport }: &AssumedPosition) -> String {
     format!("assumed position: airplane {registration} starts at {airport}")
 }
 

@@ -8,6 +8,7 @@ use rotabase_engine::schedule::{
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::needs_airplane;
+use rotabase_queries::planning::season::is_automatic;
 use rotabase_queries::projection::{Count, FindingScan, Snapshot};
 use rotabase_queries::types::wording::{counted, listed};
 use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
@@ -80,6 +81,7 @@ pub(super) struct Review<'s> {
     is_assigned: FxHashMap<RotationId, bool>,
     violations: Problem,
     without_airplane: Problem,
+    automatic_flights: Problem,
     without_seats: Problem,
     types_without_seats: BTreeSet<AircraftType>,
     cancelled_onward: Problem,
@@ -98,6 +100,7 @@ impl<'s> Review<'s> {
             is_assigned: FxHashMap::default(),
             violations: Problem::default(),
             without_airplane: Problem::default(),
+            automatic_flights: Problem::default(),
             without_seats: Problem::default(),
             types_without_seats: BTreeSet::new(),
             cancelled_onward: Problem::default(),
@@ -121,6 +124,10 @@ impl<'s> Review<'s> {
 
         if self.has_airplanes && needs_airplane(leg) && !self.has_airplane(rotation)? {
             self.without_airplane.add(flight, label);
+        }
+
+        if is_automatic(leg) {
+            self.automatic_flights.add(flight, label);
         }
 
         if !published.has_seats && PASSENGER_SERVICES.contains(&leg.service_type.as_str()) {
@@ -177,6 +184,7 @@ impl<'s> Review<'s> {
         let paragraphs = [
             self.violations.paragraph("leg", "with violations"),
             self.without_airplane.paragraph("leg", "without an airplane"),
+            self.automatic_flights.paragraph("automatic ferry flight", "from plan_season"),
             self.without_seats.paragraph("leg", "without seats"),
             self.cancelled_onward.paragraph("leg", "whose onward flight is cancelled or missed"),
             self.other_onward.paragraph("leg", "whose onward flight contradicts the rotations"),

@@ -1,0 +1,119 @@
+//! The airplane of each leg while a call with options improves the plan.
+
+use std::collections::BTreeSet;
+
+use super::automatic::is_automatic;
+use super::ferries::Ferry;
+use super::route::Route;
+use super::selection::Selection;
+
+/// The state of a stored leg.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Holder {
+    /// The call cannot change the leg, whether or not it has an airplane.
+    Fixed,
+    Open,
+    /// The route with this index has the leg, and may give it up.
+    Route(usize),
+    /// The leg is an automatic flight, which exists only while a route has it among its ferry flights.
+    Ferry,
+}
+
+impl Holder {
+    pub(super) fn route(self) -> Option<usize> {
+        match self {
+            Self::Route(route) => Some(route),
+            Self::Fixed | Self::Open | Self::Ferry => None,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(super) struct Holdings {
+    /// The holder of each leg of the season.
+    pub(super) legs: Vec<Holder>,
+    /// The ferry flights of each route, in departure order.
+    pub(super) ferries: Vec<Vec<Ferry>>,
+}
+
+impl Holdings {
+    /// Returns the stored plan.
+    pub(super) fn of(selection: &Selection<'_>, routes: &[Route]) -> Self {
+        let (season, all) = (selection.legs, selection.legs.all());
+        let mut holdings =
+            Self { legs: vec![Holder::Fixed; all.len()], ferries: vec![Vec::new(); routes.len()] };
+        for leg in selection.flights.iter().flatten() {
+            holdings.legs[*leg] = Holder::Open;
+        }
+        if !season.options.replan {
+            return holdings;
+        }
+
+        for (index, route) in routes.iter().enumerate().filter(|(_, route)| !route.is_skipped) {
+            // A flight that begins in the window moves as a whole.
+            let mut continuation = None;
+            for at in route.legs.iter().filter_map(|it| it.index) {
+                if season.window.includes_departure(&all[at]) || continuation == Some(at) {
+                    holdings.legs[at] = Holder::Route(index);
+                    continuation = selection.links.through[at];
+                }
+            }
+        }
+
+        if season.options.ferry_cost.is_some() {
+            for (at, holder) in holdings.legs.iter_mut().enumerate() {
+                if *holder != Holder::Fixed
+                    && is_automatic(&all[at])
+                    && let Holder::Route(route) = std::mem::replace(holder, Holder::Ferry)
+                {
+                    holdings.ferries[route].push(Ferry::of_stored(at, &all[at]));
+                }
+            }
+        }
+        holdings
+    }
+
+    /// Returns the legs of each flight that can change, ordered by first departure. A change of holder divides a flight.
+    pub(super) fn flights(&self, selection: &Selection<'_>) -> Vec<Vec<usize>> {
+        let (mut flights, mut is_in_flight) = (Vec::new(), vec![false; self.legs.len()]);
+        for (first, holder) in self.legs.iter().enumerate() {
+            if is_in_flight[first] || matches!(holder, Holder::Fixed | Holder::Ferry) {
+                continue;
+            }
+            let next =
+                |leg: &usize| selection.links.through[*leg].filter(|it| self.legs[*it] == *holder);
+            let flight: Vec<usize> = std::iter::successors(Some(first), next).collect();
+            for leg in &flight {
+                is_in_flight[*leg] = true;
+            }
+            flights.push(flight);
+        }
+        flights
+    }
+
+    /// Returns the legs that continue a flight which began before the window.
+    pub(super) fn continuing_legs(&self, selection: &Selection<'_>) -> BTreeSet<usize> {
+        let fixed = (0..self.legs.len()).filter(|leg| self.legs[*leg] == Holder::Fixed);
+        fixed.filter_map(|leg| selection.links.through[leg]).collect()
+    }
+
+    pub(super) fn open_legs(&self) -> impl Iterator<Item = usize> {
+        (0..self.legs.len()).filter(|leg| self.legs[*leg] == Holder::Open)
+    }
+
+    /// Returns the automatic flights that the call may delete.
+    pub(super) fn stored_ferries(&self) -> impl Iterator<Item = usize> {
+        (0..self.legs.len()).filter(|leg| self.legs[*leg] == Holder::Ferry)
+    }
+
+    /// Returns the route of each leg that can change.
+    pub(super) fn routes(&self) -> Vec<Option<usize>> {
+        let mut routes: Vec<_> = self.legs.iter().map(|holder| holder.route()).collect();
+        for (route, ferries) in self.ferries.iter().enumerate() {
+            for at in ferries.iter().filter_map(|ferry| ferry.stored) {
+                routes[at] = Some(route);
+            }
+        }
+        routes
+    }
+}

@@ -1,0 +1,156 @@
+//! Translates one fleet's [`Holdings`] into a task for the solver, and its result back.
+
+use rotabase_engine::schedule::{AircraftType, AirportCode, BlockTime, UtcTime};
+use rotabase_projection::memory::Reservation;
+use rotabase_solver as solver;
+use rotabase_solver::season::{FerryRules, Fleet, NEW_FERRY, Routing, Task};
+use rotabase_values::datetime::{DAY, MINUTE};
+use rotabase_values::error::Result;
+
+use super::ferries::Ferry;
+use super::fleet::steps_max;
+use super::holdings::{Holder, Holdings};
+use super::model::Model;
+use super::route::Route;
+use super::selection::Selection;
+use crate::ground::GroundMinimums;
+use crate::undo::Limits;
+
+/// The longest time that one search repairs. Most airplanes of a fleet meet within a week.
+const PART_DURATION: i64 = 7 * DAY;
+
+/// The memory for the solver's copies of a flight, and for those of a block time.
+const FLIGHT_BYTES: usize = 600;
+const BLOCK_TIME_BYTES: usize = 16;
+
+/// The inputs that all rounds of a call share.
+#[derive(Clone, Copy)]
+pub(super) struct Fleets<'f> {
+    pub(super) selection: &'f Selection<'f>,
+    pub(super) minimums: &'f GroundMinimums,
+    pub(super) routes: &'f [Route],
+    pub(super) limits: &'f Limits,
+}
+
+pub(super) struct FleetTask {
+    pub(super) task: Task,
+    /// The index of the route of each of the task's airplanes.
+    routes: Vec<usize>,
+    /// The code of each of its airports.
+    airports: Vec<AirportCode>,
+    memory: Reservation,
+}
+
+impl FleetTask {
+    pub(super) fn of(
+        fleets: Fleets<'_>,
+        holdings: &Holdings,
+        aircraft_type: Option<AircraftType>,
+    ) -> Result<Self> {
+        let Fleets { selection, minimums, limits, .. } = fleets;
+        let is_member =
+            |route: &Route| route.airplane.aircraft_type == aircraft_type && !route.is_skipped;
+        let routes: Vec<usize> =
+            (0..fleets.routes.len()).filter(|at| is_member(&fleets.routes[*at])).collect();
+        let mut model = Model::new(selection, minimums);
+        let mut fleet = Fleet { season: selection.time.clone(), ..Fleet::default() };
+
+        let (continuing, mut total) = (holdings.continuing_legs(selection), 0);
+        for legs in holdings.flights(selection) {
+            total += legs.len();
+            let holder = holdings.legs[legs[0]];
+            let owner = holder.route().and_then(|route| routes.binary_search(&route).ok());
+            let has_type = aircraft_type.is_some()
+                && selection.legs.all()[legs[0]].aircraft_type == aircraft_type;
+            if owner.is_some() || (holder == Holder::Open && has_type) {
+                let is_pinned = !has_type || continuing.contains(&legs[0]);
+                fleet.flights.push(solver::Flight { owner, is_pinned, ..model.new_flight(&legs) });
+            }
+        }
+        fleet.steps_max = steps_max(fleet.flights.len(), total);
+
+        for route in routes.iter().map(|at| &fleets.routes[*at]) {
+            let fixed = route
+                .legs
+                .iter()
+                .filter(|it| it.index.is_none_or(|at| holdings.legs[at] == Holder::Fixed));
+            fleet.airplanes.push(model.airplane(&route.line, fixed.map(|it| &it.leg)));
+        }
+
+        // The unused ferry flights come last. A later call lacks them, and must give the airports the same numbers.
+        let mut leg = |ferry: &Ferry| solver::Leg {
+            id: ferry.stored.unwrap_or(NEW_FERRY),
+            departure: ferry.block.departure().0,
+            arrival: ferry.block.arrival().0,
+            from: model.airports.number(ferry.from),
+            to: model.airports.number(ferry.to),
+            minimum: minimums.at(
+                ferry.to,
+                ferry.stored.map_or(aircraft_type, |at| selection.legs.all()[at].aircraft_type),
+            ),
+            onward: None,
+            worth: 0,
+        };
+        let ferries = routes.iter().map(|at| holdings.ferries[*at].iter().map(&mut leg).collect());
+        let task =
+            Task { fleet, ferries: ferries.collect(), rules: None, part_duration: PART_DURATION };
+        let (all, holders) = (selection.legs.all(), holdings.routes());
+        let stored = holdings.stored_ferries().filter(|at| {
+            all[*at].aircraft_type == aircraft_type
+                && holders[*at].is_none_or(|route| routes.binary_search(&route).is_ok())
+        });
+        let stored = stored.map(|at| leg(&Ferry::of_stored(at, &all[at]))).collect();
+
+        let mut fleet =
+            Self { task, routes, airports: model.airports.codes, memory: limits.reservation() };
+        fleet.memory.grow(FLIGHT_BYTES * fleet.task.fleet.flights.len())?;
+        fleet.add_ferry_rules(fleets, aircraft_type, stored)?;
+        Ok(fleet)
+    }
+
+    fn add_ferry_rules(
+        &mut self,
+        fleets: Fleets<'_>,
+        aircraft_type: Option<AircraftType>,
+        stored: Vec<solver::Leg>,
+    ) -> Result<()> {
+        let season = fleets.selection.legs;
+        let Some(cost) = season.options.ferry_cost else { return Ok(()) };
+        self.memory.grow(BLOCK_TIME_BYTES * self.airports.len().pow(2))?;
+
+        let start = season.window.from.0.max(season.schedule.start.saturating_sub(DAY));
+        self.task.rules = Some(FerryRules {
+            cost,
+            window: start..season.window.to.0,
+            unit: MINUTE,
+            block_times: season.ferries.block_times(&self.airports),
+            minimums: self
+                .airports
+                .iter()
+                .map(|it| fleets.minimums.at(*it, aircraft_type))
+                .collect(),
+            stored,
+        });
+        Ok(())
+    }
+
+    pub(super) fn apply(&self, routing: &Routing, holdings: &mut Holdings) {
+        for (flight, owner) in self.task.fleet.flights.iter().zip(&routing.owners) {
+            for leg in &flight.legs {
+                holdings.legs[leg.id] =
+                    owner.map_or(Holder::Open, |it| Holder::Route(self.routes[it]));
+            }
+        }
+
+        let ferry = |leg: &solver::Leg| Ferry {
+            stored: Some(leg.id).filter(|id| *id != NEW_FERRY),
+            from: self.airports[usize::from(leg.from)],
+            to: self.airports[usize::from(leg.to)],
+            block: BlockTime::new(UtcTime(leg.departure), UtcTime(leg.arrival))
+                .expect("a leg takes time"),
+        };
+        for (route, ferries) in self.routes.iter().zip(&routing.ferries) {
+            holdings.ferries[*route] = ferries.iter().map(ferry).collect();
+        }
+    }
+}

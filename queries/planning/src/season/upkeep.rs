@@ -1,0 +1,264 @@
+//! Plans the fleets of a call with `replan` or `ferry_cost`.
+//!
+//! Each round builds the solver's task from the current [`Holdings`], exactly as a later call would build it from the
+//! stored plan. The rounds end when no task improves, so such a call changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rotabase_engine::schedule::{AircraftType, Leg, LegId, UtcTime};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::{AirplaneRow, Snapshot};
+use rotabase_solver::season::{self, Fleet, Replanner, Shortage};
+use rotabase_values::datetime::DAY;
+use rotabase_values::error::Result;
+
+use super::ferries::FerryLegs;
+use super::fleet::cancellable;
+use super::holdings::{Holder, Holdings};
+use super::model::{Model, worth};
+use super::route::{Plan, Route};
+use super::selection::Selection;
+use super::task::{FleetTask, Fleets};
+use crate::ground::GroundMinimums;
+use crate::undo::Limits;
+
+/// The maximum number of rounds for one fleet. Each lowers the cost, and about five are usual.
+const ROUNDS_MAX: usize = 200;
+
+/// The maximum number of attempts to return flights to their own type. Each omits the flights that failed before.
+const RETURN_ATTEMPTS_MAX: usize = 8;
+
+type Types = BTreeSet<Option<AircraftType>>;
+
+pub(super) fn solve_all(
+    snapshot: &Snapshot,
+    selection: &Selection<'_>,
+    airplanes: &[AirplaneRow],
+    minimums: &GroundMinimums,
+    limits: &Limits,
+    new_id: &dyn Fn() -> LegId,
+) -> Result<Plan> {
+    let season = selection.legs;
+    let time = (season.window.from, season.window.to.max(UtcTime(selection.time.end)));
+    let routes = Route::read_all(snapshot, season, airplanes, time, limits)?;
+    let stored = Holdings::of(selection, &routes);
+    let fleets = Fleets { selection, minimums, routes: &routes, limits };
+    let types = routes.iter().filter(|it| !it.is_skipped).map(|it| it.airplane.aircraft_type);
+    let mut upkeep = Upkeep { fleets, types: types.collect(), replanners: BTreeMap::new() };
+
+    let mut holdings = stored.clone();
+    if season.options.replan {
+        upkeep.replan(&mut holdings, upkeep.types.clone())?;
+        while let Some(returned) = upkeep.return_to_own_types(&holdings)? {
+            holdings = returned;
+        }
+    } else {
+        for aircraft_type in upkeep.types {
+            let fleet = FleetTask::of(fleets, &holdings, aircraft_type)?;
+            fleet.apply(&cancellable(limits, |stopped| fleet.task.extend(stopped))?, &mut holdings);
+        }
+    }
+
+    let mut plan = Plan { routes, ..Plan::default() };
+    plan.move_legs(selection, &stored, &holdings);
+    plan.add_ferries(snapshot, selection, &holdings, new_id)?;
+    plan.explain_left(selection, &holdings, minimums, limits)?;
+    Ok(plan)
+}
+
+struct Upkeep<'u> {
+    fleets: Fleets<'u>,
+    /// The types that have airplanes to plan.
+    types: Types,
+    replanners: BTreeMap<Option<AircraftType>, Replanner>,
+}
+
+impl Upkeep<'_> {
+    /// Improves the `pending` fleets until none gains, and the fleets whose legs they open.
+    fn replan(&mut self, holdings: &mut Holdings, mut pending: Types) -> Result<()> {
+        while let Some(aircraft_type) = pending.pop_first() {
+            let borrowed = self.on_other_types(holdings);
+            let replanner = self.replanners.entry(aircraft_type).or_default();
+            for _ in 0..ROUNDS_MAX {
+                let fleet = FleetTask::of(self.fleets, holdings, aircraft_type)?;
+                let routing = cancellable(self.fleets.limits, |stopped| {
+                    replanner.improve(&fleet.task, stopped)
+                })?;
+                if !routing.is_better {
+                    break;
+                }
+                fleet.apply(&routing, holdings);
+            }
+
+            let opened = borrowed.iter().filter(|flight| holdings.legs[flight[0]] == Holder::Open);
+            pending.extend(opened.map(|flight| self.leg(flight[0]).aircraft_type));
+        }
+        Ok(())
+    }
+
+    /// Returns a plan in which some flights have left another type's airplane for their own type, if that neither adds
+    /// a violation nor costs legs. All flights are released at once, because two fleets may have to trade.
+    fn return_to_own_types(&mut self, holdings: &Holdings) -> Result<Option<Holdings>> {
+        let mut flights = self.on_other_types(holdings);
+        let continuing = holdings.continuing_legs(self.fleets.selection);
+        flights.retain(|flight| !continuing.contains(&flight[0]));
+
+        for _ in 0..RETURN_ATTEMPTS_MAX {
+            if flights.is_empty() {
+                break;
+            }
+            let (mut trial, mut types) = (holdings.clone(), Types::new());
+            for leg in flights.iter().flatten() {
+                types.extend(self.airplane(holdings, *leg).map(|it| it.aircraft_type));
+                types.insert(self.leg(*leg).aircraft_type);
+                trial.legs[*leg] = Holder::Open;
+            }
+            self.replan(&mut trial, types)?;
+
+            let released = flights.len();
+            flights.retain(|flight| trial.legs[flight[0]] != Holder::Open);
+            if flights.len() < released {
+                continue;
+            }
+            if self.harm(&trial)? <= self.harm(holdings)? {
+                return Ok(Some(trial));
+            }
+
+            // The flights around the legs that lose their airplane are the likely cause.
+            let departure = |leg: usize| self.leg(leg).block.departure().0;
+            let lost = trial.open_legs().filter(|leg| holdings.legs[*leg] != Holder::Open);
+            let lost: BTreeSet<i64> = lost.map(departure).collect();
+            flights.retain(|flight| {
+                let time = departure(flight[0]);
+                lost.range(time.saturating_sub(DAY)..=time.saturating_add(DAY)).next().is_none()
+            });
+            if flights.len() == released {
+                break;
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the flights that an airplane of another type has, although their own type has airplanes.
+    fn on_other_types(&self, holdings: &Holdings) -> Vec<Vec<usize>> {
+        let mut flights = holdings.flights(self.fleets.selection);
+        flights.retain(|flight| {
+            let own = self.leg(flight[0]).aircraft_type;
+            self.airplane(holdings, flight[0]).is_some_and(|it| it.aircraft_type != own)
+                && own.is_some()
+                && self.types.contains(&own)
+        });
+        flights
+    }
+
+    /// Returns the number of violations, and the cost of the left legs.
+    fn harm(&self, holdings: &Holdings) -> Result<(i64, i64)> {
+        let mut violations = 0;
+        for aircraft_type in &self.types {
+            violations += FleetTask::of(self.fleets, holdings, *aircraft_type)?.task.violations();
+        }
+        Ok((violations, holdings.open_legs().map(|leg| worth(self.leg(leg))).sum()))
+    }
+
+    fn leg(&self, at: usize) -> &Leg {
+        &self.fleets.selection.legs.all()[at]
+    }
+
+    fn airplane(&self, holdings: &Holdings, leg: usize) -> Option<AirplaneRow> {
+        holdings.legs[leg].route().map(|route| self.fleets.routes[route].airplane)
+    }
+}
+
+impl Plan {
+    /// Moves the stored legs whose airplane differs between two holdings, and finds the unneeded automatic flights.
+    fn move_legs(&mut self, selection: &Selection<'_>, stored: &Holdings, planned: &Holdings) {
+        let (before, after) = (stored.routes(), planned.routes());
+        for route in &mut self.routes {
+            let lost =
+                route.legs.extract_if(.., |it| it.index.is_some_and(|at| before[at] != after[at]));
+            route.lost = lost.filter_map(|it| it.index).collect();
+        }
+
+        let ferries = planned.stored_ferries().map(|at| vec![at]);
+        for mut flight in planned.flights(selection).into_iter().chain(ferries) {
+            flight.retain(|at| before[*at] != after[*at]);
+            if let Some(route) = flight.first().and_then(|at| after[*at]) {
+                self.routes[route].gain_flight(&flight, selection.legs.all());
+            }
+        }
+        self.deleted = planned.stored_ferries().filter(|at| after[*at].is_none()).collect();
+    }
+
+    /// Adds the new ferry flights, which get their numbers in the order of time.
+    fn add_ferries(
+        &mut self,
+        snapshot: &Snapshot,
+        selection: &Selection<'_>,
+        holdings: &Holdings,
+        new_id: &dyn Fn() -> LegId,
+    ) -> Result<()> {
+        let mut added = Vec::new();
+        for (route, ferries) in holdings.ferries.iter().enumerate() {
+            added.extend(ferries.iter().filter(|it| it.stored.is_none()).map(|it| (route, it)));
+        }
+        if added.is_empty() {
+            return Ok(());
+        }
+        added.sort_shared_by_key(|(route, ferry)| (ferry.block.departure(), *route));
+
+        let mut legs = FerryLegs::new(snapshot, selection.legs, &self.deleted)?;
+        for (route, ferry) in added {
+            let route = &mut self.routes[route];
+            let leg = legs.leg(ferry, route.airplane.aircraft_type, new_id())?;
+            route.gain(&leg, None, &leg);
+        }
+        Ok(())
+    }
+
+    fn explain_left(
+        &mut self,
+        selection: &Selection<'_>,
+        holdings: &Holdings,
+        minimums: &GroundMinimums,
+        limits: &Limits,
+    ) -> Result<()> {
+        let mut by_type: BTreeMap<Option<AircraftType>, Vec<Vec<usize>>> = BTreeMap::new();
+        for flight in holdings.flights(selection) {
+            if holdings.legs[flight[0]] == Holder::Open {
+                by_type
+                    .entry(selection.legs.all()[flight[0]].aircraft_type)
+                    .or_default()
+                    .push(flight);
+            }
+        }
+
+        for (aircraft_type, flights) in by_type {
+            let routes =
+                || self.routes.iter().filter(|it| it.airplane.aircraft_type == aircraft_type);
+            if aircraft_type.is_none() || routes().next().is_none() {
+                self.left.entry(Shortage::NoAirplane).or_default().extend(flights.concat());
+                continue;
+            }
+
+            let mut model = Model::new(selection, minimums);
+            let fleet = Fleet {
+                airplanes: routes()
+                    .filter(|it| !it.is_skipped)
+                    .map(|it| model.planned_airplane(it))
+                    .collect(),
+                flights: flights.iter().map(|legs| model.new_flight(legs)).collect(),
+                season: selection.time.clone(),
+                steps_max: 0,
+            };
+            let shortages = cancellable(limits, |stopped| season::explain(&fleet, stopped))?;
+            for (flight, shortage) in flights.into_iter().zip(shortages) {
+                // A flight that fits is left only for a check after the window, which the reasons ignore.
+                self.left
+                    .entry(shortage.unwrap_or(Shortage::NeededElsewhere))
+                    .or_default()
+                    .extend(flight);
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,81 @@
+//! Plans flights as a new season, together with the ferry flights that the flow chooses for them.
+
+use super::draft::{Draft, Mixed};
+use super::{Routing, Task};
+use crate::problem::{Flight, OPEN_LEG_COST};
+use crate::season::cover::Cover;
+use crate::season::flights::Flights;
+use crate::season::{Fleet, exchange, give_up_unreachable, route};
+
+/// Plans all flights anew, except those that have an owner and for which `stays` returns true.
+pub(super) fn around(
+    task: &Task,
+    stays: fn(&Flight) -> bool,
+    steps_max: usize,
+    stopped: &dyn Fn() -> bool,
+) -> Option<Routing> {
+    let mut rest = task.clone();
+    let mut positions = Vec::new();
+    for (at, flight) in std::mem::take(&mut rest.fleet.flights).into_iter().enumerate() {
+        match flight.owner {
+            Some(owner) if stays(&flight) => rest.fleet.airplanes[owner].assigned.push(flight),
+            _ => {
+                rest.fleet.flights.push(flight);
+                positions.push(at);
+            }
+        }
+    }
+    for airplane in &mut rest.fleet.airplanes {
+        airplane.assigned.sort_by_key(|flight| flight.first().departure);
+    }
+
+    let current = Draft::of(&rest);
+    let mut draft = current.clone();
+    if !draft.flights.is_empty() && !draft.lines.is_empty() {
+        plan(&mut draft, &rest.fleet, steps_max, stopped)?;
+        draft.reroute(stopped)?;
+    }
+    if draft.cost() >= current.cost() {
+        draft = current.clone();
+        draft.reroute(stopped)?;
+    }
+
+    let routing = draft.finish(&current, &rest);
+    let mut owners: Vec<_> = task.fleet.flights.iter().map(|flight| flight.owner).collect();
+    for (at, owner) in positions.into_iter().zip(routing.owners) {
+        owners[at] = owner;
+    }
+    Some(Routing { owners, ..routing })
+}
+
+fn plan(
+    draft: &mut Draft<'_>,
+    fleet: &Fleet,
+    steps_max: usize,
+    stopped: &dyn Fn() -> bool,
+) -> Option<()> {
+    let mut slots = draft.reachable_slots(stopped)?;
+    let mut ferries = Vec::new();
+    if draft.rules.is_some() {
+        let flights = Flights::of_slots(draft.flights, &slots, draft.rules);
+        ferries = Cover::of_slots(&flights, &slots, stopped)?.ferries;
+    }
+
+    let mut mixed = Mixed::new(draft.flights, ferries, OPEN_LEG_COST);
+    for flight in &mut mixed.flights {
+        flight.owner = None;
+    }
+    let flights = Flights::of_slots(&mixed.flights, &slots, None);
+    give_up_unreachable(&mut slots, &flights, stopped)?;
+    let mut slots = route(slots, &flights, steps_max, stopped)?;
+    exchange::improve(fleet, &flights, &mut slots, stopped)?;
+
+    for (line, slot) in draft.lines.iter_mut().zip(slots) {
+        let former = line.clone();
+        mixed.set_route(line, slot.route.into_iter());
+        if line.slot.route == former.slot.route {
+            *line = former;
+        }
+    }
+    Some(())
+}
