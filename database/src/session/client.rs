@@ -53,9 +53,7 @@ use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
 use crate::transaction::idempotency::statements as idempotency;
-use crate::transaction::modes::{
-    begin_after_discard, current_modes, is_read_only, is_serializable, may_bypass_transaction,
-};
+use crate::transaction::modes::may_bypass_transaction;
 
 /// The maximum number of times that a single statement in a scenario runs.
 const SCENARIO_ATTEMPTS_MAX: usize = 4;
@@ -405,14 +403,6 @@ impl Session {
                     Some(rest) => Box::pin(self.utility(rest, &statement)).await,
                     None => Ok(Execution::Done(skipped.tag.to_owned())),
                 }
-            }
-            Bound::Utility(utility @ Utility::Discard(sql::Discard::All))
-                if in_sequence && (is_read_only(context) || is_serializable(context)) =>
-            {
-                let modes = current_modes(context);
-                let done = Box::pin(self.utility(utility, &statement)).await?;
-                begin_after_discard(&mut self.context, modes);
-                Ok(done)
             }
             Bound::Utility(utility) => Box::pin(self.utility(utility, &statement)).await,
         }

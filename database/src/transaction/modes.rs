@@ -41,7 +41,7 @@ pub(crate) fn may_bypass_transaction(context: &StatementContext) -> bool {
 }
 
 /// Returns whether the isolation of [`current_modes`] is SERIALIZABLE, without looking up settings.
-pub(crate) fn is_serializable(context: &StatementContext) -> bool {
+fn is_serializable(context: &StatementContext) -> bool {
     match context.transaction.modes() {
         Some(modes) => modes.isolation == Isolation::Serializable,
         None => context.settings.is_serializable(),
@@ -52,14 +52,6 @@ pub(crate) fn is_serializable(context: &StatementContext) -> bool {
 pub(crate) fn begin_without_data(context: &mut StatementContext) {
     context.settings.enter_transaction();
     context.transaction.implicit_modes = Some(current_modes(context));
-}
-
-/// Begins the implicit transaction of the statements after DISCARD ALL, with the `modes` from before it. It cannot begin
-/// earlier, because DISCARD ALL refuses to run in one.
-pub(crate) fn begin_after_discard(context: &mut StatementContext, modes: Modes) {
-    context.settings.enter_transaction();
-    context.transaction.implicit_modes = Some(modes);
-    show_modes(context);
 }
 
 /// Applies a default that a statement has set by `name` to an implicit transaction that has accessed no data yet.
