@@ -46,8 +46,8 @@ use crate::statement::read::{
 use crate::statement::utility::create_view;
 use crate::statement::utility::settings::apply_set_config;
 use crate::statement::write::{
-    can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, recompute_if_stale,
-    run_all_parts, truncate, update_or_delete,
+    can_pipeline, in_one_write, insert, insert_pipelined, needs_open_write, needs_row_locks,
+    recompute_if_stale, run_all_parts, truncate, update_or_delete, with_row_locks,
 };
 use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
@@ -278,6 +278,9 @@ impl Session {
 
         if needs_open_write(context, bound) && context.transaction.open().is_none() {
             return Box::pin(in_one_write(context, bound, parameters, &statement)).await;
+        }
+        if needs_row_locks(context, &bound.bound) {
+            return Box::pin(with_row_locks(context, bound, &parameters, &statement)).await;
         }
         self.dispatch(bound, parameters, statement, in_sequence).await
     }

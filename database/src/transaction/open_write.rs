@@ -158,8 +158,10 @@ pub(super) async fn decide(
                 refusal:
                     Refusal::AlreadyExists(_) | Refusal::LegExists(_) | Refusal::ChildExists(..),
                 ..
-            }) => {
-                open = statement.wait(Box::pin(decide_again(context, open, deadline))).await??;
+            }) if !open.has_commands => {
+                // A refusal aborts a write, but ON CONFLICT DO NOTHING continues after a duplicate key.
+                open.write = context.database.node().begin(context.metadata()).nowait(true);
+                open.holds = false;
             }
             Err(_) => {}
         }
@@ -183,22 +185,6 @@ fn reserve_memory(open: &mut OpenWrite) -> Result<(), SqlError> {
              or raise memory_limit_bytes.",
         )
     })
-}
-
-/// Decides the earlier commands of an aborted write in a new one. A refusal aborts a write, but ON CONFLICT DO NOTHING
-/// must continue after a duplicate key.
-async fn decide_again(
-    context: &StatementContext,
-    mut open: OpenWrite,
-    deadline: Duration,
-) -> Result<OpenWrite, WriteError<Schedule>> {
-    // Dropping the aborted write releases its reservations shortly afterwards.
-    open.write = context.database.node().begin(context.metadata());
-    if !open.decided.is_empty() {
-        let again = open.write.decide(open.decided.clone(), deadline).await;
-        again.map_err(|_| WriteError::Conflict)?;
-    }
-    Ok(OpenWrite { write: open.write.nowait(true), holds: false, ..open })
 }
 
 /// The attempts of one statement.

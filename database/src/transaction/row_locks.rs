@@ -1,5 +1,6 @@
 //! Takes a transaction's row locks, and limits the waits for them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rotabase_engine::schedule::{AggregateId, Schedule};
@@ -55,6 +56,21 @@ pub(crate) async fn lock_rows(
     };
     held.stop_waiting();
     Err(error)
+}
+
+/// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
+pub(crate) async fn wait_for_writers(
+    context: &StatementContext,
+    locked: &[Row<Schedule>],
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    let ids: BTreeSet<_> = locked.iter().map(|(id, _)| *id).collect();
+    let waiting = context.database.node().wait_for_writers(ids.into_iter().collect());
+    tokio::select! { biased;
+        // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
+        _ = waiting => Ok(()),
+        error = lock_wait_ended(context, statement) => Err(error),
+    }
 }
 
 /// Records locked rows for COMMIT to check. As in PostgreSQL, fails with 40001 if the transaction has a fixed snapshot

@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
-use rotabase_raft::{Decided, Feature, Outcome, Request, offload};
+use rotabase_raft::{Decided, Feature, Outcome, Request, WriteError, offload};
 
 use super::open_write::{self, Attempt, AttemptResult};
 use crate::state::node::leg_ids::LegIdSource;
@@ -43,7 +43,7 @@ pub(crate) struct Commands<'s> {
     pub(crate) source: Option<&'s Snapshot>,
 }
 
-/// Decides commands. Adds their events to the statement's open write or to the open transaction, or else stores them.
+/// Decides commands. Adds their events to the open transaction or to the statement's open write, or else stores them.
 pub(crate) async fn submit(
     context: &mut StatementContext,
     commands: Commands<'_>,
@@ -90,11 +90,11 @@ pub(super) async fn dispatch(
         context.visibility.note_time_zones();
     }
 
-    if context.parts.are_open() {
-        return Box::pin(open_write::decide(context, commands, statement)).await;
-    }
     if let Some(txn) = context.transaction.lend_open() {
         return add_to_transaction(context, txn, commands);
+    }
+    if context.parts.are_open() {
+        return Box::pin(open_write::decide(context, commands, statement)).await;
     }
 
     let Commands { requests, computed, leg_ids, .. } = commands;
@@ -190,18 +190,26 @@ fn add_to_transaction(
     mut txn: OpenTransaction,
     Commands { requests, leg_ids, source, .. }: Commands<'_>,
 ) -> Result<Decided, SubmitError> {
-    let decided = if context.database.is_write_node() {
-        txn.defer(requests).map(|()| Decided::default()).map_err(SubmitError::Sql)
-    } else if let Err(error) = ensure_snapshot(context, &mut txn) {
-        Err(error)
-    } else if requests.len() <= DECIDED_INLINE_MAX {
+    if context.database.is_write_node() {
+        let deferred = txn.defer(requests);
+        context.transaction.put_back(txn);
+        return deferred.map(|()| Decided::default()).map_err(SubmitError::Sql);
+    }
+
+    let decided = ensure_snapshot(context, &mut txn).and_then(|()| {
         txn.note_leg_ids(leg_ids);
-        txn.decide(&requests, source)
-    } else {
-        txn.note_leg_ids(leg_ids);
-        offload::run(|| txn.decide(&requests, source))
-    };
+        let mut decide = || txn.decide(&requests, source);
+        if requests.len() <= DECIDED_INLINE_MAX { decide() } else { offload::run(decide) }
+    });
     context.transaction.put_back(txn);
+
+    match (&mut context.parts.drafted, &decided) {
+        (Some(drafted), Ok(_)) => drafted.accepted.push((requests, leg_ids)),
+        (Some(drafted), Err(SubmitError::Write(WriteError::Refused { request, .. }))) => {
+            drafted.refused_by = Some(requests[*request].id);
+        }
+        _ => {}
+    }
     decided
 }
 

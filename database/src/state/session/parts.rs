@@ -4,12 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Command, LegId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::projection::{LegIdChanges, Snapshot};
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::Datum;
-use rotabase_raft::{Request, Subject, Write};
-use rustc_hash::FxHashMap;
+use rotabase_raft::{Request, Row, Subject, Write};
 
 use crate::state::node::leg_ids::LegIdSource;
 
@@ -24,8 +24,33 @@ pub(crate) struct StatementParts {
     /// The table and key of each row that a part has changed.
     changed: BTreeSet<(&'static str, String)>,
     /// The tables from which a part has deleted rows.
-    deleted_from: BTreeSet<&'static str>,
+    deleted_from: BTreeSet<Target>,
+    /// The tables that a part has written to in any way.
+    written_to: BTreeSet<Target>,
     late: Option<Recomputation>,
+    /// The commands that have yet to go to the open write, while the statement is being drafted.
+    pub(crate) drafted: Option<DraftedCommands>,
+    /// The rows that the statement has written, if it has to lock them.
+    pub(crate) to_lock: Option<RowsToLock>,
+}
+
+/// The commands that a statement has decided on its snapshot alone.
+#[derive(Debug, Default)]
+pub(crate) struct DraftedCommands {
+    /// The accepted commands of each submission, in order.
+    pub(crate) accepted: Vec<(Vec<Request<Schedule>>, LegIdSource)>,
+    /// The aggregate that has last refused a command.
+    pub(crate) refused_by: Option<AggregateId>,
+}
+
+/// The rows that one run of a statement writes in a transaction.
+#[derive(Debug, Default)]
+pub(crate) struct RowsToLock {
+    pub(crate) rows: Vec<Row<Schedule>>,
+    /// The aggregates of the run's commands, including those that only gain a row.
+    pub(crate) aggregates: BTreeSet<AggregateId>,
+    /// The transaction's snapshot at the run's first write, without its own events.
+    pub(crate) base: Option<Snapshot>,
 }
 
 /// A request to recompute a statement that lost a race with a concurrent write.
@@ -83,27 +108,37 @@ impl StatementParts {
         self.snapshot = None;
         self.changed.clear();
         self.deleted_from.clear();
+        self.written_to.clear();
     }
 
-    /// Records a changed row and returns whether an earlier part has already changed it. As in PostgreSQL, the later
-    /// part then skips the row.
-    pub(crate) fn is_changed_already(
-        &mut self,
-        row: impl FnOnce() -> (&'static str, String),
-    ) -> bool {
-        self.snapshot.is_some() && !self.changed.insert(row())
-    }
-
-    /// Records, for later parts, that a part has deleted rows of `table`.
-    pub(crate) fn note_deleted_from(&mut self, table: &'static str) {
+    /// Records, for later parts, that a part updates or deletes a row.
+    pub(crate) fn note_changed(&mut self, row: impl FnOnce() -> (&'static str, String)) {
         if self.snapshot.is_some() {
-            self.deleted_from.insert(table);
+            self.changed.insert(row());
         }
     }
 
+    /// Returns whether a part has updated or deleted a row.
+    pub(crate) fn has_changed(&self, row: impl FnOnce() -> (&'static str, String)) -> bool {
+        !self.changed.is_empty() && self.changed.contains(&row())
+    }
+
+    /// Records, for later parts, that a part has written rows of `table`.
+    pub(crate) fn note_written_to(&mut self, table: Target, deletes: bool) {
+        if self.snapshot.is_some() {
+            self.written_to.insert(table);
+            self.deleted_from.extend(deletes.then_some(table));
+        }
+    }
+
+    /// Returns whether an earlier part has written rows of `table`.
+    pub(crate) fn has_written_to(&self, table: Target) -> bool {
+        self.written_to.contains(&table)
+    }
+
     /// Returns whether an earlier part has deleted rows of `table`.
-    pub(crate) fn has_deleted_from(&self, table: &str) -> bool {
-        self.deleted_from.contains(table)
+    pub(crate) fn has_deleted_from(&self, table: Target) -> bool {
+        self.deleted_from.contains(&table)
     }
 
     /// Directs the commands of all parts into `write`.
@@ -121,24 +156,9 @@ impl StatementParts {
         self.write.is_some()
     }
 
-    /// Returns whether the statement's aggregates are reserved, so that its reads of them are current.
-    pub(crate) fn hold(&self) -> bool {
-        self.write.as_ref().is_some_and(|open| open.holds)
-    }
-
-    /// Returns the commands in the open write.
-    pub(crate) fn decided(&self) -> &[Request<Schedule>] {
-        self.write.as_ref().map_or(&[], |open| &open.decided)
-    }
-
-    /// Returns the legs that earlier parts have inserted (true) or deleted (false). No snapshot shows these changes yet.
-    pub(crate) fn decided_legs(&self) -> FxHashMap<LegId, bool> {
-        let presence = |request: &Request<Schedule>| match request.command.as_ref()? {
-            Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => Some((leg.id, true)),
-            Command::RemoveLeg { id, .. } | Command::CancelOpenLeg { id, .. } => Some((*id, false)),
-            _ => None,
-        };
-        self.decided().iter().filter_map(presence).collect()
+    /// Returns whether the open write has reserved the statement's aggregates, so that its reads of them are current.
+    pub(crate) fn hold(&self) -> Option<bool> {
+        self.write.as_ref().map(|open| open.holds)
     }
 
     /// Records that the statement must be recomputed.

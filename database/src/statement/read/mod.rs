@@ -12,9 +12,7 @@ mod write_input;
 pub(crate) use cursor::declare_cursor;
 pub(crate) use past::{PastReader, PastReads, load_past_snapshots, snapshot_as_of, snapshots_at};
 pub(crate) use query::{Stream, collect, permit_if, query};
-pub(crate) use row_locks::{
-    LockedRows, lock_written, locks_written, query_locking, run_locking_queries,
-};
+pub(crate) use row_locks::{query_locking, run_locking_queries};
 pub(crate) use snapshot::{
     airports_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,
     read_snapshot, reading, wait_until_current, wait_until_readable,

@@ -1,4 +1,4 @@
-//! Row locks: `SELECT … FOR UPDATE`, `FOR SHARE` and the locks of pipelined writes.
+//! Row locks: `SELECT … FOR UPDATE` and `FOR SHARE`.
 //!
 //! As in PostgreSQL, a session that finds a row locked waits and then reads the row again. The shard leaders keep the
 //! locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT also
@@ -28,10 +28,7 @@ use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
-use crate::transaction::row_locks::{lock_rows, lock_wait_ended, note_locked, read_after_locking};
-
-/// The rows that a statement has locked.
-pub(crate) type LockedRows = BTreeSet<Row<Schedule>>;
+use crate::transaction::row_locks::{lock_rows, note_locked, read_after_locking, wait_for_writers};
 
 /// The rows that a query has locked, each with whether the lock is shared.
 type HeldLocks = BTreeSet<(Row<Schedule>, bool)>;
@@ -213,21 +210,6 @@ async fn take_locks<'w>(
     Ok(Vec::new())
 }
 
-/// Waits for statements that had already changed the `locked` rows, but had not committed, when the locks were taken.
-async fn wait_for_writers(
-    context: &StatementContext,
-    locked: &[Row<Schedule>],
-    statement: &running::StatementGuard,
-) -> Result<()> {
-    let ids: BTreeSet<_> = locked.iter().map(|(id, _)| *id).collect();
-    let waiting = context.database.node().wait_for_writers(ids.into_iter().collect());
-    tokio::select! { biased;
-        // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
-        _ = waiting => Ok(()),
-        error = lock_wait_ended(context, statement) => Err(error),
-    }
-}
-
 /// Records the locked rows of a query's last attempt, and its reads of other tables.
 fn note_result(
     context: &mut StatementContext,
@@ -307,38 +289,6 @@ fn child_of(table: &LockedTable, row: &[Datum]) -> Option<LegId> {
         (Target::AirplaneRotations, [_, Datum::Uuid(rotation), ..]) => Some(LegId(*rotation)),
         (target, keys) => child_key(target, keys).map(|(_, key)| child_part(key)),
     }
-}
-
-/// Returns whether the running statement locks the rows that it changes. This applies in an implicit transaction, which
-/// cannot be recomputed if its commit finds a conflict.
-pub(crate) fn locks_written(context: &StatementContext) -> bool {
-    context.transaction.open().is_some_and(|txn| txn.implicit && !txn.in_scenario())
-        && context.parts.snapshot().is_none()
-        && !context.database.is_write_node()
-}
-
-/// Locks the rows that a statement changes. Returns `true` if they have changed since the snapshot `before`, in which
-/// case the statement must be recomputed.
-pub(crate) async fn lock_written(
-    context: &mut StatementContext,
-    written: Vec<RowLock<Schedule>>,
-    locked: &mut LockedRows,
-    before: &Snapshot,
-    statement: &running::StatementGuard,
-) -> Result<bool> {
-    let is_new = |lock: &RowLock<Schedule>| locked.insert(lock.row);
-    let wanted: Vec<_> = written.into_iter().filter(is_new).collect();
-    if wanted.is_empty() {
-        return Ok(false);
-    }
-
-    // Even a free lock needs both waits, because a single statement changes its row without a lock.
-    let rows: Vec<_> = wanted.iter().map(|lock| lock.row).collect();
-    lock_rows(context, wanted, true, statement).await?;
-    wait_for_writers(context, &rows, statement).await?;
-    read_after_locking(context, &rows, statement).await?;
-
-    have_changed(context, locked.iter().map(|(id, _)| id), before)
 }
 
 /// Returns whether one of the `aggregates` has changed since the snapshot `before`.

@@ -11,12 +11,13 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, complete, key_of};
 use rotabase_queries::types::Datum;
 
-use super::earlier_parts::{after_earlier_parts, stale_snapshot};
+use super::earlier_parts::after_earlier_parts;
+use super::existing_keys::exists;
 use super::insert::insert_changes;
 use super::rows::StatementCommands;
+use super::stale::{check_lookup, check_refusal};
 use crate::state::session::cause::Cause;
 use crate::state::sqlstate;
-use crate::statement::read::read_snapshot;
 use crate::transaction::StatementContext;
 use crate::transaction::assignments::prepare_assignments;
 use crate::transaction::open::OpenTransaction;
@@ -39,16 +40,20 @@ pub(super) fn assignment_changes(
 
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
     let is_restoring = dump::is_restoring(&context.settings.shared());
-    let base = read_snapshot(context)?;
-    let snapshot = after_earlier_parts(context, exec)?.unwrap_or_else(|| base.clone());
+    let snapshot = after_earlier_parts(context, exec)?;
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
 
     let mut given = BTreeSet::new();
     let mut new = Vec::with_capacity(rows.len());
     for mut row in rows {
-        // An earlier part of the statement may have renamed the rotation.
-        name_rotation(&mut row, &snapshot)
-            .or_else(|error| name_rotation(&mut row, &base).map_err(|_| error))?;
+        if let Err(error) = name_rotation(&mut row, &snapshot) {
+            check_lookup(context, |it| Ok(name_rotation(&mut row.clone(), it).is_ok()))?;
+            // An earlier part of the statement may have renamed the rotation.
+            let is_missing = error.state == SqlState::FOREIGN_KEY_VIOLATION;
+            if !is_missing || name_rotation(&mut row, &exec.snapshot).is_err() {
+                return Err(error);
+            }
+        }
         let (registration, rotation) = key_of(&row)?;
         if let (Some(reads), Some(Datum::Text(_))) = (&reads, &row[ROTATION]) {
             // The row names its rotation, so record a read of the rotation. COMMIT then detects a concurrent rename.
@@ -56,11 +61,12 @@ pub(super) fn assignment_changes(
             reads.note([(id, snapshot.version(&id)?, Part::Itself)]);
         }
 
-        if snapshot.airplane(registration)?.is_none() {
-            return Err(missing_reference(context, AggregateId::Airplane(registration), exec)?);
-        }
-        if snapshot.rotation(rotation)?.is_none() {
-            return Err(missing_reference(context, AggregateId::Rotation(rotation), exec)?);
+        for id in [AggregateId::Airplane(registration), AggregateId::Rotation(rotation)] {
+            if !exists(&id, None, &snapshot)? {
+                let refusal = Refusal::Missing(id);
+                check_refusal(context, &refusal)?;
+                return Err(context.cause.refused_row(&refusal, Target::AirplaneRotations.table()));
+            }
         }
 
         let is_known = snapshot.assigned_rotation(registration, rotation)?.is_some();
@@ -71,6 +77,9 @@ pub(super) fn assignment_changes(
         }
 
         if !skips && !is_restoring {
+            check_lookup(context, |it| {
+                Ok(it.assigned_rotation(registration, rotation)?.is_some())
+            })?;
             let table = Target::AirplaneRotations.table();
             let key = format!("{registration}, {rotation}");
             let error = sqlstate::rotation_already_assigned(registration, rotation);
@@ -84,29 +93,11 @@ pub(super) fn assignment_changes(
     }
 
     let mut changes = insert_changes(context, Target::AirplaneRotations, &new, true)?;
-    guard(context, &base, &snapshot, &mut changes)?;
+    guard(context, &snapshot, &mut changes)?;
     if is_restoring {
         keep_revisions(&snapshot, &mut changes)?;
     }
     Ok(changes)
-}
-
-/// Returns the error for an assignment whose airplane or rotation is missing.
-///
-/// An earlier part with `ON CONFLICT DO NOTHING` may have skipped that row because another session has inserted it since
-/// the statement's snapshot. The statement is then recomputed.
-fn missing_reference(
-    context: &mut StatementContext,
-    id: AggregateId,
-    exec: &ExecContext,
-) -> Result<SqlError> {
-    if context.transaction.open().is_none()
-        && let Some(base) = context.parts.snapshot()
-        && base.version(&id)? != context.database.shared().projections.snapshot().version(&id)?
-    {
-        return Ok(stale_snapshot(context, vec![(id, None)], exec));
-    }
-    Ok(context.cause.refused_row(&Refusal::Missing(id), "airplane_rotations"))
 }
 
 /// Keeps the dumped revisions of the airplanes, which already count their assignments.
@@ -124,20 +115,20 @@ fn keep_revisions(snapshot: &Snapshot, changes: &mut StatementCommands) -> Resul
 }
 
 /// Makes the commands conditional on the versions read, so that only one of two concurrent identical assignments
-/// succeeds. `snapshot` is `base` with the changes of the statement's earlier parts.
+/// succeeds.
 fn guard(
     context: &StatementContext,
-    base: &Snapshot,
     snapshot: &Snapshot,
     changes: &mut StatementCommands,
 ) -> Result<()> {
     let is_autocommit = context.transaction.open().is_none();
     changes.computed = is_autocommit;
+    changes.source = Some(snapshot.clone());
     let mut given = BTreeSet::new();
     for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
         let AggregateId::Airplane(registration) = request.id else { continue };
         if is_autocommit {
-            request.expected_version = Some(base.version(&request.id)?);
+            request.expected_version = Some(snapshot.version(&request.id)?);
         }
         if context.cluster_supports_planning() {
             continue;

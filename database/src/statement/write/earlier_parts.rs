@@ -1,167 +1,199 @@
 //! The effects of a data-modifying `WITH`'s earlier parts on the commands of a later one.
 //!
-//! All parts select their rows from one snapshot, but the aggregates decide their commands in order. Foreign keys and
-//! cascades must therefore follow the state after the earlier parts. Otherwise a command would be refused as stale,
-//! however often the statement is recomputed.
+//! All parts select their rows from one snapshot, but the aggregates decide their commands in order. Keys, references
+//! and cascades must therefore follow the state after the earlier parts. That state is a transaction's view, because a
+//! statement with several writes is [drafted](crate::transaction::drafted) unless it runs in a transaction.
 
-use std::sync::Arc;
-
-use rotabase_engine::schedule::{Leg, RotationId, Schedule};
-use rotabase_queries::error::{Result, SqlError};
-use rotabase_queries::exec::ExecContext;
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{AggregateId, Leg, Registration, RotationId};
+use rotabase_queries::error::Result;
+use rotabase_queries::exec::{AggregateKind, ExecContext};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::command::{self, RowChange, Target};
-use rotabase_queries::tables::legs::{leg_row, read_leg, remove_leg};
-use rotabase_queries::types::Datum;
-use rotabase_raft::{Subject, offload};
+use rotabase_queries::tables::rotations;
+use rotabase_queries::types::{Datum, compare};
 
-use super::rows::{StatementCommands, find_row};
-use crate::state::session::parts::Recomputation;
-use crate::state::session::submit_error::SubmitError;
-use crate::state::sqlstate;
-use crate::transaction::modes::current_modes;
-use crate::transaction::open::OpenTransaction;
+use super::airplane_rotations::keep_existing_assignment;
+use super::existing_keys::exists;
+use super::rows::{find_row, row_key};
 use crate::transaction::{StatementContext, newest_snapshot};
 
-/// Returns the statement's snapshot with the changes of its earlier parts, or `None` if there cannot be any.
+/// Returns the statement's snapshot with the changes of its earlier parts.
 pub(super) fn after_earlier_parts(
     context: &mut StatementContext,
     exec: &ExecContext,
-) -> Result<Option<Snapshot>> {
-    let Some(base) = context.parts.snapshot() else { return Ok(None) };
-    if context.transaction.open().is_some() {
-        return newest_snapshot(context).map(Some);
-    }
-    let decided = context.parts.decided();
-    if decided.is_empty() {
-        return Ok(None);
-    }
-
-    // Only the leaders have the events of an open write, so a transaction that never commits derives them again.
-    let now = context.now();
-    let memory = &context.resources.memory_pool;
-    let mut replay = OpenTransaction::new(now, current_modes(context), true, memory);
-    replay.advance(base)?;
-
-    match offload::run_if_large(decided.len(), || replay.decide(decided, None)) {
-        Ok(_) => replay.snapshot(now).map(Some),
-        Err(SubmitError::Sql(error)) => Err(error),
-        // The leaders have accepted the commands, so the snapshot is stale. The next attempt reserves their aggregates.
-        Err(SubmitError::Write(_)) => Err(stale_snapshot(context, Vec::new(), exec)),
-    }
+) -> Result<Snapshot> {
+    if has_earlier_writes(context) { newest_snapshot(context) } else { Ok(exec.snapshot.clone()) }
 }
 
-/// Marks the statement for recomputation, and returns the error that ends this attempt.
-pub(super) fn stale_snapshot(
-    context: &mut StatementContext,
-    subjects: Vec<Subject<Schedule>>,
-    exec: &ExecContext,
-) -> SqlError {
-    let parameters = Arc::clone(&exec.parameters);
-    context.parts.note_recomputation(Recomputation { subjects, parameters });
-    sqlstate::conflict()
+fn has_earlier_writes(context: &StatementContext) -> bool {
+    Target::ALL.into_iter().any(|table| context.parts.has_written_to(table))
 }
 
-/// Adds the events of the statement's earlier parts to the expected versions. A transaction counts those events, unlike
-/// an open write. The rows have already met the version condition in the statement's snapshot.
-pub(super) fn expect_current_versions(
-    context: &mut StatementContext,
-    changes: &mut StatementCommands,
-    exec: &ExecContext,
-) -> Result<()> {
-    let Some(current) = after_earlier_parts(context, exec)? else { return Ok(()) };
-    for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
-        if let Some(expected) = &mut request.expected_version {
-            *expected = current.version(&request.id)?;
-        }
-    }
-    Ok(())
+/// Returns whether an earlier part may have changed rows of `target` by writing to another table.
+fn has_indirect_changes(context: &StatementContext, target: Target) -> bool {
+    let cascades = target.definition().references.iter().any(|(kind, _)| {
+        context.parts.has_deleted_from(match kind {
+            AggregateKind::Airport => Target::Airports,
+            AggregateKind::Airplane => Target::Airplanes,
+            _ => Target::Rotations,
+        })
+    });
+    cascades
+        || (target == Target::Airplanes && context.parts.has_written_to(Target::AirplaneRotations))
 }
 
-/// A table after an earlier part's DELETE may have cascaded to it. A row that the cascade has deleted needs no command,
-/// but still counts, as if the cascade came last.
-pub(super) struct Cascade {
+/// The row that has the key of an inserted row.
+pub(super) enum KeyHolder {
+    /// This row of the statement's snapshot.
+    Stored(Vec<Datum>),
+    /// A row that an earlier part has inserted or updated.
+    EarlierPart,
+}
+
+/// Builds the commands for the selected rows of a table, on the state that the aggregates will decide them on.
+///
+/// A row that a cascade has deleted needs no command, but still counts, as if the cascade came last.
+pub(super) struct CurrentRows<'e> {
     target: Target,
-    current: ExecContext,
+    selected: &'e ExecContext,
+    /// The state after the earlier parts, if it can differ. Applying their events is expensive.
+    current: Option<ExecContext>,
 }
 
-impl Cascade {
-    /// Returns the cascade to `target`, if an earlier part has deleted rows that can own those of `target`.
-    pub(super) fn to(
+impl<'e> CurrentRows<'e> {
+    /// `reads_other_rows` is whether the commands depend on more than the selected rows.
+    pub(super) fn new(
         context: &mut StatementContext,
         target: Target,
-        exec: &ExecContext,
-    ) -> Result<Option<Self>> {
-        let owner = match target {
-            Target::Legs => Target::Rotations,
-            Target::AirplaneRotations | Target::MaintenancePeriods => Target::Airplanes,
-            Target::GroundTimeRules => Target::Airports,
-            Target::Airports | Target::Airplanes | Target::Rotations => return Ok(None),
-        };
-        if !context.parts.has_deleted_from(owner.table()) {
-            return Ok(None);
-        }
-
-        let Some(snapshot) = after_earlier_parts(context, exec)? else { return Ok(None) };
-        Ok(Some(Self { target, current: ExecContext { snapshot, ..exec.clone() } }))
+        reads_other_rows: bool,
+        selected: &'e ExecContext,
+    ) -> Result<Self> {
+        let may_differ = has_indirect_changes(context, target)
+            || (reads_other_rows && has_earlier_writes(context));
+        let snapshot = may_differ.then(|| newest_snapshot(context)).transpose()?;
+        let current = snapshot.map(|snapshot| ExecContext { snapshot, ..selected.clone() });
+        Ok(Self { target, selected, current })
     }
 
-    /// Adapts the deletion of a row to the cascade.
-    pub(super) fn adapt_delete(
+    /// Like [`Self::new`], for an INSERT with `ON CONFLICT`.
+    pub(super) fn of_keys(
+        context: &mut StatementContext,
+        target: Target,
+        selected: &'e ExecContext,
+    ) -> Result<Self> {
+        let may_have_other_keys = context.parts.has_written_to(target);
+        Self::new(context, target, may_have_other_keys, selected)
+    }
+
+    /// Returns the snapshot from which the commands are built.
+    pub(super) fn snapshot(&self) -> &Snapshot {
+        &self.current.as_ref().unwrap_or(self.selected).snapshot
+    }
+
+    /// Looks up the key of `row`.
+    pub(super) fn key_holder(
         &self,
         context: &StatementContext,
-        change: &mut RowChange,
-    ) -> Result<()> {
-        match self.effect_on(context, &change.row)? {
-            Effect::Untouched => {}
-            Effect::Deleted => change.requests.clear(),
-            Effect::Opened { leg, .. } => {
-                change.requests = [remove_leg(&leg, None)].into_iter().collect();
-            }
+        row: &[Datum],
+    ) -> Result<Option<KeyHolder>> {
+        let stored = find_row(context, self.target, row, self.selected)?;
+        let Some(current) = &self.current else { return Ok(stored.map(KeyHolder::Stored)) };
+
+        let stored = stored.filter(|it| !context.parts.has_changed(|| row_key(self.target, it)));
+        if find_row(context, self.target, row, current)?.is_some() {
+            return Ok(Some(stored.map_or(KeyHolder::EarlierPart, KeyHolder::Stored)));
         }
-        Ok(())
+
+        // A cascade frees the key only if another part has inserted the row's owner again.
+        match self.target.owner(row) {
+            Some(owner) if exists(&owner, None, &current.snapshot)? => Ok(None),
+            _ => Ok(stored.map(KeyHolder::Stored)),
+        }
     }
 
-    /// Adapts the update of the row `old` to the cascade. An opened leg stays open, unless the update moves it.
-    pub(super) fn adapt_update(
+    /// Builds the commands that delete the row `old`.
+    pub(super) fn delete(
         &self,
         context: &StatementContext,
         old: &[Datum],
-        change: &mut RowChange,
-    ) -> Result<()> {
-        match self.effect_on(context, old)? {
-            Effect::Untouched => {}
-            Effect::Deleted => change.requests.clear(),
-            Effect::Opened { leg, from } => {
-                let (updated, rotation) = read_leg(&change.row)?;
-                let updated = Leg { revision: leg.revision, ..updated };
-                let new = leg_row(&updated, rotation.filter(|it| *it != from));
-                *change = command::update(Target::Legs, &leg_row(&leg, None), &new, None)?;
-            }
+        expected: Option<Version>,
+    ) -> Result<RowChange> {
+        let (legs, airplanes) = self.held_by(old)?;
+        let delete = |row: &[Datum]| command::delete(self.target, row, expected, &legs, &airplanes);
+        let Some(current) = &self.current else { return delete(old) };
+
+        match find_row(context, self.target, old, current)? {
+            Some(row) => Ok(RowChange { row: old.to_vec(), ..delete(&row)? }),
+            None => delete(old).map(without_commands),
         }
-        Ok(())
     }
 
-    fn effect_on(&self, context: &StatementContext, old: &[Datum]) -> Result<Effect> {
-        let Some(current) = find_row(context, self.target, old, &self.current)? else {
-            return Ok(Effect::Deleted);
+    /// Builds the commands that turn the row `old` into `new`. `assigned` are the columns that the statement sets.
+    pub(super) fn update(
+        &self,
+        context: &StatementContext,
+        old: &[Datum],
+        new: Vec<Datum>,
+        assigned: &[usize],
+        expected: Option<Version>,
+    ) -> Result<RowChange> {
+        let update = |old: &[Datum], mut new: Vec<Datum>| {
+            if self.target == Target::Airplanes {
+                keep_existing_assignment(old, &mut new, self.snapshot())?;
+            }
+            command::update(self.target, old, &new, expected)
         };
-        if self.target == Target::Legs
-            && let ((_, Some(from)), (leg, None)) = (read_leg(old)?, read_leg(&current)?)
-        {
-            return Ok(Effect::Opened { leg, from });
+        let Some(current) = &self.current else { return update(old, new) };
+        let Some(row) = find_row(context, self.target, old, current)? else {
+            return update(old, new).map(without_commands);
+        };
+
+        let mut rebased = row.clone();
+        for (column, value) in new.into_iter().enumerate() {
+            let is_changed = compare::any(&old[column], &value).is_ne();
+            rebased[column] = match (self.target, self.target.columns()[column], &row[column]) {
+                // This column represents the assignments, so even its former value can add one.
+                (Target::Airplanes, "rotation_id", _) if !matches!(value, Datum::Null) => {
+                    if !assigned.contains(&column) || self.is_deleted_rotation(old, &value)? {
+                        continue;
+                    }
+                    value
+                }
+                _ if !is_changed => continue,
+                (_, "revision", Datum::Int8(revision)) if !matches!(value, Datum::Null) => {
+                    Datum::Int8(revision.wrapping_add(1))
+                }
+                _ => value,
+            };
         }
-        Ok(Effect::Untouched)
+        update(&row, rebased)
+    }
+
+    /// Returns whether an earlier part has deleted `rotation`, and with it an assignment of `airplane`.
+    fn is_deleted_rotation(&self, airplane: &[Datum], rotation: &Datum) -> Result<bool> {
+        let (Some(AggregateId::Airplane(registration)), Datum::Uuid(id)) =
+            (self.target.owner(airplane), rotation)
+        else {
+            return Ok(false);
+        };
+        let id = RotationId(*id);
+        Ok(self.snapshot().rotation(id)?.is_none()
+            && self.selected.snapshot.assigned_rotation(registration, id)?.is_some())
+    }
+
+    /// Returns the legs and airplanes that must be detached when a rotation is deleted. Both are empty for other tables.
+    fn held_by(&self, row: &[Datum]) -> Result<(Vec<Leg>, Vec<Registration>)> {
+        let (Target::Rotations, Datum::Uuid(id)) = (self.target, &row[rotations::ID]) else {
+            return Ok((Vec::new(), Vec::new()));
+        };
+        let legs = self.snapshot().legs_of_rotation(RotationId(*id))?.into_iter();
+        let airplanes = self.snapshot().airplanes_of_rotation(RotationId(*id))?.into_iter();
+        Ok((legs.map(|row| row.leg).collect(), airplanes.map(|row| row.registration).collect()))
     }
 }
 
-/// The effect of a cascade on one row.
-enum Effect {
-    Untouched,
-    Deleted,
-    /// The leg has left a deleted rotation. That deletion has checked the version at which the leg was read.
-    Opened {
-        leg: Leg,
-        from: RotationId,
-    },
+fn without_commands(mut change: RowChange) -> RowChange {
+    change.requests.clear();
+    change
 }

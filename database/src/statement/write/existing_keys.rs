@@ -20,11 +20,8 @@ pub(super) async fn drop_existing_keys(
     changes: &mut StatementCommands,
     statement: &running::StatementGuard,
 ) -> Result<()> {
-    // A write node has no rows, and no snapshot shows the earlier parts of a statement. Both leave existing keys to the
-    // aggregates.
-    let is_readable = !context.database.is_write_node()
-        && !context.parts.are_open()
-        && context.parts.snapshot().is_none();
+    // The parts of a statement have already looked their keys up.
+    let is_readable = !context.parts.are_open() && context.parts.snapshot().is_none();
     if is_readable && context.transaction.open().is_none() {
         read_newest(context, statement).await?;
     }
@@ -57,7 +54,12 @@ pub(super) async fn drop_existing_keys(
     Ok(())
 }
 
-fn exists(id: &AggregateId, child: Option<ChildKey>, snapshot: &Snapshot) -> Result<bool> {
+/// Returns whether an aggregate's own row exists, or else its `child` row if one is given.
+pub(super) fn exists(
+    id: &AggregateId,
+    child: Option<ChildKey>,
+    snapshot: &Snapshot,
+) -> Result<bool> {
     if let Some(key) = child {
         return Ok(snapshot.has_child(*id, key)?);
     }

@@ -13,14 +13,16 @@ use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{MissingZone, follow_clocks, legs};
 use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
+use rustc_hash::FxHashSet;
 
-use super::airplane_rotations::{assignment_changes, keep_existing_assignment};
-use super::earlier_parts::Cascade;
+use super::airplane_rotations::assignment_changes;
+use super::earlier_parts::{CurrentRows, KeyHolder};
 use super::existing_keys::drop_existing_keys;
 use super::rows::{
-    ChangedRow, StatementCommands, changed_twice, find_row, insert_rows, needs_time_zones,
-    read_version, reads_outside_plan, refuse_repeated_keys, row_key,
+    ChangedRow, StatementCommands, changed_twice, insert_rows, needs_time_zones, read_version,
+    reads_outside_plan, refuse_repeated_keys, row_key,
 };
+use super::stale::check_refusal;
 use super::submit::{
     not_written, note_maintenance_airports, submit, try_submit, warn_of_suspicious_values,
 };
@@ -32,11 +34,12 @@ use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::read::{
-    LockedRows, PastReads, advance_after_refusal, advance_before_limit, airports_snapshot, collect,
-    exec_context, exec_context_on, legs_snapshot, load_past_snapshots, lock_written, locks_written,
-    read_snapshot, require_latest, wait_until_current, wait_until_readable,
+    PastReads, advance_after_refusal, advance_before_limit, airports_snapshot, collect,
+    exec_context, exec_context_on, legs_snapshot, load_past_snapshots, read_snapshot,
+    require_latest, wait_until_current, wait_until_readable,
 };
 use crate::transaction::StatementContext;
+use crate::transaction::locked_writes::note_written;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::{preview_versions, unique_keys};
 
@@ -98,6 +101,7 @@ pub(crate) async fn insert(
         decided = Box::pin(preview_versions(context, commands, statement)).await?;
     }
 
+    context.parts.note_written_to(target, false);
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
@@ -221,7 +225,7 @@ fn new_rows(
         changes.leg_ids = if skips { LegIdSource::FoundFree } else { LegIdSource::Client };
         drop_known_ids(context, &mut changes, skips)?;
     }
-    if skips && context.parts.are_open() {
+    if skips && (context.parts.are_open() || context.parts.snapshot().is_some()) {
         drop_known_keys(context, target, &mut changes, exec)?;
     }
     Ok(changes)
@@ -246,32 +250,18 @@ async fn upsert(
     refuse_repeated_keys(target, &rows)?;
 
     let mut exec = exec.clone();
-    let mut locked = LockedRows::new();
-    let mut may_be_outdated = true;
-    let (mut changes, skipped) = loop {
-        let changes = upserted_rows(context, target, &conflict.action, &rows, &exec);
-        if changes.is_err()
-            && std::mem::take(&mut may_be_outdated)
-            && advance_after_refusal(context, statement).await?
-        {
-            exec.snapshot = read_snapshot(context)?;
-            continue;
-        }
-        let (changes, skipped) = changes?;
-
-        let locks = || {
-            // A generated id differs in each attempt, and no other session can ask for it.
-            let has_keys = rows.iter().all(|row| row[0].is_some());
-            let new_keys = if has_keys { changes.locks_of_new_keys() } else { Vec::new() };
-            [changes.locks(), skipped.locks(), new_keys].concat()
-        };
-        let again = locks_written(context)
-            && lock_written(context, locks(), &mut locked, &exec.snapshot, statement).await?;
-        if !again {
-            break (changes, skipped);
-        }
+    let mut upserted = upserted_rows(context, target, &conflict.action, &rows, &exec);
+    if upserted.is_err() && advance_after_refusal(context, statement).await? {
         exec.snapshot = read_snapshot(context)?;
-    };
+        upserted = upserted_rows(context, target, &conflict.action, &rows, &exec);
+    }
+    let (mut changes, skipped) = upserted?;
+
+    note_written(context, || [changes.written(), skipped.written()].concat());
+    // A generated id differs in each run, and no other session can ask for it.
+    if rows.iter().all(|row| row[0].is_some()) {
+        note_written(context, || changes.new_keys());
+    }
 
     if names_legs(target, insert) {
         changes.leg_ids = LegIdSource::FoundFree;
@@ -279,6 +269,7 @@ async fn upsert(
     submit(context, target, &skipped, statement, &exec.parameters).await?;
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
 
+    context.parts.note_written_to(target, false);
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
@@ -301,47 +292,38 @@ fn upserted_rows(
     }
 
     let time_zones = exec.snapshot.time_zones()?;
-    let decided_legs = context.parts.decided_legs();
-    let cascade = Cascade::to(context, target, exec)?;
-    let update = |context: &StatementContext, old: &[Datum], new: &[Datum], version| -> Result<_> {
-        let mut change = command::update(target, old, new, version)?;
-        if let Some(cascade) = &cascade {
-            cascade.adapt_update(context, old, &mut change)?;
-        }
-        Ok(change)
-    };
+    let current = CurrentRows::of_keys(context, target, exec)?;
+    let assigned: Vec<_> = assignments.iter().map(|(column, _)| *column).collect();
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
+    changes.source = Some(current.snapshot().clone());
     let mut skipped = StatementCommands::of(Vec::new(), true);
     for row in rows {
         let mut insertion = insert_changes(context, target, std::slice::from_ref(row), true)?;
         let inserted = insertion.rows.remove(0);
 
-        let Some(old) = find_row(context, target, &inserted.change.row, exec)? else {
-            if let (Target::Legs, Datum::Uuid(id)) = (target, &inserted.change.row[0])
-                && decided_legs.get(&LegId(*id)) == Some(&true)
-            {
-                return Err(changed_twice(target));
+        let old = match current.key_holder(context, &inserted.change.row)? {
+            Some(KeyHolder::Stored(old)) => old,
+            Some(KeyHolder::EarlierPart) => return Err(changed_twice(target)),
+            None => {
+                changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
+                changes.rows.push(inserted);
+                continue;
             }
-            changes.missing_zone = changes.missing_zone.or(insertion.missing_zone);
-            changes.rows.push(inserted);
-            continue;
         };
-        if context.parts.is_changed_already(|| row_key(target, &old)) {
-            return Err(changed_twice(target));
-        }
 
         let both: Vec<Datum> = old.iter().chain(&inserted.change.row).cloned().collect();
         if let Some(condition) = condition
             && !matches!(evaluate(condition, &both, exec)?, Datum::Bool(true))
         {
             if context.transaction.open().is_some() {
-                let change = update(context, &old, &old, None)?;
+                let change = current.update(context, &old, old.clone(), &[], None)?;
                 skipped.rows.push(ChangedRow { change, beside: Vec::new() });
             }
             continue;
         }
 
+        context.parts.note_changed(|| row_key(target, &old));
         let mut new = old.clone();
         for (column, value) in assignments {
             new[*column] = evaluate(value, &both, exec)?;
@@ -354,10 +336,7 @@ fn upserted_rows(
         let is_versioned = context.transaction.open().is_none() && target != Target::Legs;
         let version = read_version(target, &old, &exec.snapshot)?;
         let version = is_versioned.then_some(version);
-        if target == Target::Airplanes {
-            keep_existing_assignment(&old, &mut new, &exec.snapshot)?;
-        }
-        let change = update(context, &old, &new, version)?;
+        let change = current.update(context, &old, new, &assigned, version)?;
         changes.rows.push(ChangedRow { change, beside: Vec::new() });
     }
 
@@ -405,15 +384,15 @@ fn drop_known_ids(
     let snapshot = legs_snapshot(context, &ids)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
-    let mut is_present = context.parts.decided_legs();
+    let mut given = FxHashSet::default();
     for (row, id) in changes.rows.drain(..).zip(ids) {
-        let in_statement = is_present.insert(id, true);
-        let stored = if in_statement.is_none() { snapshot.leg(id)? } else { None };
-
-        if !in_statement.unwrap_or(stored.is_some()) {
+        let stored = snapshot.leg(id)?;
+        if given.insert(id) && stored.is_none() {
             kept.push(row);
         } else if !skips {
-            return Err(sqlstate::refused(&Refusal::LegExists(id)));
+            let refusal = Refusal::LegExists(id);
+            check_refusal(context, &refusal)?;
+            return Err(sqlstate::refused(&refusal));
         } else if let (Some(reads), Some(stored)) = (&reads, stored) {
             let holder = stored.owner.aggregate();
             reads.note([(holder, snapshot.version(&holder)?, Part::Leg(id))]);
@@ -424,10 +403,9 @@ fn drop_known_ids(
     Ok(())
 }
 
-/// Omits rows whose key already exists. Their refusal would abort the open write, which holds the reservations of the
-/// statement's other parts.
+/// Omits rows whose key already exists. Their refusal would abort an open write, and would not follow a cascade.
 fn drop_known_keys(
-    context: &StatementContext,
+    context: &mut StatementContext,
     target: Target,
     changes: &mut StatementCommands,
     exec: &ExecContext,
@@ -435,9 +413,11 @@ fn drop_known_keys(
     if target == Target::Legs {
         return Ok(());
     }
+
+    let current = CurrentRows::of_keys(context, target, exec)?;
     let mut kept = Vec::with_capacity(changes.rows.len());
     for row in changes.rows.drain(..) {
-        if find_row(context, target, &row.change.row, exec)?.is_none() {
+        if current.key_holder(context, &row.change.row)?.is_none() {
             kept.push(row);
         }
     }
@@ -486,7 +466,9 @@ pub(super) async fn submit_inserts(
                 {
                     continue;
                 }
-                return Err(not_written(context, error, changes, target, statement, parameters));
+                return Err(
+                    not_written(context, error, changes, target, statement, parameters).await
+                );
             }
         }
     }

@@ -1,20 +1,27 @@
-//! Runs a write statement in an [open write](crate::transaction::open_write): from the start if its result rows must be
-//! computed before it commits ([`super::with`]), or after a concurrent write has changed or reserved its input rows.
+//! Runs a write statement again after a concurrent write has changed or reserved its input rows.
+//!
+//! Outside a transaction, it then runs in an [open write](crate::transaction::open_write). It does so from the start if
+//! its result rows must be computed before it commits ([`super::with`]). In an implicit transaction, it
+//! [locks its rows](crate::transaction::locked_writes).
 
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlState};
+use rotabase_queries::sql::Bound;
 use rotabase_queries::types::Datum;
 use rotabase_raft::AttemptError;
 use tokio::time::Instant;
 
-use super::with::run_all_parts;
+use super::truncate::truncate;
+use super::with::{has_several_writes, run_all_parts};
 use crate::state::node::freshness::{CUT_OFF_MAX, LogState};
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
+use crate::transaction::drafted::StatementDraft;
+use crate::transaction::locked_writes::{Repeatable, lock_and_repeat, locks_written};
 use crate::transaction::open_write::{self, Attempt, AttemptResult};
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.
@@ -46,6 +53,26 @@ pub(crate) async fn recompute_if_stale(
     written.map_err(|error| error.into_sql_error(statement))
 }
 
+/// Returns whether a statement must run [`with_row_locks`].
+pub(crate) fn needs_row_locks(context: &StatementContext, bound: &Bound) -> bool {
+    let may_change_rows = match bound {
+        Bound::Insert(insert) => insert.on_conflict.is_some(),
+        Bound::Update(_) | Bound::Delete(_) | Bound::With(_) | Bound::Truncate(_) => true,
+        _ => false,
+    };
+    may_change_rows && locks_written(context) && bound.writes()
+}
+
+/// Executes a write statement in the open transaction, which keeps the locks of its rows.
+pub(crate) async fn with_row_locks(
+    context: &mut StatementContext,
+    bound: &Arc<BoundStatement>,
+    parameters: &[Datum],
+    statement: &running::StatementGuard,
+) -> Result<Execution> {
+    lock_and_repeat(context, statement, WriteStatement { bound, parameters }).await
+}
+
 /// Returns whether an attempt has waited in vain for entries although the leaders are reachable, as with a full disk.
 /// Another attempt would only wait again.
 fn has_waited_for_stalled_log(context: &StatementContext, began: Instant) -> bool {
@@ -60,6 +87,21 @@ pub(super) struct WriteStatement<'s> {
     pub(super) parameters: &'s [Datum],
 }
 
+impl Repeatable for WriteStatement<'_> {
+    type Done = Execution;
+
+    async fn run_in_transaction(
+        &mut self,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
+    ) -> Result<Execution> {
+        if let Bound::Truncate(tables) = &self.bound.bound {
+            return Box::pin(truncate(context, tables, self.bound, statement)).await;
+        }
+        run_all_parts(context, self.bound, self.parameters, statement).await
+    }
+}
+
 impl Attempt for WriteStatement<'_> {
     type Done = Execution;
 
@@ -69,7 +111,15 @@ impl Attempt for WriteStatement<'_> {
         statement: &running::StatementGuard,
     ) -> AttemptResult<Execution> {
         let began = Instant::now();
-        let execution = run_all_parts(context, self.bound, self.parameters, statement).await;
+        // A write node has no rows to draft on, and its INSERTs look none up.
+        let drafts = has_several_writes(&self.bound.bound) && !context.database.is_write_node();
+        let draft = drafts.then(|| StatementDraft::begin(context));
+        let draft = draft.transpose().map_err(open_write::failed)?;
+        let mut execution = run_all_parts(context, self.bound, self.parameters, statement).await;
+        if let Some(draft) = draft {
+            execution = Box::pin(draft.submit(context, execution, statement)).await?;
+        }
+
         match (context.parts.take_recomputation(), execution) {
             (Some(late), _) => Err(AttemptError::Late(late.subjects)),
             // There was no leader, so nothing was stored.

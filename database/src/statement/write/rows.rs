@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::domain::{Domain as _, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Command, LegId, Refusal, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
@@ -19,12 +19,11 @@ use rotabase_queries::tables::order::{Place, arrange};
 use rotabase_queries::tables::{MissingZone, fill_in_offsets, leaves_out_offsets};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::size::bytes_of;
-use rotabase_raft::{Decided, Request, RowLock, Subject, WriteError};
+use rotabase_raft::{Decided, Request, Subject};
 
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::result_memory::ResultMemory;
-use crate::state::session::submit_error::SubmitError;
 use crate::transaction::StatementContext;
 use crate::transaction::open::OpenTransaction;
 
@@ -36,7 +35,7 @@ pub(super) struct StatementCommands {
     pub(super) computed: bool,
     /// Where the ids of the inserted legs come from.
     pub(super) leg_ids: LegIdSource,
-    /// The snapshot from which the changed rows were read, if it is known.
+    /// The snapshot from which the commands were computed, if any.
     pub(super) source: Option<Snapshot>,
     /// The first airport at which a leg gets a wrong default offset.
     pub(super) missing_zone: Option<MissingZone>,
@@ -204,72 +203,26 @@ impl StatementCommands {
         commands.map(|it| (it.id, Schedule::changed_part(&it.command))).collect()
     }
 
-    /// Returns an exclusive lock for each row that the statement writes.
-    pub(super) fn locks(&self) -> Vec<RowLock<Schedule>> {
-        let lock =
-            |(id, part): Subject<Schedule>| Some(RowLock { row: (id, part?), shared: false });
+    /// Like [`Self::subjects`], with the rows that are written without a command.
+    pub(super) fn written(&self) -> Vec<Subject<Schedule>> {
         let kept = self.kept.iter().map(|(id, _)| (*id, Some(OWN_PART)));
-        self.subjects().into_iter().chain(kept).filter_map(lock).collect()
+        self.subjects().into_iter().chain(kept).collect()
     }
 
-    /// Returns an exclusive lock for the key of each row that the commands insert.
-    pub(super) fn locks_of_new_keys(&self) -> Vec<RowLock<Schedule>> {
-        let lock = |first: &CommandRequest| {
+    /// Returns the key of each row that the commands insert.
+    pub(super) fn new_keys(&self) -> Vec<Subject<Schedule>> {
+        let key = |first: &CommandRequest| {
             let part = match &first.command {
                 Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => leg.id.0.as_u128(),
                 Command::RegisterAirport(_)
                 | Command::RegisterAirplane { .. }
-                | Command::CreateRotation(_) => 0,
+                | Command::CreateRotation(_) => OWN_PART,
                 _ => return None,
             };
-            Some(RowLock { row: (first.id, part), shared: false })
+            Some((first.id, Some(part)))
         };
-        self.rows.iter().filter_map(|row| lock(row.change.requests.first()?)).collect()
+        self.rows.iter().filter_map(|row| key(row.change.requests.first()?)).collect()
     }
-
-    /// Returns whether `error` was caused only by a concurrent write, so that recomputing the statement can succeed.
-    pub(super) fn are_stale(&self, error: &SubmitError) -> bool {
-        match error {
-            SubmitError::Write(WriteError::Conflict) => true,
-            SubmitError::Write(WriteError::VersionMismatch { .. }) => self.computed,
-            SubmitError::Write(WriteError::Refused { request, refusal }) => {
-                self.computed && self.is_stale(*request, refusal)
-            }
-            _ => false,
-        }
-    }
-
-    /// Returns whether a refusal only means that the row has changed since it was read. The statement then rereads the
-    /// row, and skips it if it is gone.
-    fn is_stale(&self, request: usize, refusal: &Refusal) -> bool {
-        match refusal {
-            Refusal::LegMissing(_)
-            | Refusal::LegChanged(_)
-            | Refusal::RotationHasLegs(_)
-            | Refusal::AlreadyExists(_)
-            | Refusal::ChildExists(..)
-            | Refusal::ChildMissing(..)
-            | Refusal::LegExists(_) => true,
-            Refusal::Missing(id) => {
-                let row = self.rows.get(self.row_of(request));
-                row.is_some_and(|row| was_read(&row.change.requests, *id))
-            }
-            _ => false,
-        }
-    }
-}
-
-/// Returns whether a row's commands rely on having read an aggregate, instead of only referring to it.
-fn was_read(requests: &[CommandRequest], id: AggregateId) -> bool {
-    let mut addressed = requests.iter().enumerate().filter(|(_, request)| request.id == id);
-    addressed.any(|(position, request)| match request.command {
-        // A new child row refers to its owner.
-        Command::AddChild(_) => false,
-        // The deletion of a rotation has read both it and its airplanes.
-        Command::UnassignRotation(_) | Command::RemoveRotation => true,
-        // Otherwise the first command is for the row's own aggregate.
-        _ => position == 0,
-    })
 }
 
 /// Converts a command into a request for the write path.

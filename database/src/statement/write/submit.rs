@@ -9,6 +9,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
 use super::rows::StatementCommands;
+use super::stale::{check_refusal, is_stale};
 use crate::state::session::api::Severity;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
@@ -28,13 +29,15 @@ pub(super) async fn submit(
 ) -> Result<Decided> {
     match try_submit(context, changes, statement).await {
         Ok(decided) => Ok(decided),
-        Err(error) => Err(not_written(context, error, changes, target, statement, parameters)),
+        Err(error) => {
+            Err(not_written(context, error, changes, target, statement, parameters).await)
+        }
     }
 }
 
 /// Converts a failed submission into a SQL error. If a concurrent write caused it, also marks the statement for
 /// recomputation.
-pub(super) fn not_written(
+pub(super) async fn not_written(
     context: &mut StatementContext,
     error: SubmitError,
     changes: &StatementCommands,
@@ -42,8 +45,15 @@ pub(super) fn not_written(
     statement: &running::StatementGuard,
     parameters: &Arc<[Datum]>,
 ) -> SqlError {
-    if context.transaction.open().is_none() && changes.are_stale(&error) {
+    if context.transaction.open().is_none()
+        && Box::pin(is_stale(context, changes, &error, statement)).await
+    {
         return request_recomputation(context, changes, parameters);
+    }
+    if let SubmitError::Write(WriteError::Refused { refusal, .. }) = &error
+        && let Err(conflict) = check_refusal(context, refusal)
+    {
+        return conflict;
     }
     row_error(context, error, target, statement)
 }

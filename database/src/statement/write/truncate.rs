@@ -22,7 +22,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
 use crate::statement::bind::plan_part;
-use crate::statement::read::{locks_written, wait_until_latest};
+use crate::statement::read::wait_until_latest;
 use crate::statement::temporary;
 use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
 use crate::transaction::{Commands, StatementContext, newest_snapshot, submit};
@@ -70,10 +70,6 @@ impl TruncateLegs<'_> {
     ) -> Result<(), SubmitError> {
         if context.transaction.open().is_none() {
             return open_write::in_one_write(context, statement, self).await;
-        }
-        if locks_written(context) {
-            // Waiting for row locks advances the snapshot. The DELETE below finds only the legs added meanwhile.
-            update_or_delete(context, self.0, statement, Vec::new()).await?;
         }
         let snapshot = newest_snapshot(context)?;
         context.parts.begin(snapshot.clone());

@@ -3,21 +3,20 @@
 use std::sync::Arc;
 
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{Command, Leg, LegId, Registration, RotationId};
+use rotabase_engine::schedule::{Command, LegId};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::{ExecContext, Part};
 use rotabase_queries::plan::Expr;
-use rotabase_queries::projection::{Snapshot, TimeZones};
+use rotabase_queries::projection::TimeZones;
 use rotabase_queries::relation::Relation;
 use rotabase_queries::sql::{Bound, Delete, Returning, Update};
 use rotabase_queries::tables::airplane_rotations::ROTATION_ID;
-use rotabase_queries::tables::command::{self, Target};
-use rotabase_queries::tables::{MissingZone, follow_clocks, rotations};
+use rotabase_queries::tables::command::Target;
+use rotabase_queries::tables::{MissingZone, follow_clocks};
 use rotabase_queries::types::Datum;
 use rotabase_raft::offload;
 
-use super::airplane_rotations::keep_existing_assignment;
-use super::earlier_parts::{Cascade, after_earlier_parts, expect_current_versions};
+use super::earlier_parts::CurrentRows;
 use super::rows::{
     ChangedRow, StatementCommands, WantedVersion, read_version, reads_outside_plan, row_key,
     wanted_version,
@@ -30,10 +29,10 @@ use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::read::{
-    LockedRows, PastReads, WriteInput, collect, exec_context, leg_lookup_context,
-    load_past_snapshots, lock_written, locks_written,
+    PastReads, WriteInput, collect, exec_context, leg_lookup_context, load_past_snapshots,
 };
 use crate::transaction::StatementContext;
+use crate::transaction::locked_writes::{locks_written, note_written};
 
 /// An UPDATE or a DELETE.
 #[derive(Clone, Copy)]
@@ -92,10 +91,11 @@ impl UpdateOrDelete<'_> {
     /// Builds the commands for one row of the statement's plan.
     fn row(
         &self,
+        context: &StatementContext,
         target: Target,
         row: &[Datum],
         expected: Option<Version>,
-        (snapshot, time_zones): (&Snapshot, &TimeZones),
+        (current, time_zones): (&CurrentRows<'_>, &TimeZones),
         missing_zone: &mut Option<MissingZone>,
     ) -> Result<ChangedRow> {
         let (old, rest) = row.split_at(target.columns().len());
@@ -109,16 +109,12 @@ impl UpdateOrDelete<'_> {
 
                 let missing = follow_clocks(target, old, &mut new, &update.defaulted, time_zones)?;
                 *missing_zone = missing_zone.or(missing);
-                if target == Target::Airplanes {
-                    keep_existing_assignment(old, &mut new, snapshot)?;
-                }
 
-                let change = command::update(target, old, &new, expected)?;
+                let change = current.update(context, old, new, &update.columns, expected)?;
                 Ok(ChangedRow { change, beside: beside.to_vec() })
             }
             Self::Delete(_) => {
-                let (legs, airplanes) = held_by(target, old, snapshot)?;
-                let change = command::delete(target, old, expected, &legs, &airplanes)?;
+                let change = current.delete(context, old, expected)?;
                 Ok(ChangedRow { change, beside: rest.to_vec() })
             }
         }
@@ -154,7 +150,6 @@ pub(crate) async fn update_or_delete(
 
     let planned = bound.rows()?;
     let mut parameters = parameters;
-    let mut locked = LockedRows::new();
     // The lock of a rotation does not reveal new assignments, because they leave its version unchanged.
     let mut input = WriteInput::of_change(context, locks_written(context) && !deletes_rotations);
     if input == WriteInput::Local && reads_outside_plan(work.returning(), None) {
@@ -191,21 +186,13 @@ pub(crate) async fn update_or_delete(
         if is_behind {
             return Err(request_recomputation(context, &changes, &exec.parameters));
         }
-
-        if !locks_written(context) {
-            break (changes, exec);
-        }
-        let locks = changes.locks();
-        let read = &exec.snapshot;
-        if !Box::pin(lock_written(context, locks, &mut locked, read, statement)).await? {
-            break (changes, exec);
-        }
-        parameters = exec.parameters.to_vec();
+        break (changes, exec);
     };
 
+    note_written(context, || changes.written());
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
-    if matches!(work, UpdateOrDelete::Delete(_)) && !changes.rows.is_empty() {
-        context.parts.note_deleted_from(target.table());
+    if !changes.rows.is_empty() {
+        context.parts.note_written_to(target, matches!(work, UpdateOrDelete::Delete(_)));
     }
     if !changes.kept.is_empty()
         && let Some(txn) = context.transaction.open_mut()
@@ -247,34 +234,27 @@ fn changed_rows(
         return Ok((StatementCommands::of(Vec::new(), true), false));
     }
 
-    let cascade = Cascade::to(context, target, exec)?;
-    let current =
-        if work.deletes_rotations(target) { after_earlier_parts(context, exec)? } else { None };
+    let current = CurrentRows::new(context, target, work.deletes_rotations(target), exec)?;
     let time_zones = exec.snapshot.time_zones()?;
-    let state = (current.as_ref().unwrap_or(&exec.snapshot), &time_zones);
+    let state = (&current, &time_zones);
 
     let mut changes = StatementCommands::of(Vec::with_capacity(rows.len()), true);
-    changes.source = (cascade.is_none() && current.is_none()).then(|| exec.snapshot.clone());
+    changes.source = Some(current.snapshot().clone());
     let mut is_behind = false;
     for row in rows {
         exec.eval.cancel.check()?;
 
         let read = read_version(target, &row, &exec.snapshot)?;
         let Some(expected) = expected_version(context, target, wanted, read) else { continue };
-        if context.parts.is_changed_already(|| row_key(target, &row)) {
+        // As in PostgreSQL, only the first of a statement's parts changes a row.
+        if context.parts.has_changed(|| row_key(target, &row)) {
             continue;
         }
+        context.parts.note_changed(|| row_key(target, &row));
 
         is_behind |= expected.is_some_and(|expected| expected > read);
-        let mut changed = work.row(target, &row, expected, state, &mut changes.missing_zone)?;
-        if let Some(cascade) = &cascade {
-            match work {
-                UpdateOrDelete::Update(_) => {
-                    cascade.adapt_update(context, &row, &mut changed.change)?;
-                }
-                UpdateOrDelete::Delete(_) => cascade.adapt_delete(context, &mut changed.change)?,
-            }
-        }
+        let mut changed =
+            work.row(context, target, &row, expected, state, &mut changes.missing_zone)?;
 
         // An UPDATE of an assignment has no command, but COMMIT must still validate the row.
         if matches!((work, target), (UpdateOrDelete::Update(_), Target::AirplaneRotations))
@@ -290,8 +270,13 @@ fn changed_rows(
         changes.rows.push(changed);
     }
 
-    if matches!(wanted, WantedVersion::Version(_)) && context.transaction.open().is_some() {
-        expect_current_versions(context, &mut changes, exec)?;
+    // The rows have met the version condition in the statement's snapshot, which lacks the events of earlier parts.
+    if let Some(txn) = context.transaction.open() {
+        for request in changes.rows.iter_mut().flat_map(|row| &mut row.change.requests) {
+            if let Some(expected) = &mut request.expected_version {
+                *expected = txn.version(&request.id)?;
+            }
+        }
     }
 
     // Removals cannot make legs overlap, so a DELETE keeps the order of its rows.
@@ -315,7 +300,7 @@ fn expected_version(
 ) -> Option<Option<Version>> {
     // A transaction is validated at commit, and reserved aggregates cannot change. In both cases the version read
     // counts as the latest.
-    let is_newest = context.transaction.open().is_some() || context.parts.hold();
+    let is_newest = context.parts.hold().unwrap_or(context.transaction.open().is_some());
     match wanted {
         WantedVersion::Never => None,
         WantedVersion::Version(version) if version < read || (version > read && is_newest) => None,
@@ -325,20 +310,4 @@ fn expected_version(
         WantedVersion::Any if target == Target::Legs => Some(None),
         WantedVersion::Any => Some(Some(read)),
     }
-}
-
-/// Returns the legs and airplanes that must be detached when a rotation is deleted. Both are empty for other tables.
-fn held_by(
-    target: Target,
-    row: &[Datum],
-    snapshot: &Snapshot,
-) -> Result<(Vec<Leg>, Vec<Registration>)> {
-    let (Target::Rotations, Datum::Uuid(id)) = (target, &row[rotations::ID]) else {
-        return Ok((Vec::new(), Vec::new()));
-    };
-    let rotation = RotationId(*id);
-    let legs = snapshot.legs_of_rotation(rotation)?.into_iter().map(|row| row.leg).collect();
-    let airplanes =
-        snapshot.airplanes_of_rotation(rotation)?.into_iter().map(|row| row.registration).collect();
-    Ok((legs, airplanes))
 }

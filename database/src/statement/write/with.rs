@@ -1,8 +1,8 @@
 //! Statements with a data-modifying `WITH`, which consist of several parts.
 //!
-//! The parts are decided in order into one open write. It commits only after the last part has produced its rows, so an
-//! error in any part stores nothing. All parts read the snapshot from before the statement, and the RETURNING rows of a
-//! part are passed to later parts. A simple statement whose `RETURNING` can fail takes the same path.
+//! The parts are decided in order, and commit only after the last one has produced its rows, so an error in any part
+//! stores nothing. All parts read the snapshot from before the statement, and the RETURNING rows of a part are passed to
+//! later parts. A simple statement whose `RETURNING` can fail takes the same path.
 
 use std::sync::Arc;
 
@@ -24,8 +24,6 @@ use crate::statement::bind::plan_part;
 use crate::statement::read::{query, read_snapshot, wait_until_latest, wait_until_readable};
 use crate::statement::temporary;
 use crate::transaction::StatementContext;
-use crate::transaction::cascade::cascade_in_transaction;
-use crate::transaction::open::OpenTransaction;
 
 /// The number of a common table expression that has already run, and a plan that returns its rows.
 type MaterializedCte = (usize, Arc<Plan>);
@@ -41,6 +39,13 @@ pub(crate) fn needs_open_write(context: &StatementContext, statement: &BoundStat
         _ => returning(bound)
             .is_some_and(|it| is_computed(it) || may_lack_encoding(context, statement, it)),
     }
+}
+
+/// Returns whether more than one part of a statement writes to the schedule.
+pub(super) fn has_several_writes(bound: &Bound) -> bool {
+    let Bound::With(with) = bound else { return false };
+    let earlier = with.writes.iter().filter(|it| it.statement.writes()).count();
+    earlier + usize::from(with.body.writes()) > 1
 }
 
 /// Returns whether the client's encoding may lack a character of the returned rows. Ids and numbers are ASCII.
@@ -83,12 +88,9 @@ pub(crate) async fn run_all_parts(
     context.begin_temporary_parts();
     let snapshot = read_snapshot(context)?;
     context.parts.begin(snapshot);
-    let events = context.transaction.open().map_or(0, OpenTransaction::events);
     let execution = run_parts(context, with, bound, parameters, statement).await;
     context.parts.end();
-    let execution = execution?;
-    cascade_in_transaction(context, events)?;
-    Ok(execution)
+    execution
 }
 
 async fn run_parts(

@@ -312,7 +312,7 @@ impl Draft {
     }
 
     /// Returns an aggregate's version, including the transaction's own events.
-    fn version(&self, id: &AggregateId, base: &Snapshot) -> Result<Version> {
+    pub(super) fn version(&self, id: &AggregateId, base: &Snapshot) -> Result<Version> {
         match (self.held.get(id), self.written.get(id)) {
             (Some(held), _) => Ok(held.version),
             (None, Some(written)) => {

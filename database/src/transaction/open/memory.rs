@@ -11,19 +11,27 @@ const TRANSACTION_BYTES_MAX: usize = 512 << 20;
 
 /// One transaction's share of the node's memory, which is released on drop.
 #[derive(Debug)]
-pub(super) struct MemoryCharge(PoolShare);
+pub(super) struct MemoryCharge {
+    share: PoolShare,
+    bytes_max: usize,
+}
 
 impl MemoryCharge {
     pub(super) fn new(pool: &Arc<MemoryPool>) -> Self {
-        Self(PoolShare::new(pool))
+        Self { share: PoolShare::new(pool), bytes_max: TRANSACTION_BYTES_MAX }
+    }
+
+    /// Creates a charge that only the node's memory limits.
+    pub(super) fn of_statement(pool: &Arc<MemoryPool>) -> Self {
+        Self { share: PoolShare::new(pool), bytes_max: usize::MAX }
     }
 
     /// Sets the transaction's memory use. Fails with 53200 if it exceeds its own limit or the node's.
     pub(super) fn set(&mut self, bytes: usize) -> Result<()> {
-        if bytes <= TRANSACTION_BYTES_MAX {
-            return self.0.resize(bytes.saturating_sub(UNPOOLED_BYTES));
+        if bytes <= self.bytes_max {
+            return self.share.resize(bytes.saturating_sub(UNPOOLED_BYTES));
         }
-        let megabytes = TRANSACTION_BYTES_MAX >> 20;
+        let megabytes = self.bytes_max >> 20;
         Err(error!(OUT_OF_MEMORY, "the transaction is too large")
             .with_detail(format!(
                 "A transaction can hold at most {megabytes} MB of uncommitted changes."

@@ -24,6 +24,7 @@ mod model_tests;
 mod partial;
 mod reads;
 mod references;
+mod savepoints;
 mod scenario;
 #[cfg(test)]
 mod tests;
@@ -40,28 +41,25 @@ pub(crate) use partial::PartialAggregate;
 pub(crate) use references::References;
 use rotabase_engine::position::{Positions, Version};
 use rotabase_engine::schedule::{AggregateId, Command, Event, Leg, LegId, RotationId, Schedule};
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Footprint, Part, ReadSet};
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::Isolation;
 use rotabase_raft::{Decided, Request, WriteError, offload};
+pub(crate) use savepoints::SavepointState;
 pub(crate) use scenario::{ReportedConflicts, Scope, merge_effects, merge_note};
 use uuid::Uuid;
 
 use self::aggregate::BareRevisions;
-use self::draft::{Basis, Draft, RequirementCounts};
+use self::draft::{Basis, Draft};
 use self::memory::MemoryCharge;
 use self::reads::RecordedReads;
+use self::savepoints::{Savepoint, WriteMark};
 use self::unchanged_rows::UnchangedRows;
 use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
-use crate::state::session::settings::SettingsSnapshot;
 use crate::state::session::submit_error::SubmitError;
-use crate::state::session::temporary::TemporarySchema;
-
-/// The maximum number of savepoints in a transaction.
-pub(crate) const SAVEPOINTS_MAX: usize = 10_000;
 
 /// The maximum number of events that are applied to the view on a runtime worker.
 const EVENTS_FOLDED_INLINE_MAX: usize = 64;
@@ -100,6 +98,8 @@ pub(crate) struct OpenTransaction {
     /// The approximate memory use of `deferred` in bytes.
     deferred_bytes: usize,
     view: View,
+    /// Whether its own writes kept the last statement from taking a newer snapshot.
+    is_stalled: bool,
     /// The state that the current statement inspects, if it is an inspection.
     pub(crate) inspected: Option<Side>,
     /// The recorded reads. They are created on first use, because their form depends on the isolation level, which can
@@ -108,34 +108,6 @@ pub(crate) struct OpenTransaction {
     unchanged: UnchangedRows,
     savepoints: Vec<Savepoint>,
     charge: MemoryCharge,
-}
-
-#[derive(Debug)]
-struct Savepoint {
-    name: String,
-    /// The number of events when the savepoint was set.
-    events: usize,
-    /// The number of deferred commands when the savepoint was set.
-    deferred: usize,
-    /// The number of [`UnchangedRows`] when the savepoint was set.
-    unchanged: usize,
-    requirements: RequirementCounts,
-    /// The mode to restore. As in PostgreSQL, READ ONLY ends with the savepoint in which it was set.
-    read_only: bool,
-    before: SavepointState,
-}
-
-/// The session state that ROLLBACK TO restores.
-#[derive(Clone, Debug)]
-pub(crate) struct SavepointState {
-    pub(crate) settings: SettingsSnapshot,
-    pub(crate) temporary: TemporarySchema,
-    /// The number of portals that the session had ever created.
-    pub(crate) cursors: u64,
-    /// The number of catalog changes in the transaction.
-    pub(crate) definitions: usize,
-    /// The number of LISTEN, UNLISTEN and NOTIFY actions in the transaction.
-    pub(crate) channel_actions: usize,
 }
 
 /// A transaction that is ready to commit: its events and the reads that they depend on.
@@ -213,6 +185,10 @@ impl CommitRequest {
     }
 }
 
+fn no_base() -> SqlError {
+    SqlError::internal("transaction has no base snapshot")
+}
+
 /// Returns the approximate memory use of a deferred command.
 fn request_bytes(request: &Request<Schedule>) -> usize {
     let boxed = match &request.command {
@@ -245,6 +221,7 @@ impl OpenTransaction {
             deferred: Vec::new(),
             deferred_bytes: 0,
             view: View::default(),
+            is_stalled: false,
             inspected: None,
             reads: OnceLock::new(),
             unchanged: UnchangedRows::default(),
@@ -253,9 +230,14 @@ impl OpenTransaction {
         }
     }
 
-    /// Returns the rotation references that the events from index `first` onward add and remove.
-    pub(crate) fn references_since(&self, first: usize) -> References {
-        references::references_of(self.draft.events().get(first..).unwrap_or_default())
+    /// Creates the transaction in which a single statement is [drafted](crate::transaction::drafted).
+    pub(crate) fn of_statement(started: i64, memory: &Arc<MemoryPool>) -> Self {
+        let isolation = Isolation::ReadCommitted;
+        let modes = Modes { isolation, read_only: false, deferrable: false };
+        Self {
+            charge: MemoryCharge::of_statement(memory),
+            ..Self::new(started, modes, true, memory)
+        }
     }
 
     /// Whether `ROLLBACK TO` can recover it from an error.
@@ -339,12 +321,35 @@ impl OpenTransaction {
 
     /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
     pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
+        self.advance_since(self.mark(), newest)
+    }
+
+    /// Like [`Self::advance`], but the events after `mark` do not count towards the size at which the snapshot stops.
+    pub(crate) fn advance_since(&mut self, mark: WriteMark, newest: &Snapshot) -> Result<()> {
         let fixed = self.is_fixed() || self.inspected.is_some();
+        let stays = fixed || mark.events > view::EVENTS_MOVED_MAX;
         let adds_rotations = !self.implicit && self.cluster_supports_planning;
-        for (id, before) in self.view.advance(newest, fixed, &mut self.draft, adds_rotations)? {
+        for (id, before) in self.view.advance(newest, stays, &mut self.draft, adds_rotations)? {
             self.clamp(&id, before);
         }
+
+        self.is_stalled = !fixed && self.base().is_some_and(|base| !base.is(newest));
         Ok(())
+    }
+
+    /// Returns the transaction's snapshot without its own events, once it has one.
+    pub(crate) fn base(&self) -> Option<&Snapshot> {
+        self.view.base()
+    }
+
+    /// Returns the base if it is older than the isolation level promises.
+    pub(crate) fn stalled_base(&self) -> Option<&Snapshot> {
+        self.base().filter(|_| self.is_stalled)
+    }
+
+    /// Returns an aggregate's version, including the transaction's own events.
+    pub(crate) fn version(&self, id: &AggregateId) -> Result<Version> {
+        self.draft.version(id, self.base().ok_or_else(no_base)?)
     }
 
     /// Sets the first snapshot to `base`, which need not be the latest. `base` contains everything up to the positions
@@ -367,7 +372,7 @@ impl OpenTransaction {
 
         let written = self.draft.bytes() + self.unchanged.bytes();
         let charge = &mut self.charge;
-        let kept = self.savepoints.first().map(|oldest| oldest.events);
+        let kept = self.savepoints.first().map(|oldest| oldest.mark.events);
         let is_far_behind = self.view.behind(&self.draft) > EVENTS_FOLDED_INLINE_MAX;
         let mut apply = || {
             self.view.snapshot(&self.draft, (now, kept), &mut |bytes| charge.set(written + bytes))
@@ -413,10 +418,8 @@ impl OpenTransaction {
         source: Option<&Snapshot>,
     ) -> Result<Decided, SubmitError> {
         let is_source = source.is_some_and(|source| self.view.is(source));
-        let base = self.view.base().cloned();
-        let base = base.ok_or_else(|| SqlError::internal("transaction has no base snapshot"))?;
-        let mark = self.draft.events().len();
-        let requirements = self.draft.requirements();
+        let base = self.base().ok_or_else(no_base)?.clone();
+        let mark = self.mark();
         let decided = self.draft.decide(requests, Basis { base: &base, is_source });
         if let Err(SubmitError::Write(WriteError::Refused { request, .. })) = &decided {
             self.note_refused(&requests[*request].id, &base)?;
@@ -424,12 +427,9 @@ impl OpenTransaction {
         let decided = decided?;
         self.note_time_zones(requests, &base)?;
 
-        let unchanged = self.unchanged.len();
         let noted = self.unchanged.add_written(requests, &decided, &base);
         if let Err(error) = noted.and_then(|()| self.charge.set(self.bytes())) {
-            self.unchanged.truncate(unchanged);
-            self.draft.truncate_requirements(requirements);
-            self.truncate(mark);
+            self.rewind(mark);
             return Err(error.into());
         }
         Ok(decided)
@@ -463,62 +463,6 @@ impl OpenTransaction {
             reads.note([(*id, base.version(id)?, Part::Itself)]);
         }
         Ok(())
-    }
-
-    /// Sets a savepoint.
-    pub(crate) fn savepoint(&mut self, name: String, before: SavepointState) -> Result<()> {
-        if self.savepoints.len() >= SAVEPOINTS_MAX {
-            let message = format!("a transaction can have at most {SAVEPOINTS_MAX} savepoints");
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
-                .with_hint("Release savepoints that are no longer needed."));
-        }
-        self.savepoints.push(Savepoint {
-            name,
-            events: self.draft.events().len(),
-            deferred: self.deferred.len(),
-            unchanged: self.unchanged.len(),
-            requirements: self.draft.requirements(),
-            read_only: self.modes.read_only,
-            before,
-        });
-        Ok(())
-    }
-
-    /// Removes a savepoint and all later ones. Returns whether it existed.
-    pub(crate) fn release(&mut self, name: &str) -> bool {
-        let found = self.savepoints.iter().rposition(|it| it.name == name);
-        let Some(at) = found else { return false };
-        self.modes.read_only = self.savepoints[at].read_only;
-        self.savepoints.truncate(at);
-        true
-    }
-
-    /// Returns whether the transaction is read-only, even after its savepoints have ended.
-    pub(crate) fn stays_read_only(&self) -> bool {
-        self.savepoints.first().map_or(self.modes.read_only, |it| it.read_only)
-    }
-
-    /// Discards the events since a savepoint. Returns the session state to restore, or `None` if the savepoint does not
-    /// exist.
-    pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
-        let at = self.savepoints.iter().rposition(|it| it.name == name)?;
-        self.savepoints.truncate(at + 1);
-        // An error can name a leg.
-        self.may_have_shown_ids = true;
-        self.modes.read_only = self.savepoints[at].read_only;
-        let events = self.savepoints[at].events;
-        let before = self.savepoints[at].before.clone();
-        let deferred = self.savepoints[at].deferred;
-        self.unchanged.truncate(self.savepoints[at].unchanged);
-        self.draft.truncate_requirements(self.savepoints[at].requirements);
-        offload::run_if_large(
-            self.size().saturating_sub(events + deferred + self.unchanged.len()),
-            || {
-                self.truncate(events);
-                self.truncate_deferred(deferred);
-            },
-        );
-        Some(before)
     }
 
     fn truncate(&mut self, events: usize) {

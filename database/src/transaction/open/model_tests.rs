@@ -8,6 +8,7 @@ use rotabase_model::plain_leg;
 
 use super::partial::PartialAggregate;
 use super::*;
+use crate::state::session::settings::SettingsSnapshot;
 use crate::state::session::temporary::TemporarySchema;
 
 const ROTATION: AggregateId = AggregateId::Rotation(RotationId(Uuid::nil()));

@@ -1,6 +1,7 @@
 use rotabase_engine::schedule::{AirportCode, Command, Event, MinimumGroundTime, Refusal};
 
 use super::*;
+use crate::state::session::settings::SettingsSnapshot;
 use crate::state::session::temporary::TemporarySchema;
 
 fn modes() -> Modes {

@@ -156,7 +156,7 @@ impl View {
             self.begin(newest.clone(), newest.positions().clone());
             return Ok(Vec::new());
         };
-        if fixed || base.is(newest) || draft.events().len() > EVENTS_MOVED_MAX {
+        if fixed || base.is(newest) {
             return Ok(Vec::new());
         }
         // A few concurrent events are cheaper to apply than all own events.

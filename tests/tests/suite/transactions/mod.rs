@@ -20,7 +20,9 @@ mod pending_definitions;
 mod pipelines;
 mod races;
 mod references;
+mod repeated_statements;
 mod row_locks;
+mod same_in_every_mode;
 mod sessions;
 mod statement_parts;
 mod time_zone_changes;
@@ -29,7 +31,8 @@ mod transactions_random;
 mod unique_leg_ids;
 
 super::transcripts! {
-    airplane_rotations, commands, idempotency, idempotent_statements, leg_moves, local_time,
-    locking_queries, modes, multi_leg_updates, no_effect, own_deletion, serializable_reads,
-    transaction_blocks, transaction_conflicts, transactions, validated_reads, written_rows,
+    airplane_rotations, commands, earlier_parts, idempotency, idempotent_statements, leg_moves,
+    local_time, locking_queries, modes, multi_leg_updates, no_effect, own_deletion,
+    serializable_reads, stale_refusals, transaction_blocks, transaction_conflicts, transactions,
+    validated_reads, written_rows,
 }

@@ -1,0 +1,92 @@
+//! Runs a statement with several writes as it would run in a transaction, but stores it like any other single statement.
+//!
+//! ```text
+//! parts ──commands──▶ private transaction ──commands at the snapshot's versions──▶ open write
+//! ```
+//!
+//! Later parts find the effects of earlier ones in that transaction's view. Decisions are deterministic, so the leaders
+//! emit the same events if the versions are unchanged. Otherwise the [open write](super::open_write) reserves the
+//! aggregates and runs the statement again.
+
+use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::projection::Snapshot;
+use rotabase_raft::{AttemptError, Request, offload};
+
+use super::open::OpenTransaction;
+use super::open_write::{self, AttemptResult, classify, failed};
+use super::side_effects::SideEffects;
+use super::{Commands, StatementContext};
+use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::parts::DraftedCommands;
+use crate::state::session::running;
+use crate::state::session::submit_error::SubmitError;
+
+/// One attempt of a statement whose commands go to a private transaction first.
+#[must_use]
+pub(crate) struct StatementDraft {
+    before: SideEffects,
+}
+
+impl StatementDraft {
+    /// Opens the private transaction. The session must have an open write, and no transaction.
+    pub(crate) fn begin(context: &mut StatementContext) -> Result<Self> {
+        let before = SideEffects::save(context)?;
+        let txn = OpenTransaction::of_statement(context.now(), &context.resources.memory_pool);
+        context.transaction.put_back(txn);
+        context.parts.drafted = Some(DraftedCommands::default());
+        Ok(Self { before })
+    }
+
+    /// Ends the private transaction, and hands its commands to the open write. Returns the statement's `result` unless
+    /// the leaders contradict it.
+    pub(crate) async fn submit<T: Send>(
+        self,
+        context: &mut StatementContext,
+        result: Result<T>,
+        statement: &running::StatementGuard,
+    ) -> AttemptResult<Result<T>> {
+        let mut drafted = context.parts.drafted.take().unwrap_or_default();
+        let Some(txn) = context.transaction.lend_open() else { return Ok(result) };
+        let Some(base) = txn.base().cloned() else { return Ok(result) };
+        offload::rest_if_large(txn.size()).await;
+        drop(txn);
+
+        let requests = drafted.accepted.iter().flat_map(|(requests, _)| requests);
+        let refusing = drafted.refused_by.map(|id| (id, None));
+        let subjects = requests.map(Request::subject).chain(refusing).collect();
+        if result.is_err() {
+            // A refusal is final only if its aggregate is unchanged.
+            let Some(id) = drafted.refused_by else { return Ok(result) };
+            let version = base.version(&id).map_err(|error| failed(SqlError::from(error)))?;
+            drafted.accepted = vec![(vec![Request::check(id, version)], LegIdSource::Generated)];
+        }
+
+        let Err(error) = decide_at(context, drafted, &base, statement).await else {
+            return Ok(result);
+        };
+        // This failure replaces any request of the parts to run again.
+        context.parts.take_recomputation();
+        let failure = classify(error, || subjects);
+        if !matches!(failure, AttemptError::Failed(_)) {
+            self.before.restore(context).map_err(failed)?;
+        }
+        Err(failure)
+    }
+}
+
+/// Has the leaders decide the accepted commands, provided that their aggregates have the versions of `base`.
+async fn decide_at(
+    context: &mut StatementContext,
+    drafted: DraftedCommands,
+    base: &Snapshot,
+    statement: &running::StatementGuard,
+) -> Result<(), SubmitError> {
+    for (mut requests, leg_ids) in drafted.accepted {
+        for request in &mut requests {
+            request.expected_version = Some(base.version(&request.id).map_err(SqlError::from)?);
+        }
+        let commands = Commands { requests, leg_ids, ..Commands::default() };
+        open_write::decide(context, commands, statement).await?;
+    }
+    Ok(())
+}
