@@ -403,7 +403,8 @@ fn drop_known_ids(
     Ok(())
 }
 
-/// Omits rows whose key already exists. Their refusal would abort an open write, and would not follow a cascade.
+/// Omits rows whose key exists or occurs in an earlier row. Their refusal would abort an open write, and would not
+/// follow a cascade.
 fn drop_known_keys(
     context: &mut StatementContext,
     target: Target,
@@ -415,9 +416,12 @@ fn drop_known_keys(
     }
 
     let current = CurrentRows::of_keys(context, target, exec)?;
+    let mut given = FxHashSet::default();
     let mut kept = Vec::with_capacity(changes.rows.len());
     for row in changes.rows.drain(..) {
-        if current.key_holder(context, &row.change.row)?.is_none() {
+        if given.insert(row_key(target, &row.change.row))
+            && current.key_holder(context, &row.change.row)?.is_none()
+        {
             kept.push(row);
         }
     }
