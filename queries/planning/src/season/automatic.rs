@@ -3,7 +3,7 @@
 //! The last bits of such a leg's id are a checksum of its fields. An edit therefore ends the mark, and undoing the edit
 //! restores it. Stored legs depend on the checksum, so **it must never change**.
 
-use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_engine::schedule::{AircraftType, Leg, LegId};
 use uuid::Uuid;
 
 /// The service type of a flight without a load.
@@ -31,7 +31,7 @@ pub(super) fn marked_id(leg: &Leg) -> LegId {
         leg.block.departure().0,
         leg.block.arrival().0,
         leg.service_type.as_str(),
-        leg.aircraft_type.as_ref().map_or("", |it| it.as_str()),
+        leg.aircraft_type.as_ref().map_or("", AircraftType::as_str),
     );
 
     // The hash is 64-bit FNV-1a, whose high bits are mixed best.

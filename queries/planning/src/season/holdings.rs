@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use rotabase_engine::schedule::Leg;
+
 use super::automatic::is_automatic;
 use super::ferries::Ferry;
 use super::route::Route;
@@ -73,15 +75,17 @@ impl Holdings {
         holdings
     }
 
-    /// Returns the legs of each flight that can change, ordered by first departure. A change of holder divides a flight.
+    /// Returns the legs of each flight that can change, ordered by first departure.
     pub(super) fn flights(&self, selection: &Selection<'_>) -> Vec<Vec<usize>> {
         let (mut flights, mut is_in_flight) = (Vec::new(), vec![false; self.legs.len()]);
         for (first, holder) in self.legs.iter().enumerate() {
             if is_in_flight[first] || matches!(holder, Holder::Fixed | Holder::Ferry) {
                 continue;
             }
-            let next =
-                |leg: &usize| selection.links.through[*leg].filter(|it| self.legs[*it] == *holder);
+            let next = |leg: &usize| {
+                selection.links.through[*leg]
+                    .filter(|it| self.are_joined(*leg, *it, selection.legs.all()))
+            };
             let flight: Vec<usize> = std::iter::successors(Some(first), next).collect();
             for leg in &flight {
                 is_in_flight[*leg] = true;
@@ -89,6 +93,43 @@ impl Holdings {
             flights.push(flight);
         }
         flights
+    }
+
+    /// Returns whether two consecutive legs of a flight move together. A change of holder divides them, and so does a
+    /// round trip that their airplane flies during the stop.
+    fn are_joined(&self, leg: usize, next: usize, all: &[Leg]) -> bool {
+        let holder = self.legs[leg];
+        if holder == Holder::Open || self.legs[next] != holder {
+            return self.legs[next] == holder;
+        }
+
+        let own = || (leg..=next).filter(|at| self.legs[*at] == holder).map(|at| &all[at]);
+        let connects = |(leg, next): (&Leg, &Leg)| {
+            leg.arrival_airport == next.designator.departure_airport
+                && leg.block.arrival() <= next.block.departure()
+        };
+        own().count() == 2 || !own().zip(own().skip(1)).all(connects)
+    }
+
+    /// Returns the flights that change airplanes at a stop, and that have an open leg in the `stored` plan.
+    pub(super) fn divided_flights(
+        &self,
+        selection: &Selection<'_>,
+        stored: &Self,
+    ) -> Vec<Vec<usize>> {
+        let through = &selection.links.through;
+        let later: BTreeSet<usize> = through.iter().flatten().copied().collect();
+        let firsts =
+            (0..through.len()).filter(|leg| through[*leg].is_some() && !later.contains(leg));
+        let flights =
+            firsts.map(|first| std::iter::successors(Some(first), |it| through[*it]).collect());
+
+        let is_divided = |flight: &Vec<usize>| {
+            flight.iter().all(|leg| self.legs[*leg].route().is_some())
+                && flight.iter().any(|leg| self.legs[*leg] != self.legs[flight[0]])
+                && flight.iter().any(|leg| stored.legs[*leg] == Holder::Open)
+        };
+        flights.filter(is_divided).collect()
     }
 
     /// Returns the legs that continue a flight which began before the window.

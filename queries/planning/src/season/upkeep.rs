@@ -25,8 +25,8 @@ use crate::undo::Limits;
 /// The maximum number of rounds for one fleet. Each lowers the cost, and about five are usual.
 const ROUNDS_MAX: usize = 200;
 
-/// The maximum number of attempts to return flights to their own type. Each omits the flights that failed before.
-const RETURN_ATTEMPTS_MAX: usize = 8;
+/// The maximum number of attempts to reassign flights. Each omits those that failed before.
+const ATTEMPTS_MAX: usize = 8;
 
 type Types = BTreeSet<Option<AircraftType>>;
 
@@ -49,6 +49,8 @@ pub(super) fn solve_all(
     let mut holdings = stored.clone();
     if season.options.replan {
         upkeep.replan(&mut holdings, upkeep.types.clone())?;
+        let divided = holdings.divided_flights(selection, &stored);
+        holdings = upkeep.reassign(&holdings, divided)?.unwrap_or(holdings);
         while let Some(returned) = upkeep.return_to_own_types(&holdings)? {
             holdings = returned;
         }
@@ -96,14 +98,22 @@ impl Upkeep<'_> {
         Ok(())
     }
 
-    /// Returns a plan in which some flights have left another type's airplane for their own type, if that neither adds
-    /// a violation nor costs legs. All flights are released at once, because two fleets may have to trade.
+    /// Returns a plan in which some flights have left another type's airplane for their own type.
     fn return_to_own_types(&mut self, holdings: &Holdings) -> Result<Option<Holdings>> {
         let mut flights = self.on_other_types(holdings);
         let continuing = holdings.continuing_legs(self.fleets.selection);
         flights.retain(|flight| !continuing.contains(&flight[0]));
+        self.reassign(holdings, flights)
+    }
 
-        for _ in 0..RETURN_ATTEMPTS_MAX {
+    /// Returns a plan in which some of the `flights` were opened and assigned again, if that neither adds a violation
+    /// nor costs legs. All are opened at once, because two fleets may have to trade.
+    fn reassign(
+        &mut self,
+        holdings: &Holdings,
+        mut flights: Vec<Vec<usize>>,
+    ) -> Result<Option<Holdings>> {
+        for _ in 0..ATTEMPTS_MAX {
             if flights.is_empty() {
                 break;
             }

@@ -7,7 +7,7 @@ use crate::season::cover::Cover;
 use crate::season::flights::Flights;
 use crate::season::{Fleet, exchange, give_up_unreachable, route};
 
-/// Plans all flights anew, except those that have an owner and for which `stays` returns true.
+/// Plans all flights again, except those that have an owner and for which `stays` returns true.
 pub(super) fn around(
     task: &Task,
     stays: fn(&Flight) -> bool,
