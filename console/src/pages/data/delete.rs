@@ -10,7 +10,7 @@ use super::rows::{find_row, no_table};
 use super::tables::Table;
 use crate::changes::{Action, Confirmation, Outcome};
 use crate::error::Result;
-use crate::format::{counted, description};
+use crate::format::{counted, description, time};
 use crate::pages::common::{Reader, Submitted, layout, named};
 use crate::sessions::{AuthenticatedRequest, ask_optional, bound, settings, values};
 
@@ -61,8 +61,8 @@ fn consequences(table: Target) -> Option<&'static [Consequence]> {
                 "would lose this rotation",
             ),
         ],
-        Target::GroundTimeRules => &[],
-        Target::Legs | Target::AirplaneRotations | Target::MaintenancePeriods => return None,
+        Target::GroundTimeRules | Target::MaintenancePeriods => &[],
+        Target::Legs | Target::AirplaneRotations => return None,
     })
 }
 
@@ -112,7 +112,7 @@ async fn respond(
     let found = Table::find(name).zip(Target::of_table(name));
     let (table, target) = found.ok_or_else(|| no_table(name))?;
     let consequences = consequences(target).ok_or_else(|| no_table(name))?;
-    let [key, revision, label] = values(find_row(request, table, key).await?);
+    let [key, revision, label, start] = values(find_row(request, table, key).await?);
     let consequences = readable(request, consequences, &key).await?;
     let probes = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
     let action =
@@ -123,8 +123,11 @@ async fn respond(
         Outcome::Previewed(preview) => preview,
     };
     let (noun, label) = match target {
-        Target::GroundTimeRules => ("rule", key.as_str()),
-        _ => (description(target).noun, named(&label)),
+        Target::GroundTimeRules => ("rule", key),
+        Target::MaintenancePeriods => {
+            ("maintenance period", format!("of {label} on {}", time::day(&start)))
+        }
+        _ => (description(target).noun, named(&label).to_owned()),
     };
     let title = format!("Delete {noun} {label}?");
     let body = html! {

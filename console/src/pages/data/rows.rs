@@ -1,4 +1,5 @@
-//! The editable tables of the Data page: airports, their ground time rules, airplanes, rotations and assignments.
+//! The editable tables of the Data page: airports, their ground time rules, airplanes, maintenance periods,
+//! rotations and assignments.
 
 use std::collections::BTreeMap;
 
@@ -201,7 +202,7 @@ async fn body(
             }
             (view.deletion_notice())
             @if table.name == "airports" && view.rights.insert { (unregistered(request, &address, view.entered("register", "minimum_for_all")).await) }
-            @if table.name.starts_with("airplane") && view.rights.insert { (next_step(request).await) }
+            @if matches!(table.name, "airplanes" | "maintenance_periods" | "airplane_rotations") && view.rights.insert { (next_step(request).await) }
             (listing::frame(table.title, &content))
             @if view.rights.insert || view.rights.update { (suggestions(request, table).await) }
             @if rows.is_empty() { p.empty { @if asked.find.is_empty() { "No rows yet." } @else { "No rows match " b { (asked.find) } "." } } }
@@ -267,11 +268,15 @@ fn suggestion_query(table: &Table, column: &Column) -> Option<&'static str> {
         ("airports", "time_zone") => {
             Some("SELECT name FROM pg_timezone_names WHERE name LIKE '%/%' OR name = 'UTC'")
         }
-        ("ground_time_rules", "airport") => Some("SELECT code FROM airports"),
+        ("ground_time_rules" | "maintenance_periods", "airport") => {
+            Some("SELECT code FROM airports")
+        }
         ("airplanes" | "ground_time_rules", "aircraft_type") => {
             Some("SELECT DISTINCT aircraft_type FROM legs WHERE aircraft_type IS NOT NULL")
         }
-        ("airplane_rotations", "registration") => Some("SELECT registration FROM airplanes"),
+        ("airplane_rotations" | "maintenance_periods", "registration") => {
+            Some("SELECT registration FROM airplanes")
+        }
         ("airplane_rotations", "rotation") => Some(
             "SELECT name FROM rotations r
             WHERE name IS NOT NULL AND NOT EXISTS (SELECT 1 FROM airplane_rotations a WHERE \
@@ -345,7 +350,7 @@ impl View<'_> {
             (column.kind == Kind::Minutes).then_some("Hours and minutes (0:45), or minutes (45)");
         html! {
             input name=(column.name) value=(value) form=(form) placeholder=(column.example) aria-label=(column.title) title=[title]
-                list=[list] required[column.kind == Kind::Key] spellcheck="false" autocomplete="off" autofocus[form == "edit"];
+                list=[list] required[matches!(column.kind, Kind::Key | Kind::Time)] spellcheck="false" autocomplete="off" autofocus[form == "edit"];
         }
     }
 
@@ -382,9 +387,9 @@ impl View<'_> {
         html! {
             tr.editing[is_edited] {
                 @for (at, column) in table.columns.iter().enumerate() {
-                    @let value = shown(column, &value(at + 2));
+                    @let value = shown(column, &value(at + 2), is_edited);
                     td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
-                        @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes) {
+                        @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes | Kind::Time) {
                             (self.edited_field(column, &value))
                         }
                         @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
@@ -404,6 +409,7 @@ impl View<'_> {
                         @if table.name == "airports" {
                             a href=(request.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", &key)])) { "Rules by type" }
                         }
+                        @if table.name == "maintenance_periods" { a href=(board_at(request, &value(2), &value(3))) { "Board" } }
                         @if self.may_assign { a href=(request.link("/data/rotations/assign").with("key", &key)) { "Assign…" } }
                         @if rights.update { a href=(edit) { "Edit" } }
                         @if rights.delete && table.update.is_empty() {
@@ -418,10 +424,17 @@ impl View<'_> {
     }
 }
 
-fn shown(column: &Column, value: &str) -> String {
+/// Returns the address of the board on the day of the timestamp `at`, scrolled to an aircraft.
+fn board_at(request: &AuthenticatedRequest, registration: &str, at: &str) -> Address {
+    let start = at.get(..10).map(|day| format!("{day}T00:00")).unwrap_or_default();
+    request.link("/").with("from", start).with("line", registration)
+}
+
+fn shown(column: &Column, value: &str, is_edited: bool) -> String {
     match column.kind {
         Kind::Minutes => time::interval(value),
-        Kind::Instant if !value.is_empty() => {
+        Kind::Time if is_edited => value.strip_suffix(":00+00").unwrap_or(value).to_owned(),
+        Kind::Instant | Kind::Time if !value.is_empty() => {
             format!("{} {}", time::day(value), time::clock(value))
         }
         _ => value.to_owned(),

@@ -1,4 +1,5 @@
-//! Saves a form of the Data page. A change of a minimum ground time is previewed first if it affects violations.
+//! Saves a form of the Data page. A minimum ground time or a maintenance period is previewed first if it affects
+//! violations.
 
 use axum::Form;
 use axum::extract::{Path, Query};
@@ -104,7 +105,8 @@ async fn save(
         Action { precondition, needs_row: sql != table.insert, ..Action::of(sql, parameters) };
     let sets_minimum =
         ["minimum_ground_time", "minimum_for_all"].iter().any(|it| fields.contains_key(*it));
-    if !sets_minimum || request.rows(MAY_PREVIEW, &[]).await?.is_empty() {
+    let sets_period = fields.contains_key("starts_at");
+    if !(sets_minimum || sets_period) || request.rows(MAY_PREVIEW, &[]).await?.is_empty() {
         return action.save(request, "").await.map(saved);
     }
 
@@ -127,8 +129,12 @@ async fn save(
         // These follow the button, whose `do` they replace.
         @for (name, value) in &fields { input type="hidden" name=(name) value=(value); }
     };
-    let title =
-        layout::title("Change the minimum ground time?", "Nothing has been saved yet", &html! {});
+    let question = if sets_period {
+        "Save the maintenance period?"
+    } else {
+        "Change the minimum ground time?"
+    };
+    let title = layout::title(question, "Nothing has been saved yet", &html! {});
     let body = html! { main.page { (title) (preview.form(request, &content)) } };
     Ok(layout::page(request, "/data", table.title, html! {}, body).await)
 }

@@ -1,8 +1,10 @@
 //! Defines the tables of the Data page: their columns and the statements that read and change them.
 
+use rotabase_queries::error::error;
 use rotabase_sheets::parse_ground_time;
 
 use crate::error::SqlResult;
+use crate::format::time;
 
 /// A column as the page shows and edits it.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +24,8 @@ pub(super) enum Kind {
     Text,
     /// An interval. A number without a unit means minutes.
     Minutes,
+    /// A timestamp that the user enters in UTC.
+    Time,
     /// A read-only timestamp. Like `Number`, it is maintained by the database.
     Instant,
     Number,
@@ -32,7 +36,7 @@ pub(super) enum Kind {
 impl Kind {
     /// Returns whether the user enters values of this kind.
     pub(super) fn is_entered(self) -> bool {
-        matches!(self, Self::Key | Self::Text | Self::Minutes)
+        matches!(self, Self::Key | Self::Text | Self::Minutes | Self::Time)
     }
 }
 
@@ -81,7 +85,7 @@ impl Table {
     }
 }
 
-pub(super) static TABLES: [Table; 5] = [
+pub(super) static TABLES: [Table; 6] = [
     Table {
         name: "airports",
         title: "Airports",
@@ -148,6 +152,34 @@ pub(super) static TABLES: [Table; 5] = [
         link: Some(("/data/airplane_rotations?find=", "Rotations")),
     },
     Table {
+        name: "maintenance_periods",
+        title: "Maintenance",
+        columns: &[
+            column("registration", "Aircraft", Kind::Key, "D-RBAA"),
+            column("starts_at", "Start (UTC)", Kind::Time, "YYYY-MM-DD HH:MM"),
+            column("ends_at", "End (UTC)", Kind::Time, "YYYY-MM-DD HH:MM"),
+            column("airport", "Airport", Kind::Text, "Any"),
+            column("description", "Description", Kind::Text, "A check"),
+        ],
+        select: "SELECT registration || ' ' || id, revision, registration, starts_at, ends_at,
+                airport, description FROM maintenance_periods
+            WHERE CASE WHEN $2 <> '' THEN registration || ' ' || id = $2
+                ELSE strpos(upper(concat_ws(' ', registration, airport, description)),
+                    upper($1)) > 0 END",
+        order: "ends_at < now(), starts_at, registration, id",
+        insert: "INSERT INTO maintenance_periods
+                (registration, starts_at, ends_at, airport, description)
+            VALUES (upper($1), $2::timestamptz, $3::timestamptz, upper($4), $5)",
+        update: "UPDATE maintenance_periods SET starts_at = $3::timestamptz,
+                ends_at = $4::timestamptz, airport = upper($5), description = $6
+            WHERE registration = split_part($1, ' ', 1) AND id = split_part($1, ' ', 2)::uuid
+                AND revision = $2",
+        delete: "DELETE FROM maintenance_periods
+            WHERE registration = split_part($1, ' ', 1) AND id = split_part($1, ' ', 2)::uuid
+                AND revision = $2",
+        link: None,
+    },
+    Table {
         name: "rotations",
         title: "Rotations",
         columns: &[
@@ -198,8 +230,20 @@ pub(super) fn given(kind: Kind, text: &str) -> SqlResult<Option<String>> {
     Ok(match text.trim() {
         "" => None,
         text if kind == Kind::Minutes => Some(format!("{} microseconds", parse_ground_time(text)?)),
+        text if kind == Kind::Time => Some(checked_time(text)?.to_owned()),
         text => Some(text.to_owned()),
     })
+}
+
+/// Requires an ISO date with a time of day. SQL would read `05/04/2027` as a day in May, and end a period before its
+/// last day if that has no time.
+fn checked_time(text: &str) -> SqlResult<&str> {
+    let has_date_and_time = time::day_number(text).is_some() && text.contains(':');
+    if has_date_and_time || matches!(text, "infinity" | "-infinity") {
+        return Ok(text);
+    }
+    Err(error!(INVALID_DATETIME_FORMAT, "\"{text}\" is not a valid date and time")
+        .with_hint("Enter a time in UTC, such as 2027-04-05 22:00."))
 }
 
 #[cfg(test)]
