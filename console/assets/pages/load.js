@@ -222,10 +222,14 @@ class ImportForm {
     }
 
     /**
-     * Saves the airports of a form, and then repeats the preview, because their ground times can change it.
+     * Saves the airports of a form, and then repeats the preview or imports the file. If their ground times or time
+     * zones change the outcome, the server returns the new preview instead of importing.
      * @param {Element} airports
+     * @param {() => Promise<void>} send
      */
-    async saveAirports(airports) {
+    async saveAirports(airports, send = () => this.send(true)) {
+        if (airports.hasAttribute('inert')) return;
+        const { running } = this;
         airports.querySelector('[data-part]')?.remove();
         airports.toggleAttribute('inert', true);
         const result = await register(airports).catch(error => banner('error', String(error)));
@@ -239,14 +243,15 @@ class ImportForm {
         this.registered.replaceChildren(banner('success', `${result} ${result === 1 ? 'airport' : 'airports'} saved.`));
         airports.remove();
         countAgain().catch(() => {});
-        if (this.file) await this.send(true);
+        // The user has not confirmed a file or an option that was chosen in the meantime.
+        if (this.file) await (this.running === running ? send() : this.send(true));
         else this.outcome.replaceChildren(await part(`${BASE}/data/airports/missing`));
     }
 
-    /** Imports the file. Unsaved airports are saved first instead, so that the user confirms a preview with them. */
+    /** Imports the file, after the airports that the user has edited. */
     submit() {
         const airports = [...this.outcome.querySelectorAll('.missing-airports')].find(isEdited);
-        return airports ? this.saveAirports(airports) : this.send(false);
+        return airports ? this.saveAirports(airports, () => this.send(false)) : this.send(false);
     }
 }
 

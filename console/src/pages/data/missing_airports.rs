@@ -106,6 +106,10 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
                     " Minimum ground times apply only at registered airports."
                     @if airports.iter().any(|it| it.zone.is_empty()) { " Local times also need the time zone." }
                 }
+                div.fields {
+                    label { span { "Default minimum ground time" } input.default-minutes autocomplete="off" placeholder="0:00"; }
+                    button.register type="button" { "Register " (count) }
+                }
                 div.frame tabindex="0" role="region" aria-label="Unregistered airports" {
                     table.rows {
                         thead { tr { th { "Airport" } th.number { "Legs" } th { "Minimum ground time" } th { "Time zone" } } }
@@ -126,10 +130,6 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
                         "The list shows the " (AIRPORTS_MAX) " busiest airports. The others get the default minimum and their known time zone."
                         @for it in others { span data-code=(it.code) { input.zone type="hidden" value=(it.zone); } }
                     }
-                }
-                div.fields {
-                    label { span { "Default minimum ground time" } input.default-minutes autocomplete="off" placeholder="0:00"; }
-                    button.register type="button" { "Register " (count) }
                 }
             }
         }
