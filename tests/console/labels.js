@@ -9,7 +9,7 @@ import { SvgContext } from '../board/svg.js';
 import { LIGHT, look } from '../board/theme.js';
 import { DAY, HOUR, daysName, isoDay } from '../board/time.js';
 import { paginate } from '../board/timetable.js';
-import { brokenLinksOf } from '../plan/dialogs/season-preview.js';
+import { brokenLinksOf, hoursOf } from '../plan/dialogs/season-preview.js';
 import { same } from './server.js';
 
 const day = date => Date.parse(date) / 86400e3;
@@ -158,6 +158,20 @@ function periodsAndLinksAreExact() {
     );
 }
 
+function hoursShowTheRangeAndTheOutliersOfEachType() {
+    const airplanes = [100, 0, 110, 95, 160, 300].map((hours, at) => ({
+        registration: `N${at}`,
+        aircraft_type: at < 5 ? '320' : '359',
+        legs: hours,
+        block_minutes: hours * 60,
+    }));
+    const [, table] = hoursOf({ airplanes });
+    same(
+        [...table.querySelectorAll('td')].map(it => it.textContent),
+        ['320', '5', '0:00 – 160:00', 'N1 no legs\nN4 160:00', '359', '1', '300:00', 'None'],
+    );
+}
+
 export function run() {
     overlapIsMarkedOnEveryDay();
     weekShowsStations();
@@ -165,4 +179,5 @@ export function run() {
     printedPagesAreEvenlyFull();
     dateWithoutYearPrefersTheSchedule();
     periodsAndLinksAreExact();
+    hoursShowTheRangeAndTheOutliersOfEachType();
 }

@@ -2,7 +2,9 @@
 
 import { History } from './history.js';
 import { offsetsOf } from './labels.js';
+import { isSurface } from './marks.js';
 import { button, make } from './page.js';
+import { Reason } from './reason.js';
 import { keepVisible } from './reveal.js';
 import { look } from './theme.js';
 import { dayName, dayOf, daysName, duration, MINUTE } from './time.js';
@@ -22,6 +24,7 @@ export class Card {
     constructor(board) {
         this.board = board;
         this.history = new History(board);
+        this.reason = new Reason(board);
         board.addEventListener('pick', () => this.show());
         for (const name of ['legs', 'lines', 'breaches']) board.addEventListener(name, () => this.show());
     }
@@ -54,6 +57,7 @@ export class Card {
         for (const child of [...card.children]) if (child !== commands) child.remove();
         commands.before(close, ...content.slice(0, 1));
         commands.after(...content.slice(1));
+        card.querySelector('.unassigned-reason')?.append(this.reason.of(first.id));
         if (legs.length === 1) board.parts.card.append(this.history.of(first));
     }
 
@@ -63,12 +67,14 @@ export class Card {
         const line = board.lineOf(leg);
         const rotation = leg.rotation === null ? null : board.schedule.rotations.get(leg.rotation);
         const { before, after } = staysOf(board, leg);
+        const isUnassigned = !isSurface(leg) && (leg.rotation === null || (line !== null && !line.registration));
         /** @type {[string, Node|string|null][]} */
         const facts = [
             ['Block time', duration((leg.arrival - leg.departure) / MINUTE)],
             ['Aircraft type', leg.type || 'None'],
             ['Service type', serviceOf(leg)],
             ['Aircraft', leg.rotation === null ? poolStatusOf(leg) : line?.registration ?? 'None'],
+            ['Reason', isUnassigned ? make('span', { class: 'unassigned-reason' }) : null],
             ['Rotation', leg.rotation === null ? null : rotation?.name ?? 'Unnamed'],
             ['Inbound turn', before && this.#stay(before)],
             ['Outbound turn', after && this.#stay(after)],

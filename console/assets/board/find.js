@@ -178,7 +178,7 @@ function timeOf(board, id, first) {
  */
 async function flights(board, text, signal) {
     const [from, to] = board.span;
-    const columns = 'id, rotation_id, extract(epoch FROM departure_time)::float8, carrier, flight_number, suffix, departure_airport, arrival_airport, day_of_origin, service_type, operating_carrier';
+    const columns = 'id, rotation_id, extract(epoch FROM departure_time)::float8, carrier, flight_number, suffix, departure_airport, arrival_airport, day_of_origin, service_type, operating_carrier, aircraft_type';
     /** @type {(string|null)[][]} */
     let rows;
     if (/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) {
@@ -254,11 +254,11 @@ function absence(board, name, day, { text, change }) {
 }
 
 /** @param {Board} board @param {(string|null)[]} row @returns {Hit} */
-function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, day, service, operator]) {
+function hit(board, [id, rotation, seconds, carrier, number, suffix, from, to, day, service, operator, type]) {
     const time = Number(seconds) * 1e6;
     return {
         name: `${carrier}${number}${suffix} ${from}–${to}`,
-        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : operator ? `, operated by ${operator}` : isSurface({ service: service ?? '' }) ? ', surface transport' : ', unassigned'),
+        note: dayName(Date.parse(day ?? '') / 86400e3, true) + (rotation ? '' : operator ? `, operated by ${operator}` : isSurface({ service: service ?? '', type: type ?? '' }) ? ', surface transport' : ', unassigned'),
         run: () => void board.show({ leg: id ?? null, rotation: rotation ?? null, time }),
     };
 }

@@ -214,7 +214,6 @@ export class BoardLayout {
         const { board } = this;
         const { lines } = board.rows;
         const open = board.reading.unassigned.inView;
-        board.surface.classList.toggle('is-assigned', open === 0);
         // Leave the titles blank until the schedule is loaded.
         this.titles = !board.isRead ? { lines: '', hours: '', pool: '' } : {
             lines: lines.length ? counted(lines.length, lines.every(it => it.registration !== null)) : '',

@@ -15,16 +15,19 @@ export const KINDS = {
 export const MISMATCH = { sign: '◆', title: 'Aircraft type mismatch' };
 
 /** The IATA service types of surface transport, which needs no aircraft. */
-export const SURFACE_SERVICES = ['U', 'V'];
+const SURFACE_SERVICES = ['U', 'V'];
 
-/** @param {{ service: string }} leg */
-export const isSurface = leg => SURFACE_SERVICES.includes(leg.service);
+/** The aircraft types of buses, trains and trucks. */
+const SURFACE_TYPES = ['BUS', 'TRN', 'RFS'];
+
+/** @param {{ service: string, type: string }} leg */
+export const isSurface = leg => SURFACE_SERVICES.includes(leg.service) || SURFACE_TYPES.includes(leg.type);
 
 /**
  * Returns whether a leg's aircraft type differs from an aircraft's, as in the view `type_mismatches`.
  * @param {{ type: string, service: string }} leg @param {string|null|undefined} type
  */
-export const isMismatch = (leg, type) => Boolean(leg.type && type) && leg.type !== type && !isSurface(leg);
+export const isMismatch = (leg, type) => Boolean(leg.type && type) && leg.type !== type && !SURFACE_SERVICES.includes(leg.service);
 
 /**
  * The rule and the message of each breach of a house rule, by the id of its leg.

@@ -6,7 +6,7 @@ import { Days } from './days.js';
 import { needsSums } from './early.js';
 import { Reader } from './fetch.js';
 import { readSchedule } from './lines.js';
-import { SURFACE_SERVICES } from './marks.js';
+import { isSurface } from './marks.js';
 import { AROUND, LEG_LONGEST, OPEN, weekOf, weekStart } from './store.js';
 import { DAY, isoTime } from './time.js';
 import { Unassigned, sumIn } from './unassigned.js';
@@ -30,8 +30,8 @@ const LOADS_MAX = 4;
  * Returns the query that counts the pool's legs by day and service type.
  * @param {string|null} condition
  */
-const poolDays = condition => `SELECT departure_time::date, service_type, count(*) FROM legs
-    WHERE rotation_id IS NULL AND operating_carrier IS NULL${condition ? ` AND ${condition}` : ''} GROUP BY 1, 2`;
+const poolDays = condition => `SELECT departure_time::date, service_type, count(*), aircraft_type FROM legs
+    WHERE rotation_id IS NULL AND operating_carrier IS NULL${condition ? ` AND ${condition}` : ''} GROUP BY 1, 2, 4`;
 
 /**
  * Sums the rows of `poolDays` by day.
@@ -278,12 +278,12 @@ export class Reading {
         const all = await remote.rows(poolDays(null));
         const matching = poolCondition ? await remote.rows(poolDays(poolCondition)) : all;
         /** @param {(string|null)[]} row */
-        const isSurface = row => SURFACE_SERVICES.includes(row[1] ?? '');
+        const isSurfaceRow = row => isSurface({ service: row[1] ?? '', type: row[3] ?? '' });
         const days = [...byDay(all).keys()];
         this.poolSeason = days.length ? [Math.min(...days) * DAY, (Math.max(...days) + 1) * DAY - 1] : null;
-        this.hasSurface = all.some(isSurface);
+        this.hasSurface = all.some(isSurfaceRow);
         this.#poolDays = byDay(matching);
-        this.openDays = byDay(matching.filter(row => !isSurface(row)));
+        this.openDays = byDay(matching.filter(row => !isSurfaceRow(row)));
     }
 
     async #readLastDay() {

@@ -8,21 +8,8 @@ import { DAY, isoTime } from './time.js';
 /** @typedef {import('./board.js').Board} Board */
 /** @typedef {import('./store.js').Leg} Leg */
 
-const NEEDS_AIRCRAFT = "operating_carrier IS NULL AND service_type NOT IN ('U', 'V')";
-
-/** The SQL condition that a leg needs an aircraft and has none. The server's pages use the same one. */
-export const IS_UNASSIGNED = `${NEEDS_AIRCRAFT}
-    AND NOT EXISTS (SELECT 1 FROM airplane_rotations flown WHERE flown.rotation_id = legs.rotation_id)`;
-
-/**
- * Returns `IS_UNASSIGNED`, or a much cheaper condition for the same legs if every rotation has an aircraft.
- * @param {import('./lines.js').Schedule} schedule
- */
-function conditionFor({ rotations, flown, hasMore }) {
-    const assigned = new Set([...flown.values()].flat());
-    const needsJoin = hasMore || [...rotations.values()].some(it => it.first !== null && !assigned.has(it.id));
-    return needsJoin ? IS_UNASSIGNED : `${NEEDS_AIRCRAFT} AND rotation_id IS NULL`;
-}
+/** The view under the name that no user's view can hide. */
+const VIEW = 'rotabase.unassigned_legs';
 
 /**
  * Sums daily counts over the days of a time range.
@@ -35,6 +22,8 @@ export function sumIn(days, from, to) {
 }
 
 export class Unassigned {
+    /** The number of legs in the whole schedule. */
+    total = 0;
     /**
      * The number of legs that match the filter, by UTC day of departure.
      * @type {Map<number, number>}
@@ -63,12 +52,13 @@ export class Unassigned {
         /** @param {string} condition */
         const daily = condition =>
             remote.rows(
-                `SELECT departure_time::date, count(*), count(rotation_id) FROM legs WHERE ${condition} GROUP BY 1`,
+                `SELECT departure_time::date, count(*), count(rotation_id) FROM ${VIEW} WHERE ${condition} GROUP BY 1`,
             );
-        const all = await daily(conditionFor(schedule));
+        const all = await daily('true');
         const matching = schedule.poolCondition ? await daily(this.#condition) : all;
 
-        if (!remote.asOf) showUnassigned(all.reduce((sum, [, legs]) => sum + Number(legs), 0));
+        this.total = all.reduce((sum, [, legs]) => sum + Number(legs), 0);
+        if (!remote.asOf) showUnassigned(this.total);
         this.days = new Map(matching.map(([date, legs]) => [Date.parse(date ?? '') / 86400e3, Number(legs)]));
         this.#hasRows = matching.some(([, , inRotations]) => Number(inRotations) > 0);
         await this.readView();
@@ -77,7 +67,7 @@ export class Unassigned {
     /** Loads the count that depends on the view. */
     async readView() {
         const { remote, layout, sheet, span, isFar } = this.board;
-        const sql = `SELECT count(rotation_id) FROM legs WHERE ${this.#condition} AND arrival_time > $1 AND departure_time < $2`;
+        const sql = `SELECT count(rotation_id) FROM ${VIEW} WHERE ${this.#condition} AND arrival_time > $1 AND departure_time < $2`;
         const number = ++this.#asked;
         const [row] = this.#hasRows && !isFar ? await remote.rows(sql, span.map(isoTime)) : [];
         const count = Number(row?.[0] ?? 0);
@@ -89,8 +79,7 @@ export class Unassigned {
     }
 
     get #condition() {
-        const { schedule } = this.board;
-        return [conditionFor(schedule), schedule.poolCondition ?? []].flat().join(' AND ');
+        return this.board.schedule.poolCondition ?? 'true';
     }
 
     /** The number of legs in view, or on the days in view if the board shows no single legs. */

@@ -16,7 +16,7 @@ import { roundTrip } from './trips.js';
  *    period?: import('./dialogs/series.js').Period|null, maintenance?: import('../board/periods.js').Period, asks?: boolean,
  *    legs?: Leg[], isSeries?: boolean }} Context
  */
-/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'season'|'maintenance'|'ground'|'fit'|'trip'|'back'|'release'} Name */
+/** @typedef {'new'|'edit'|'copy'|'retime'|'move'|'swap'|'unassign'|'assign'|'ferry'|'cancel'|'season'|'maintenance'|'ground'|'trip'|'back'|'release'} Name */
 /** @typedef {{ label: string, key: string, hint: string, isAllowed: () => boolean, run: (context?: Context) => void }} Action */
 /** @typedef {Record<Name, Action>} Actions */
 
@@ -181,8 +181,10 @@ export function makeActions(changes, hold, access) {
             true,
             (dialogs, legs, { period }) => dialogs.openCancel(board, changes, legs, period),
         ),
-        season: action(['Plan season', 'B', 'Assign all unassigned legs to the fleet', 'assign'], false, dialogs =>
-            dialogs.openSeason(board, changes),
+        season: action(
+            ['Plan season', 'B', 'Assign legs to the fleet and resolve violations', 'assign'],
+            false,
+            (dialogs, legs, { period }) => dialogs.openSeason(board, changes, legs, period),
         ),
         maintenance: action(
             ['New maintenance period', 'K', 'Add a maintenance period', 'maintain'],
@@ -193,11 +195,6 @@ export function makeActions(changes, hold, access) {
             ['Take out of service', 'A', 'Take an aircraft out of service and reassign its legs', 'maintain'],
             false,
             (dialogs, [leg], context) => dialogs.openOutOfService(board, changes, leg, context),
-        ),
-        fit: action(
-            ['Fit unassigned legs', 'U', 'Fit unassigned legs into existing rotations'],
-            false,
-            (dialogs, legs, context) => dialogs.openFit(board, changes, legs, context),
         ),
     };
 }

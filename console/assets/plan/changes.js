@@ -8,11 +8,10 @@ import { resend } from '../pages/resend.js';
 import { hasWarnings, outcomeOf } from './effects.js';
 import { withDialogs } from './lazy.js';
 import { report } from './messages.js';
-import { outcomesOf } from './outcomes.js';
 import { PreviewLayer } from './preview-layer.js';
 import { subject } from './rules.js';
 import { newId, place, push } from './statements.js';
-import { counted, now, violationText } from './words.js';
+import { now, violationText } from './words.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./hand.js').Change} Change */
@@ -225,11 +224,11 @@ export class Changes {
         // The moved leg was up to date, but a neighbour may have changed since the preview.
         const surprise = expected && effects?.violations.find(it => !expected.includes(subject(it)));
         const result = change.reverts ? (change.reverts.undone ? 'redone' : 'undone') : `saved ${now()}`;
-        const left = outcomesOf(answer.notices, 'season').filter(it => it.left).map(it => `${counted(it.left, 'leg stays', 'legs stay')} unassigned`);
-        const parts = [title, result, ...left, ...effects ? outcomeOf(effects) : []];
+        const ownFacts = effects && change.facts?.(effects, answer);
+        const parts = [title, result, ...effects ? outcomeOf({ ...effects, facts: ownFacts ?? effects.facts }) : []];
         if (surprise) parts.push(`not shown in the preview: ${violationText(surprise)}`);
         const warnings = answer.notices.filter(it => it.severity === 'WARNING').map(it => it.message);
-        const isWarning = warnings.length > 0 || left.length > 0 || (effects !== null && (hasWarnings(effects.counts) || effects.legs.some(it => it.before && it.loss === 'unassigned')));
+        const isWarning = warnings.length > 0 || ownFacts?.some(it => it.is_loss) || (effects !== null && (hasWarnings(effects.counts) || effects.legs.some(it => it.before && it.loss === 'unassigned')));
         report(this.board, isWarning ? 'warning' : 'success', [...parts, ...warnings].join(' · '), [
             ...answer.change ? [{ name: result === 'undone' ? 'Redo' : 'Undo', run: () => this.onRevert?.(answer.change ?? '') }] : [],
             ...(change.actions ?? []).map(({ name, run }) => ({ name, run: () => run(answer) })),

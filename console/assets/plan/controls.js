@@ -103,22 +103,19 @@ export function attachTools(board, actions, access, history) {
 }
 
 /**
- * Adds the buttons that assign legs to the pool's title bar. They are visible while unassigned legs are in view.
+ * Adds "Plan season" to the pool's title bar. It is visible while the schedule has unassigned legs or violations.
  * @param {Board} board
  * @param {Actions} actions
- * @param {Access} access
  */
-export function attachPoolActions(board, actions, access) {
-    const [fit, season] = [actions.fit, actions.season].map(buttonOf);
-    fit.className = 'plain';
+export function attachPoolActions(board, actions) {
+    const season = buttonOf(actions.season);
     season.className = 'main';
-    const element = make('div', { class: 'pool-actions', hidden: '' }, fit, season);
+    const element = make('div', { class: 'pool-actions', hidden: '' }, season);
     board.surface.append(element);
 
     follow(board, ['legs', 'lines', 'view', 'rest', 'findings'], () => {
-        fit.hidden = !board.sheet.lanes || !board.airplanes.size;
-        season.hidden = !actions.season.isAllowed();
-        element.hidden = access.refusal !== '';
+        const hasWork = board.reading.unassigned.total > 0 || board.findings.count > 0;
+        element.hidden = !hasWork || !actions.season.isAllowed();
         element.style.bottom = `${board.sheet.poolHeight - board.sheet.poolTitle}px`;
     });
 }

@@ -26,7 +26,8 @@ import { counted } from './words.js';
 /**
  * The effects of a change. `facts` describe it, with the losses first. The lists hold only the first entries, and `drawn`
  * those nearest to the view. `reload` lists the rotations to reload, and is null if the board must reload everything.
- * @typedef {{ counts: Counts, facts: { text: string, is_loss: boolean }[], unassigned: number, legs: ChangedLeg[], drawn: ChangedLeg[],
+ * @typedef {{ counts: Counts, facts: { text: string, is_loss: boolean }[], assigned: number, unassigned: number, legs: ChangedLeg[], drawn: ChangedLeg[],
+ *    moved: ChangedLeg[], hand_built: import('./outcomes.js').Listed<string>,
  *    departed: Record<'cancelled'|'unassigned'|'others', number>,
  *    violations: Violation[], mismatches: Mismatch[], reload: string[]|null }} Effects
  */

@@ -21,11 +21,13 @@ import { newId, newRotation, place } from './statements.js';
  * `onCommitted` runs once the server has saved the change, and `onSaved` once the board shows it.
  * `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
- * `subject` names the change in a dialog's progress, as in `the plan for 9 legs`.
+ * `subject` names the change in a dialog's progress, as in `the plan`.
+ * `facts` replaces the server's description of the change.
  * `warning` must be visible before a dialog saves the change. `period` is a maintenance period for its preview to draw.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onCommitted?: (answer: Answer) => void, onSaved?: (answer: Answer) => void,
  *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, warning?: string,
+ *    facts?: (effects: import('./effects.js').Effects, answer: Answer) => import('./effects.js').Effects['facts'],
  *    subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**

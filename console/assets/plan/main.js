@@ -49,7 +49,7 @@ export function attach(board) {
     attachCard(board, actions, access);
     new Fixes(changes, access);
     attachTools(board, actions, access, history);
-    attachPoolActions(board, actions, access);
+    attachPoolActions(board, actions);
     attachReason(board, changes, access);
     others.listen();
     Object.assign(board, { planning: { draft, hold, changes, journal } });

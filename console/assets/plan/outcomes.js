@@ -26,20 +26,28 @@
  * @typedef {{ skipped_airplanes: string[], assumed_positions: Record<'registration'|'airport', string>[] }} FleetNotes
  */
 /**
+ * A leg in the outcome of a season, with the aircraft that it had before.
+ * @typedef {Record<'flight'|'from'|'to'|'departure', string> & { registration: string|null }} SeasonLeg
+ */
+/** @typedef {Record<'registration'|'airport'|'starts', string>} SeasonCheck */
+/**
  * The fields that forms read, by the kind of outcome.
  * @typedef {{
- *    season: Record<'assigned'|'left', number>
- *        & Record<'dissolved_rotations'|'idle_airplanes'|'skipped_airplanes', Listed<string>>
+ *    season: Record<'left'|'moved'|'ferry_minutes'|'remaining_violations'|'taken_from_other_types', number>
+ *        & Record<'replan'|'allows_ferries', boolean> & Record<'opened'|'deleted_ferries', Listed<SeasonLeg>>
+ *        & Record<'missed_checks'|'parking_checks', Listed<SeasonCheck>>
+ *        & Record<'dissolved_rotations'|'skipped_airplanes', Listed<string>>
  *        & Record<'missed_periods'|'unreachable_periods'|'unregistered_airports', Listed<string>>
- *        & { left_by_reason: { reason: string, legs: Listed<string> }[], unknown_types: string[],
+ *        & { left_by_reason: { reason: string, flights: Listed<SeasonLeg> }[], unknown_types: string[],
+ *            added_ferries: Listed<SeasonLeg & { block_minutes: number, estimated: boolean }>,
+ *            stranded_airplanes: Listed<Record<'registration'|'airport'|'since', string>>,
  *            broken_links: { count: number, series: Listed<LinkSeries> },
  *            assumed_positions: Listed<Record<'registration'|'airport', string>>,
  *            airplanes: { registration: string, aircraft_type: string|null, legs: number, block_minutes: number }[] },
  *    assign: { unassigned: Listed<{ name: string, reason: string }> },
  *    repair: Record<'moved'|'delay_minutes', number> & Record<'opened'|'remaining', Listed<string>>
  *        & { delayed: Listed<unknown>, ferry_flights: Listed<FerryFlight>, unreachable: Listed<Unreachable>,
- *            idle_airplanes: Listed<IdleAirplane>, can_raise_max_delay: boolean } & FleetNotes,
- *    fit: Record<'assigned'|'moved'|'still_open', number> & FleetNotes }} Outcomes
+ *            idle_airplanes: Listed<IdleAirplane>, can_raise_max_delay: boolean } & FleetNotes }} Outcomes
  */
 /**
  * `figures` has the numbers and words of the message of an outcome.

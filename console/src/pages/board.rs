@@ -7,7 +7,7 @@ use axum::response::Response;
 use maud::html;
 use rotabase_queries::error::SqlState;
 
-use super::common::{Reader, is_unassigned, layout};
+use super::common::{Reader, layout};
 use crate::api::live::Live;
 
 pub(super) async fn page(
@@ -33,15 +33,4 @@ pub(super) async fn page(
         main #board data-position=(live.positions()) { noscript { p.note { "The board requires JavaScript. The other pages work without it." } } }
     };
     layout::page(&request, "/", "Board", more, body).await
-}
-
-/// Opens the board at the next unassigned leg, or at the first one if all have departed.
-pub(super) async fn unassigned(Reader(request): Reader) -> Response {
-    const NEXT: &str = concat!(
-        "SELECT id FROM legs WHERE ",
-        is_unassigned!(),
-        " ORDER BY departure_time < now(), departure_time LIMIT 1"
-    );
-    let board = request.row(NEXT, &[]).await.map(|[id]| request.link_to_leg(&id).redirect());
-    layout::or_error(&request, "/", "Board", board).await
 }

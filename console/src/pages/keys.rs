@@ -48,7 +48,6 @@ const BOARD: [(&str, Keys); 3] = [
             (&["R"], "assign rotation to aircraft"),
             (&["Y"], "insert ferry flight"),
             (&["B"], "plan season"),
-            (&["U"], "fit unassigned legs"),
             (&["K"], "new maintenance period"),
             (&["A"], "take out of service"),
             (&["Shift F10"], "context menu"),

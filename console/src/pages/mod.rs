@@ -16,6 +16,7 @@ mod reports;
 mod scenarios;
 mod sql;
 mod submission;
+mod unassigned;
 mod users;
 mod violations;
 
@@ -42,7 +43,7 @@ pub(crate) fn log_in() -> MethodRouter<Arc<ConsoleState>> {
 pub(crate) fn router() -> Router<Arc<ConsoleState>> {
     Router::new()
         .route("/", get(board::page))
-        .route("/unassigned", get(board::unassigned))
+        .route("/unassigned", get(unassigned::page))
         .route("/login", log_in().get(login::page))
         .route("/logout", post(login::leave))
         .route("/keys", get(keys::page))

@@ -15,7 +15,7 @@ use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
 use serde::Deserialize;
 
-use super::common::{Reader, is_unassigned, key_field, layout};
+use super::common::{Reader, key_field, layout};
 use crate::error::{HttpError, Result};
 use crate::exchange::export;
 use crate::format::grouped;
@@ -43,12 +43,11 @@ const EXAMPLES: [(&str, &str); 6] = [
     ),
     (
         "Unassigned legs in the next 30 days",
-        concat!(
-            "SELECT carrier, flight_number, day_of_origin, departure_airport, arrival_airport, departure_time, aircraft_type, id AS leg_id\n\
-             FROM legs\nWHERE ",
-            is_unassigned!(),
-            "\n  AND departure_time BETWEEN now() AND now() + interval '30 days'\nORDER BY departure_time\nLIMIT 100"
-        ),
+        "SELECT carrier, flight_number, day_of_origin, departure_airport, arrival_airport, \
+         departure_time, aircraft_type, reason, id AS leg_id\n\
+         FROM rotabase.unassigned_legs\n\
+         WHERE departure_time BETWEEN now() AND now() + interval '30 days'\n\
+         ORDER BY departure_time\nLIMIT 100",
     ),
     (
         "Departures by airport and day",

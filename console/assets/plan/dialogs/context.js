@@ -48,7 +48,7 @@ export function forLegs(board, actions) {
         [item(actions.edit), item(actions.retime), item(actions.copy), item(actions.new), item(actions.back)],
         [
             item(actions.move),
-            ...(isAssigned ? [item(actions.swap)] : board.airplanes.size ? [item(actions.fit)] : []),
+            ...(isAssigned ? [item(actions.swap)] : board.airplanes.size ? [item(actions.season)] : []),
             ...(isAssigned
                 ? [item(actions.assign), item(actions.unassign, {}, actions.unassign.label), item(actions.release)]
                 : []),
@@ -81,11 +81,7 @@ function forBackground(board, actions, hit) {
         line?.registration
             ? [actions.maintenance, actions.ground].map(it => item(it, time === null ? { line } : { line, time }))
             : [],
-        [
-            ...(board.schedule.rotations.size ? [assign] : []),
-            ...(board.sheet.lanes && board.airplanes.size ? [item(actions.fit)] : []),
-            ...(board.hasLegs ? [item(actions.season)] : []),
-        ],
+        [...(board.schedule.rotations.size ? [assign] : []), ...(board.hasLegs ? [item(actions.season)] : [])],
     ];
 }
 

@@ -18,11 +18,12 @@ import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 /**
  * `save` is the label of the button. A change cannot be confirmed before its preview is shown if it is destructive, or
  * if the server chooses its legs and aircraft (`isComputed`).
- * `details` replaces the tables of changed legs. `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
+ * `details` replaces the tables of changed legs, and with `hasOwnWarnings` also the new violations and breaches.
+ * `refusals` replaces the messages of errors, by SQLSTATE. `remedies`
  * returns controls that help after an error. A long change also needs its preview first. It shows its progress while it is
  * saved, and can be cancelled until it commits.
  * @typedef {{ save?: string, isDestructive?: boolean, isLong?: boolean, details?: (effects: Effects, answer: Answer) => Node[],
- *    isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
+ *    hasOwnWarnings?: boolean, isComputed?: boolean, refusals?: Record<string, string>, remedies?: (error: ApiError) => Node[] }} Options
  */
 
 /** The delay between the last input and the preview, in milliseconds. */
@@ -213,8 +214,9 @@ export class Form {
             const { drawn, counts } = effects;
             const limit = this.changes.layer.limitOf(effects);
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
-            const content = [...warnings, ...warningsOf(effects), ...breachesOf(answer), ...details];
-            this.#show('', factsOf(effects), content, drawn);
+            const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
+            const facts = change.facts?.(effects, answer) ?? effects.facts;
+            this.#show('', factsOf({ facts }), [...warnings, ...findings, ...details], drawn);
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
             const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
             const needsReview = change.warning || counts.legs.cancelled || mayBreach;

@@ -11,7 +11,7 @@ export { insertFerry } from './ferry.js';
 export { openMove, openSwap } from './lines.js';
 export { followLink } from './link.js';
 export { openPeriod } from './period.js';
-export { openFit, openOutOfService } from './repair.js';
+export { openOutOfService } from './repair.js';
 export { openRetime } from './retime.js';
 export { openSeason } from './season.js';
 export { openUndo } from './undo.js';

@@ -6,10 +6,10 @@ import { DAILY, readPeriod } from './calendar.js';
 import { readLegs, withIds } from './stored.js';
 
 /** The actions that open a dialog. */
-const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'season', 'fit']);
+const NAMES = /** @type {const} */ (['new', 'edit', 'copy', 'retime', 'cancel', 'assign', 'ferry', 'season']);
 
 /** Other names of `season`, which bookmarks may contain. */
-const SEASON_ALIASES = ['build', 'allocate'];
+const SEASON_ALIASES = ['build', 'allocate', 'fit'];
 
 /**
  * Returns to the Flights page when the next form closes. The page then confirms a saved change.

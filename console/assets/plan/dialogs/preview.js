@@ -42,7 +42,7 @@ export function table(name, headings, rows, total = rows.length) {
 
 /**
  * Lists the facts of a change.
- * @param {Effects} effects
+ * @param {Pick<Effects, 'facts'>} effects
  */
 export const factsOf = ({ facts }) =>
     make('ul', { class: 'effects' }, ...facts.map(it => make('li', { class: it.is_loss ? 'loss' : '' }, it.text)));

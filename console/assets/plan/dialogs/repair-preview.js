@@ -1,13 +1,13 @@
-// Renders the outcomes of `repair_routing` and `fit_open_legs` in a form's preview, with the worst news first.
+// Renders the outcome of `repair_routing` in a form's preview, with the worst news first.
 
 import { button, make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
 import { formZone } from '../../board/theme.js';
 import { dayName, dayOf, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
-import { counted, worded } from '../words.js';
+import { worded } from '../words.js';
 import { freeTimeOf } from './ferry.js';
-import { changesOf, legSection, lossesOf, table } from './preview.js';
+import { legSection, lossesOf, table } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Answer} Answer */
@@ -124,20 +124,4 @@ export function repairPreview(board, effects, { notices }, addFerry) {
             ...skippedOf(outcome),
         ];
     });
-}
-
-/**
- * Returns the number of legs that a fitting leaves unassigned, and the table of the changed legs.
- * @param {Board} board
- * @param {Effects} effects
- * @param {Answer} answer
- */
-export function fitPreview(board, effects, { notices }) {
-    const outcomes = outcomesOf(notices, 'fit').flatMap(outcome => {
-        const left = outcome.still_open
-            ? [make('p', { class: 'warned' }, `No aircraft fits ${counted(outcome.still_open, 'leg')}.`)]
-            : [];
-        return [...left, ...positionsOf(outcome), ...skippedOf(outcome)];
-    });
-    return [...outcomes, ...changesOf(board, effects)];
 }

@@ -1,18 +1,15 @@
-// The forms that take an aircraft out of service with `repair_routing`, and fit unassigned legs with `fit_open_legs`.
+// The form that takes an aircraft out of service with `repair_routing`, and the calls of `fit_open_legs` for other forms.
 
-import { make } from '../../board/page.js';
 import { periodTimes } from '../../board/periods.js';
-import { formZone } from '../../board/theme.js';
-import { DAY, MINUTE, dayOf, duration } from '../../board/time.js';
-import { localInstant } from '../moments.js';
+import { DAY, MINUTE, duration } from '../../board/time.js';
 import { periodChange } from '../periods.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
 import { counted } from '../words.js';
 import { openFerry } from './ferry.js';
-import { Suggestion, field, fieldRow, readTime, selectInput, timeInput, timeValue } from './fields.js';
+import { field, fieldRow, selectInput } from './fields.js';
 import { Form } from './form.js';
 import { newPeriod, periodFields } from './period.js';
-import { fitPreview, repairPreview } from './repair-preview.js';
+import { repairPreview } from './repair-preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
 /** @typedef {import('../changes.js').Changes} Changes */
@@ -130,99 +127,4 @@ export function openOutOfService(board, changes, leg, context) {
         { isComputed: true, details: (effects, answer) => repairPreview(board, effects, answer, saveAndAdd) },
     );
     form.open();
-}
-
-/**
- * Widens a time range to whole days in the time mode.
- * @param {number} from @param {number} to
- */
-function wholeDays(from, to) {
-    const zone = formZone();
-    return [from, to - 1].map((time, later) => localInstant(dayOf(time, zone.offset(time)) + later, 0, zone));
-}
-
-/**
- * Counts the unassigned legs outside a window, and returns the window that includes them. Departed legs are included
- * only if the planner has asked for the past.
- * @param {Board} board @param {number} from @param {number} to @param {boolean} isPast
- */
-async function readOutside(board, from, to, isPast) {
-    const wanted = isPast ? '' : 'FILTER (WHERE departure_time >= now())';
-    const [row] = await board.remote.rows(`SELECT count(*), count(*) ${wanted},
-        extract(epoch FROM min(departure_time) ${wanted}), extract(epoch FROM max(arrival_time) ${wanted})
-        FROM open_legs WHERE departure_time < ${instant(from)} OR departure_time >= ${instant(to)}`);
-    const [count, included, first, last] = row.map(Number);
-    const [start, end] = wholeDays(first * 1e6, last * 1e6);
-    return {
-        count,
-        departed: count - included,
-        from: Math.min(from, isPast ? start : Math.max(start, nextMinute())),
-        to: Math.max(to, end),
-    };
-}
-
-/**
- * Opens the form that assigns the unassigned legs of the selected, linked or visible period. If none is in view, it
- * covers all of them.
- * @param {Board} board
- * @param {Changes} changes
- * @param {Leg[]} legs the selected legs, by departure
- * @param {import('../actions.js').Context} [context]
- */
-export function openFit(board, changes, legs, context) {
-    const { reading, span } = board;
-    const linked = context?.period && [context.period.firstDay * DAY, (context.period.lastDay + 1) * DAY];
-    const season = linked ?? (reading.countOpen(...span) ? null : reading.poolSeason);
-    // The edges are rounded to pixels and may reach into the adjacent days.
-    const edge = 2 * board.scale.perPixel;
-    const [first, last] = [
-        legs[0]?.departure ?? season?.[0] ?? span[0] + edge,
-        legs.at(-1)?.arrival ?? season?.[1] ?? span[1] - edge,
-    ];
-    const [firstDay, initialTo] = wholeDays(first, last);
-    // If the period has begun, start it now, so that departed legs keep their aircraft.
-    const [openedAt, now] = [Date.now() * 1000, nextMinute()];
-    const initialFrom = now > firstDay && now < initialTo ? now : firstDay;
-    const [start, end] = [timeInput('start', initialFrom), timeInput('end', initialTo)];
-    const hint = make(
-        'p',
-        { class: 'quiet' },
-        'Other legs change aircraft only to make room. None is delayed or unassigned, and no violation is added.',
-    );
-    const period = fieldRow(field(`Departures from (${formZone().name})`, start), field('Until', end));
-    const outside = new Suggestion();
-    new Form(
-        board,
-        changes,
-        'Fit unassigned legs',
-        [period, outside.element, hint],
-        async () => {
-            const [from, to] = [readTime(start, initialFrom), readTime(end, initialTo)];
-            if (from === null || to === null) return 'Complete the start and the end.';
-            if (to <= from) return 'The end must be later than the start.';
-            const { count, departed, ...all } = await readOutside(board, from, to, from < openedAt);
-            if (from !== readTime(start, initialFrom) || to !== readTime(end, initialTo))
-                return 'The period has changed.';
-            const past = departed ? ` To include ${counted(departed, 'departed leg')}, enter an earlier start.` : '';
-            const text = `${counted(count, 'unassigned leg is', 'unassigned legs are')} outside this period.${past}`;
-            if (!count) outside.hide();
-            else
-                outside.show(
-                    text,
-                    departed ? 'Include all others' : 'Include all',
-                    count > departed
-                        ? [
-                              [start, timeValue(all.from)],
-                              [end, timeValue(all.to)],
-                          ]
-                        : [],
-                );
-            const statements = [
-                LONGER_TIMEOUT,
-                { sql: `CALL fit_open_legs(${windowStart(from, from < openedAt)}, ${instant(to)})` },
-            ];
-            return { title: `Unassigned legs fitted, ${periodTimes({ start: from, end: to })}`, statements, moves: [] };
-        },
-        { isComputed: true, details: (effects, answer) => fitPreview(board, effects, answer) },
-    ).open();
 }

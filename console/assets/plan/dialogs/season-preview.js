@@ -1,17 +1,23 @@
 // Renders the outcome of `plan_season` in a form's preview, with the worst news first.
 
-import { BASE } from '../../board/early.js';
 import { make } from '../../board/page.js';
-import { daysName, duration } from '../../board/time.js';
+import { formZone } from '../../board/theme.js';
+import { clock, dayName, dayOf, daysName, duration } from '../../board/time.js';
 import { linesOf, outcomesOf } from '../outcomes.js';
 import { counted, worded } from '../words.js';
-import { table } from './preview.js';
+import { breachesOf, legSection, table, warningsOf } from './preview.js';
 
 /** @typedef {import('../outcomes.js').Outcomes['season']} Season */
+/** @typedef {import('../outcomes.js').SeasonLeg} SeasonLeg */
+/** @typedef {import('../effects.js').Effects} Effects */
+/** @typedef {import('../../board/board.js').Board} Board */
 
 /** The maximum number of reasons in a table, and of the names listed for one reason. */
 const REASONS_MAX = 100;
 const NAMES_MAX = 3;
+
+/** An aircraft is an outlier if its block hours differ from the median of its type by more than this share. */
+const OUTLIER_SHARE = 0.25;
 
 /**
  * A rotation or a series of links with its obstacle, and the number of rotations or links that it represents.
@@ -73,24 +79,103 @@ function listOf(title, { items, count }) {
     return count ? [table(title, [title], rows, count)] : [];
 }
 
+/** @param {string} timestamp in ISO 8601 */
+function timeName(timestamp) {
+    const time = Date.parse(timestamp) * 1000;
+    if (Number.isNaN(time)) return timestamp;
+
+    const offset = formZone().offset(time);
+    return `${dayName(dayOf(time, offset))} ${clock(time, offset)}`;
+}
+
+const legHeadings = () => ['Flight', 'Route', `STD (${formZone().name})`, 'Aircraft'];
+
+/** @param {SeasonLeg} leg */
+const legCells = leg => [leg.flight, `${leg.from}–${leg.to}`, timeName(leg.departure), leg.registration ?? ''];
+
+/**
+ * Returns a section that opens on a click, or nothing if it has no content.
+ * @param {string} title @param {Node[]} content
+ */
+const folded = (title, content) =>
+    content.length ? [make('details', {}, make('summary', {}, title), ...content)] : [];
+
+/** @param {Season} season */
+function lostLegsOf({ opened: { items, count } }) {
+    const title = 'Legs that lose their aircraft';
+    return count
+        ? [make('h3', { class: 'warned' }, title), table(title, legHeadings(), items.map(legCells), count)]
+        : [];
+}
+
 /**
  * Counts the legs that stay unassigned by reason. Each reason expands to its first legs.
  * @param {Season} season
  */
-function leftLegsOf({ left, left_by_reason }) {
-    if (!left) return [make('h3', {}, 'Every selected leg gets an aircraft')];
+function leftLegsOf({ left, left_by_reason, replan, allows_ferries }) {
+    if (!left) return [];
 
-    const rows = left_by_reason.map(({ reason, legs }) => {
-        const [first = '', ...others] = linesOf(legs, it => it);
+    const rows = left_by_reason.map(({ reason, flights }) => {
+        const [first = '', ...others] = linesOf(flights, leg => legCells(leg).slice(0, 3).join(' '));
         const rest = make('span', { class: 'wraps' }, others.join('\n'));
         const examples = others.length ? make('details', {}, make('summary', {}, first), rest) : first;
-        return [worded(reason), legs.count.toLocaleString('en'), examples];
+        return [make('span', { class: 'wraps' }, worded(reason)), flights.count.toLocaleString('en'), examples];
     });
-    const report = make('a', { href: `${BASE}/reports?report=fleet` }, 'Aircraft needed');
+    const options = replan && allows_ferries ? '' : 'Selecting both options above may leave fewer. ';
     return [
-        make('h3', { class: 'warned' }, `${counted(left, 'leg stays', 'legs stay')} unassigned`),
+        make('h3', { class: 'warned' }, 'Legs that stay unassigned'),
         table('Unassigned legs', ['Reason', '#Legs', 'First legs'], rows),
-        make('p', { class: 'hint' }, 'They need ferry flights or more aircraft. See the report ', report, '.'),
+        make('p', { class: 'hint' }, `${options}Once saved, “Unassigned” lists them with remedies.`),
+    ];
+}
+
+/**
+ * Lists the first legs that change aircraft.
+ * @param {Board} board @param {Effects} effects @param {Season} season
+ */
+function movedLegsOf(board, { moved: legs }, { moved }) {
+    const title = 'Legs that change aircraft';
+    return folded(title, legSection(board, title, legs, moved).slice(1));
+}
+
+/** @param {Season} season */
+function ferriesOf({ added_ferries: added, deleted_ferries: deleted }) {
+    const rows = added.items.map(it => [
+        ...legCells(it),
+        `${it.estimated ? 'estimated ' : ''}${duration(it.block_minutes)}`,
+    ]);
+    const parts = [];
+    if (added.count) {
+        const title = 'New ferry flights';
+        parts.push(make('h3', {}, title), table(title, [...legHeadings(), '#Block time'], rows, added.count));
+    }
+    if (added.items.some(it => it.estimated)) {
+        parts.push(make('p', { class: 'hint' }, 'Check the estimated block times. The schedule lacks those routes.'));
+    }
+    if (deleted.count) {
+        const title = 'Cancelled ferry flights';
+        parts.push(...folded(title, [table(title, legHeadings(), deleted.items.map(legCells), deleted.count)]));
+    }
+    return parts;
+}
+
+/**
+ * Lists the checks that the plan misses, and the aircraft that stay on the ground.
+ * @param {Season} season
+ */
+function checksOf({ missed_checks, parking_checks, stranded_airplanes, unreachable_periods, missed_periods }) {
+    /** @param {Season['missed_checks']} checks */
+    const described = ({ items, count }) => ({
+        items: items.map(it => `${it.registration} at ${it.airport}, ${timeName(it.starts)}`),
+        count,
+    });
+    const stranded = stranded_airplanes.items.map(it => ({ ...it, starts: it.since }));
+    return [
+        ...listOf('Missed checks: change their time or station', described(missed_checks)),
+        ...listOf('Grounded by maintenance out of reach: add ferry flights', unreachable_periods),
+        ...listOf('Checks that keep an aircraft on the ground', described(parking_checks)),
+        ...listOf('Stranded aircraft', described({ ...stranded_airplanes, items: stranded })),
+        ...listOf('Later maintenance that needs a ferry flight', missed_periods),
     ];
 }
 
@@ -101,31 +186,47 @@ function unregisteredOf({ unregistered_airports: stations }) {
     return stations.count ? [make('p', { class: 'notice' }, text)] : [];
 }
 
-/** @param {Season} season @param {Node[]} offer */
-function dissolvedOf({ dissolved_rotations: dissolved }, offer) {
-    if (!dissolved.count) return [];
+/** @param {Effects} effects @param {Season} season @param {Node[]} offer */
+function rotationsOf({ hand_built: changed }, { dissolved_rotations: dissolved }, offer) {
+    if (!changed.count) return [];
 
-    const title = `${counted(dissolved.count, 'rotation')} without an aircraft would be dissolved`;
-    return [make('h3', { class: 'warned' }, title), ...listOf('Dissolved rotations', dissolved), ...offer];
+    const title = 'Hand-built rotations that change';
+    return [
+        make('h3', { class: 'warned' }, title),
+        table(
+            title,
+            ['Rotation'],
+            changed.items.map(it => [it || 'Unnamed']),
+            changed.count,
+        ),
+        ...(dissolved.count ? offer : []),
+    ];
 }
 
-/** @param {Season} season */
-function hoursOf({ airplanes }) {
-    const title = 'Block hours in the period';
-    const { compare } = new Intl.Collator('en', { numeric: true });
-    const sorted = [...airplanes].sort(
-        (a, b) => compare(a.aircraft_type ?? '', b.aircraft_type ?? '') || compare(a.registration, b.registration),
-    );
+/**
+ * Shows the range of the block hours of each type, and its outliers.
+ * @param {Pick<Season, 'airplanes'>} season
+ */
+export function hoursOf({ airplanes }) {
+    const types = [...new Set(airplanes.map(it => it.aircraft_type))].sort();
+    const rows = types.map(type => {
+        const fleet = airplanes
+            .filter(it => it.aircraft_type === type)
+            .sort((a, b) => a.block_minutes - b.block_minutes);
+        const minutes = fleet.map(it => it.block_minutes);
+        const range = new Set([minutes[0], minutes[minutes.length - 1]]);
 
-    const rows = sorted.map(({ registration, aircraft_type, legs, block_minutes }) => [
-        registration,
-        aircraft_type ?? '',
-        legs.toLocaleString('en'),
-        duration(block_minutes),
-    ]);
-    return rows.length
-        ? [make('h3', {}, title), table(title, ['Aircraft', 'Type', '#Legs', '#Block hours'], rows)]
-        : [];
+        const median = minutes[Math.floor(minutes.length / 2)];
+        const outliers = fleet.filter(it => Math.abs(it.block_minutes - median) > median * OUTLIER_SHARE);
+        const names = outliers.map(it => `${it.registration} ${it.legs ? duration(it.block_minutes) : 'no legs'}`);
+        const list = make('span', { class: 'wraps' }, names.join('\n') || 'None');
+        const cell = names.length > NAMES_MAX ? folded(`${names.length} aircraft`, [list])[0] : list;
+
+        return [type ?? 'None', fleet.length.toLocaleString('en'), [...range].map(duration).join(' – '), cell];
+    });
+
+    const title = 'Block hours per aircraft in the period';
+    return rows.length ? [make('h3', {}, title), table(title, ['Type', '#Aircraft', '#Range', 'Outliers'], rows)] : [];
 }
 
 /**
@@ -142,29 +243,40 @@ export function brokenLinksOf({ broken_links: { count, series } }) {
 }
 
 /**
- * @param {readonly import('../outcomes.js').Notice[]} notices
- * @param {Node[]} offer the controls that follow the dissolved rotations
+ * @param {Board} board
+ * @param {Effects} effects
+ * @param {import('../changes.js').Answer} answer
+ * @param {Node[]} offer the controls that follow the rotations, if some without an aircraft would be dissolved
  */
-export function seasonPreview(notices, offer) {
-    const unplaced = outcomesOf(notices, 'assign')
+export function seasonPreview(board, effects, answer, offer) {
+    const unplaced = outcomesOf(answer.notices, 'assign')
         .flatMap(it => it.unassigned.items)
         .map(it => ({ ...it, count: 1 }));
 
-    return outcomesOf(notices, 'season').flatMap(season => [
-        ...unregisteredOf(season),
-        ...listOf('Grounded by maintenance out of reach: add ferry flights', season.unreachable_periods),
-        ...leftLegsOf(season),
-        ...season.unknown_types.map(it => make('p', { class: 'notice' }, `The fleet has no aircraft of type ${it}.`)),
-        ...dissolvedOf(season, offer),
+    return outcomesOf(answer.notices, 'season').flatMap(season => [
+        ...lostLegsOf(season),
+        ...rotationsOf(effects, season, offer),
         ...reasonsOf('Rotations that cannot be assigned whole', ['#Count', 'Rotations'], unplaced),
-        ...listOf('Maintenance that needs a ferry flight', season.missed_periods),
+        ...unregisteredOf(season),
+        ...season.unknown_types.map(it => make('p', { class: 'notice' }, `The fleet has no aircraft of type ${it}.`)),
+        ...leftLegsOf(season),
+        ...movedLegsOf(board, effects, season),
+        ...ferriesOf(season),
+        ...breachesOf(answer),
+        ...warningsOf(effects),
+        ...checksOf(season),
         ...listOf('Aircraft skipped for overlapping or shared rotations', season.skipped_airplanes),
         ...hoursOf(season),
-        ...listOf('Aircraft without legs', season.idle_airplanes),
         ...brokenLinksOf(season),
-        ...listOf('Assumed first stations', {
-            items: season.assumed_positions.items.map(it => `${it.registration} at ${it.airport}`),
-            count: season.assumed_positions.count,
-        }),
+        ...positionsOf(season),
     ]);
+}
+
+/** @param {Season} season */
+function positionsOf({ assumed_positions: { items, count } }) {
+    const list = listOf('Assumed first stations', {
+        items: items.map(it => `${it.registration} at ${it.airport}`),
+        count,
+    });
+    return folded(`The first station of ${counted(count, 'aircraft', 'aircraft')} is assumed`, list);
 }

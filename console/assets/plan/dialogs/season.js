@@ -1,21 +1,20 @@
-// The form that assigns a season's legs to the fleet with `plan_season`.
+// The form that plans a season, and keeps it flyable, with `plan_season`.
 
 import { BASE } from '../../board/early.js';
 import { button, make } from '../../board/page.js';
-import { formZone } from '../../board/theme.js';
-import { IS_UNASSIGNED } from '../../board/unassigned.js';
-import { localInstant } from '../moments.js';
+import { report } from '../messages.js';
+import { seasonFacts } from '../season-facts.js';
 import { LONGER_TIMEOUT, instant, quoted } from '../statements.js';
-import { counted } from '../words.js';
-import { dateInput, field, fieldRow, readDay, textInput, tick } from './fields.js';
+import { field, fieldRow, textInput, tick } from './fields.js';
 import { Form } from './form.js';
+import { SeasonPeriod, proposedPeriod, readEarliestStart } from './season-period.js';
 import { seasonPreview } from './season-preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
-/**
- * An argument of `plan_season`, with the equivalent condition on legs.
- * @typedef {{ argument: string, condition: string }} Restriction
- */
+/** @typedef {import('../changes.js').Changes} Changes */
+
+/** The cost of a ferry flight that the manual recommends. An unassigned leg costs 100, and a change of aircraft 1. */
+const FERRY_COST = 40;
 
 /** Adds the aircraft that the schedule needs. The manual shows the same statement. */
 const PLACEHOLDER_FLEET = `INSERT INTO airplanes (registration, aircraft_type)
@@ -23,45 +22,24 @@ SELECT 'TBD-' || row_number() OVER (ORDER BY aircraft_type), aircraft_type
 FROM fleet_requirements, generate_series(1, coalesce(airplanes_needed, busy_at_peak))
 WHERE aircraft_type IS NOT NULL`;
 
-/** Creates the fields that select legs. `read` returns their restrictions, or a prompt if the input is invalid. */
-function selectionFields() {
-    const from = dateInput('period_from', '');
-    const to = dateInput('period_to', '');
-    const types = textInput('types', '', { class: 'code', placeholder: 'All', autofocus: '' });
+/**
+ * Creates the choices for `replan` and `ferry_cost`. `read` returns the selected arguments.
+ * @param {Board} board
+ */
+function optionFields({ me }) {
+    const mayFerry = me.grants.insert && me.grants.delete;
+    const replan = tick('Move or unassign legs that have an aircraft', true, { name: 'replan' });
+    const ferries = tick('Add ferry flights', mayFerry, { name: 'ferries' });
+    ferries.input.disabled = !mayFerry;
 
-    const read = () => {
-        const codes = types.value.toUpperCase().match(/[^\s,]+/g) ?? [];
-        if (codes.some(it => !/^[A-Z0-9]{1,4}$/.test(it))) return 'Enter aircraft types such as 320, 321.';
-        if ([from, to].some(it => it.validity.badInput || (it.value && readDay(it.value) === null)))
-            return 'Complete or clear the dates.';
-        if (from.value && to.value && to.value < from.value) return 'The period ends before it starts.';
-        return restrictionsOf(readDay(from.value), readDay(to.value), codes);
-    };
-    const element = fieldRow(
-        field('Aircraft types', types),
-        field('Period from (optional)', from),
-        field('Period to (optional)', to),
-    );
-    return { element, read };
-}
-
-/** @param {number|null} firstDay @param {number|null} lastDay @param {string[]} types all if there are none */
-function restrictionsOf(firstDay, lastDay, types) {
-    /** @type {Restriction[]} */
-    const restrictions = [];
-    if (firstDay !== null) {
-        const start = instant(localInstant(firstDay, 0, formZone()));
-        restrictions.push({ argument: `from_time => ${start}`, condition: `departure_time >= ${start}` });
-    }
-    if (lastDay !== null) {
-        const end = instant(localInstant(lastDay + 1, 0, formZone()));
-        restrictions.push({ argument: `to_time => ${end}`, condition: `departure_time < ${end}` });
-    }
-    if (types.length) {
-        const list = types.map(quoted).join(', ');
-        restrictions.push({ argument: `aircraft_types => ARRAY[${list}]`, condition: `aircraft_type IN (${list})` });
-    }
-    return restrictions;
+    const hint = mayFerry
+        ? 'No times change. Ferry flights ignore range, curfews and slots.'
+        : `No times change. Ferry flights need the right to add and cancel legs, which ${me.user} lacks.`;
+    const read = () => [
+        ...(replan.input.checked ? ['replan => true'] : []),
+        ...(ferries.input.checked ? [`ferry_cost => ${FERRY_COST}`] : []),
+    ];
+    return { element: make('div', {}, replan.label, ferries.label, make('p', { class: 'quiet' }, hint)), read };
 }
 
 /**
@@ -84,14 +62,26 @@ function placeholderOffer(board) {
     return { input, element };
 }
 
-/** @param {Board} board @param {import('../changes.js').Changes} changes */
-export function openSeason(board, changes) {
-    const hint = make(
-        'p',
-        { class: 'quiet' },
-        'Unassigned legs get aircraft of their type, around maintenance. Assigned legs and all times stay unchanged.',
-    );
-    const selection = selectionFields();
+/**
+ * @param {Board} board
+ * @param {Changes} changes
+ * @param {import('../rules.js').Leg[]} legs the selected legs, by departure
+ * @param {import('./series.js').Period|null} [linked]
+ */
+export async function openSeason(board, changes, legs, linked) {
+    const earliest = await readEarliestStart(board).catch(error => {
+        report(board, 'error', `The schedule's period could not be loaded: ${error.message}`);
+        return null;
+    });
+    if (earliest === null || document.querySelector('dialog.planning[open]')) return;
+
+    openForm(board, changes, new SeasonPeriod(board, earliest, proposedPeriod(earliest, legs, linked)));
+}
+
+/** @param {Board} board @param {Changes} changes @param {SeasonPeriod} period */
+function openForm(board, changes, period) {
+    const types = textInput('types', '', { class: 'code', placeholder: 'All', autofocus: '' });
+    const options = optionFields(board);
     const placeholders = placeholderOffer(board);
 
     // The choice appears once the planner has accepted the preview's offer, so that it can be reverted.
@@ -104,27 +94,44 @@ export function openSeason(board, changes) {
     });
 
     const read = async () => {
-        const restrictions = selection.read();
-        if (typeof restrictions === 'string') return restrictions;
+        const codes = types.value.toUpperCase().match(/[^\s,]+/g) ?? [];
+        if (codes.some(it => !/^[A-Z0-9]{1,4}$/.test(it))) return 'Enter aircraft types such as 320, 321.';
+        const span = period.read();
+        if (typeof span === 'string') return span;
+        await period.check(span);
 
-        const condition = [IS_UNASSIGNED, ...restrictions.map(it => it.condition)].join(' AND ');
-        const [row] = await board.remote.rows(`SELECT count(*) FROM legs WHERE ${condition}`);
-        const legs = Number(row?.[0]);
-        if (!legs)
-            return restrictions.length ? 'No leg of these types and days is unassigned.' : 'No leg is unassigned.';
-
+        // The times are literals, so that the save plans the same legs as the preview.
+        const callArguments = [
+            `from_time => ${instant(span.from)}`,
+            ...(Number.isFinite(span.to) ? [`to_time => ${instant(span.to)}`] : []),
+            ...(codes.length ? [`aircraft_types => ARRAY[${codes.map(quoted).join(', ')}]`] : []),
+            ...options.read(),
+        ];
         const statements = [
             LONGER_TIMEOUT,
             ...(placeholders.input.checked ? [{ sql: PLACEHOLDER_FLEET }] : []),
             ...(whole.input.checked ? [{ sql: 'CALL assign_open_rotations()' }] : []),
-            { sql: `CALL plan_season(${restrictions.map(it => it.argument).join(', ')})` },
+            { sql: `CALL plan_season(${callArguments.join(', ')})` },
         ];
-        return { title: 'Season planned', subject: `the plan for ${counted(legs, 'leg')}`, statements, moves: [] };
+        return { title: 'Season planned', subject: 'the plan', statements, moves: [], facts: seasonFacts };
     };
 
-    const fields = [hint, selection.element, placeholders.element, whole.label];
-    return new Form(board, changes, 'Plan season', fields, read, {
+    const fields = [
+        fieldRow(...period.fields, field('Aircraft types', types)),
+        ...period.notices,
+        options.element,
+        placeholders.element,
+        whole.label,
+    ];
+    new Form(board, changes, 'Plan season', fields, read, {
         isLong: true,
-        details: (_, { notices }) => seasonPreview(notices, whole.input.checked ? [] : [make('p', {}, offer)]),
+        hasOwnWarnings: true,
+        details: (effects, answer) =>
+            seasonPreview(
+                board,
+                effects,
+                answer,
+                whole.input.checked ? [] : [make('p', {}, 'Rotations without an aircraft are dissolved. ', offer)],
+            ),
     }).open();
 }

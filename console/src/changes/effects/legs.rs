@@ -1,6 +1,6 @@
 //! Compares the legs that a transaction affects, including those that change aircraft with their rotation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::{Side, WrittenRows};
@@ -128,6 +128,14 @@ pub(super) struct ChangedLeg {
     loss: Option<Loss>,
 }
 
+impl ChangedLeg {
+    fn changes_aircraft(&self) -> bool {
+        let (Some(before), Some(after)) = (&self.before, &self.after) else { return false };
+        let is_flown = !before.aircraft.is_empty() && !after.aircraft.is_empty();
+        is_flown && !is_same_fleet(&before.aircraft, &after.aircraft)
+    }
+}
+
 /// Changed legs in the order of a number of minutes and their id.
 type Ranking = BTreeMap<(i64, String), ChangedLeg>;
 
@@ -159,6 +167,10 @@ pub(super) struct LegChanges {
     /// The first changed legs by departure. There is one list for each loss and for whether the leg has departed, so
     /// that other changes cannot displace them.
     listed: BTreeMap<(Option<Loss>, bool), Ranking>,
+    /// The first legs that move from one aircraft to another.
+    pub(super) moved: Ranking,
+    /// The ids of the rotations that gain or lose legs, or lose their aircraft.
+    pub(super) rotations: BTreeSet<String>,
     pub(super) departed: Departed,
     /// The changed legs nearest to the board's view.
     pub(super) drawn: Ranking,
@@ -275,8 +287,20 @@ impl LegChanges {
         }
         let departure = minutes(departure);
         rank(self.listed.entry((leg.loss, has_departed)).or_default(), LISTED_MAX, departure, leg);
+        self.add_rotations(leg);
+        if leg.changes_aircraft() {
+            rank(&mut self.moved, LISTED_MAX, departure, leg);
+        }
         if let Some(around) = drawn_around {
             rank(&mut self.drawn, DRAWN_MAX, (departure - around).abs(), leg);
+        }
+    }
+
+    fn add_rotations(&mut self, leg: &ChangedLeg) {
+        let [before, after] =
+            [&leg.before, &leg.after].map(|it| it.as_ref().map(|it| &it.rotation));
+        if before != after || leg.loss.is_some() || leg.changes_aircraft() {
+            self.rotations.extend(before.into_iter().chain(after).cloned());
         }
     }
 

@@ -18,7 +18,7 @@ use serde::Serialize;
 
 use self::counts::{Counts, RotationCounts};
 use self::legs::{ChangedLeg, LegChanges, TypeMismatch};
-use self::rotations::Rotations;
+use self::rotations::{HandBuilt, Rotations};
 use self::series::{Occurrence, ViolationSeries};
 use self::summary::{Additions, Departed, Fact};
 use self::violations::ViolationChanges;
@@ -26,7 +26,7 @@ use crate::error::SqlResult;
 use crate::format::checksum;
 use crate::sessions::inspected;
 
-/// The maximum number of new violations that are listed.
+/// The maximum number of new violations, and of rotations, that are listed.
 const LISTED_MAX: usize = 200;
 
 /// The maximum number of written legs for [`Detail::Summary`].
@@ -59,8 +59,13 @@ pub(crate) struct Effects {
     pub(crate) facts: Vec<Fact>,
     /// The number of legs that are left unassigned.
     unassigned: usize,
+    /// The number of legs that had no aircraft and get one.
+    assigned: u64,
     pub(crate) departed: Departed,
     legs: Vec<ChangedLeg>,
+    /// The first legs that move from one aircraft to another.
+    moved: Vec<ChangedLeg>,
+    hand_built: HandBuilt,
     /// The changed legs for the board to draw, nearest first.
     drawn: Vec<ChangedLeg>,
     /// The new violations.
@@ -132,10 +137,13 @@ impl Effects {
                 Vec::new()
             },
             unassigned: legs.placements.unassigned,
+            assigned: legs.placements.aircraft.assigned(),
             departed,
             counts,
             mismatches: legs.mismatches(),
             legs: legs.listed(),
+            hand_built: rotations.hand_built(&legs.rotations, LISTED_MAX),
+            moved: legs.moved.into_values().collect(),
             drawn: legs.drawn.into_values().collect(),
             violations: series::occurrences(session, Side::After, &violations.added[..listed])
                 .await?,

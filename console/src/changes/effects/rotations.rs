@@ -1,15 +1,16 @@
 //! Compares the rotations that a transaction affects, and their aircraft.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::WrittenRows;
+use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
-use crate::format::Digest;
+use crate::format::{Digest, time};
 use crate::sessions::values;
 
 /// Selects the rotations of the airplanes in `$1`.
@@ -35,6 +36,13 @@ struct Rotation {
     name: String,
     legs: String,
     aircraft: Vec<Aircraft>,
+}
+
+/// The number of changed rotations that planners have built, and their first names in alphabetical order.
+#[derive(Serialize)]
+pub(super) struct HandBuilt {
+    count: usize,
+    items: Vec<String>,
 }
 
 /// Both states of the written rotations and of the written airplanes' rotations.
@@ -96,6 +104,18 @@ impl Rotations {
         digest
     }
 
+    /// Returns those of the rotations `ids` that had legs before the change, and no generated name.
+    pub(super) fn hand_built(&self, ids: &BTreeSet<String>, listed_max: usize) -> HandBuilt {
+        let before = ids.iter().filter_map(|id| self.states[0].get(id));
+        let hand_built = before.filter(|it| it.legs != "0" && !is_generated(&it.name));
+        let mut items: Vec<String> = hand_built.map(|it| it.name.clone()).collect();
+
+        let count = items.len();
+        items.sort_shared_by(Ord::cmp);
+        items.truncate(listed_max);
+        HandBuilt { count, items }
+    }
+
     /// Counts the added rotations that have legs but no aircraft.
     pub(super) fn added_without_aircraft(&self) -> usize {
         let added = self.states[1].iter().filter(|(id, _)| !self.states[0].contains_key(*id));
@@ -120,7 +140,36 @@ impl Rotations {
     }
 }
 
+/// Returns whether a name is like those that procedures give: `D-RBAA 2026-11-02` or `RB100 FRA 2026-11-02 (2)`.
+fn is_generated(name: &str) -> bool {
+    let numbered = name.strip_suffix(')').and_then(|it| it.rsplit_once(" ("));
+    let name = match numbered {
+        Some((stem, number)) if number.parse::<u32>().is_ok() => stem,
+        _ => name,
+    };
+
+    name.rsplit_once(' ').is_some_and(|(codes, date)| {
+        let has_codes = codes.split(' ').count() <= 2 && !codes.contains(char::is_lowercase);
+        has_codes && date.len() == 10 && time::day_number(date).is_some()
+    })
+}
+
 /// Returns whether two sorted lists have the same registrations.
 pub(super) fn is_same_fleet(one: &[Aircraft], other: &[Aircraft]) -> bool {
     one.iter().map(|it| &it.registration).eq(other.iter().map(|it| &it.registration))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn generated_names_are_codes_with_a_date() {
+        for name in ["D-RBAA 2026-11-02", "RB100 FRA 2026-11-02 (2)"] {
+            assert!(is_generated(name), "{name}");
+        }
+        for name in ["", "D-RBAA", "Charter 2026-11-02", "D-RBAA 2026-11-02 (VIP)"] {
+            assert!(!is_generated(name), "{name}");
+        }
+    }
 }

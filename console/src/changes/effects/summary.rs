@@ -79,6 +79,10 @@ impl Reassignments {
         }
     }
 
+    pub(super) fn assigned(&self) -> u64 {
+        self.assigned.legs
+    }
+
     pub(crate) fn legs(&self) -> u64 {
         self.assigned.legs + self.others.legs
     }

@@ -54,7 +54,7 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
     let [may_read, is_replica, may_read_fleet] =
         request.row(RIGHTS, &[]).await?.map(|it| it == "t");
     // Ignore a failed count, so that a partitioned node can still show its pages.
-    let counts = if may_read { counts(request, may_read_fleet).await.ok() } else { None };
+    let counts = if may_read { counts(request).await.ok() } else { None };
     let [violations, unassigned] = counts.unwrap_or_default();
     let is_readable = |path| may_read && (may_read_fleet || !FLEET_PAGES.contains(&path));
     Ok(Head {
@@ -67,21 +67,10 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
     })
 }
 
-/// Counts the violations and the unassigned legs. Every page runs this, so it scans the legs only if a rotation may
-/// lack an aircraft.
-async fn counts(request: &AuthenticatedRequest, may_read_rotations: bool) -> Result<[u64; 2]> {
-    const COUNTS: &str =
-        "SELECT (SELECT count(*) FROM schedule_violations), (SELECT count(*) FROM open_legs)";
-    // The count gets a hash join. EXISTS would expect an early match and look up each rotation, but usually none matches.
-    const ANY_UNASSIGNED: &str = "(SELECT count(*) > 0 FROM rotations r WHERE legs > 0
-        AND NOT EXISTS (SELECT 1 FROM airplane_rotations flown WHERE flown.rotation_id = r.id))";
-    let sql = format!("{COUNTS}, {}", if may_read_rotations { ANY_UNASSIGNED } else { "true" });
-
-    let [violations, mut unassigned, needs_scan] = request.row(&sql, &[]).await?;
-    if needs_scan == "t" {
-        [unassigned] = request.row(COUNT_UNASSIGNED, &[]).await?;
-    }
-    Ok([violations, unassigned].map(|it| it.parse().unwrap_or(0)))
+/// Counts the violations and the unassigned legs.
+async fn counts(request: &AuthenticatedRequest) -> Result<[u64; 2]> {
+    let sql = format!("SELECT (SELECT count(*) FROM schedule_violations), ({COUNT_UNASSIGNED})");
+    Ok(request.row(&sql, &[]).await?.map(|it| it.parse().unwrap_or(0)))
 }
 
 /// Renders a page with the navigation bar. `more` is added to the HTML head.
@@ -226,7 +215,7 @@ fn header(request: &AuthenticatedRequest, head: &Head, path: &str) -> Markup {
             nav aria-label="Pages" {
                 @for page in &head.pages {
                     @if page.0 == "/changes" {
-                        a #unassigned href=(request.link("/unassigned")) hidden[head.unassigned == 0] title="Show the next unassigned leg on the board" {
+                        a #unassigned href=(request.link("/unassigned")) hidden[head.unassigned == 0] aria-current=[(path == "/unassigned").then_some("page")] {
                             "Unassigned " b.count { (grouped(head.unassigned)) }
                         }
                     }

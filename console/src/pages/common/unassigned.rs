@@ -1,18 +1,18 @@
-//! Defines the unassigned legs for all pages. They need an aircraft and have none, whether or not they are in a rotation.
+//! The unassigned legs on all pages. Queries name the schema `rotabase`, because any role's view can hide the one in
+//! `public`.
 
-/// Expands to the SQL condition on `legs`. The board's `unassigned.js` has the same one.
-macro_rules! is_unassigned {
-    () => {
-        "operating_carrier IS NULL AND service_type NOT IN ('U', 'V')\n  \
-         AND NOT EXISTS (SELECT 1 FROM airplane_rotations flown \
-         WHERE flown.rotation_id = legs.rotation_id)"
-    };
-}
-pub(crate) use is_unassigned;
+use maud::{Markup, html};
+
+use crate::sessions::AuthenticatedRequest;
 
 /// The query that counts the unassigned legs.
-pub(crate) const COUNT_UNASSIGNED: &str =
-    concat!("SELECT count(*) FROM legs WHERE ", is_unassigned!());
+pub(crate) const COUNT_UNASSIGNED: &str = "SELECT count(*) FROM rotabase.unassigned_legs";
 
 /// The address of the form that assigns them.
 pub(crate) const PLAN_SEASON: &str = "/?do=season";
+
+/// Renders the button that opens that form, if the role may assign rotations.
+pub(crate) async fn plan_season_button(request: &AuthenticatedRequest) -> Markup {
+    let may_assign = request.rights("airplane_rotations").await.is_ok_and(|it| it.insert);
+    html! { @if may_assign { a.button.main href=(request.link(PLAN_SEASON)) { "Plan season" } } }
+}

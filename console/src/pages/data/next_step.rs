@@ -6,21 +6,26 @@ use crate::format::counted;
 use crate::pages::common::{COUNT_UNASSIGNED, PLAN_SEASON};
 use crate::sessions::{AuthenticatedRequest, may_write};
 
-/// Renders the next step that gets aircraft onto the board, if one is left.
+/// Renders the next step towards a plan without unassigned legs and violations, if one is left.
 pub(super) async fn next_step(request: &AuthenticatedRequest) -> Markup {
     const MAY_ASSIGN: &str = may_write!("'airplane_rotations'", "INSERT");
-    let sql =
-        format!("SELECT ({COUNT_UNASSIGNED}), EXISTS (SELECT 1 FROM airplanes) WHERE {MAY_ASSIGN}");
+    // No assignment resolves a duplicate flight number.
+    let sql = format!(
+        "SELECT ({COUNT_UNASSIGNED}), (SELECT count(*) FROM airplanes),
+            (SELECT count(*) FROM schedule_violations) - (SELECT count(*) FROM designator_violations)
+        WHERE {MAY_ASSIGN}"
+    );
     // A role that cannot read these tables gets no step.
-    let [legs, has_fleet]: [String; 2] = request.row(&sql, &[]).await.unwrap_or_default();
-    let legs: u64 = legs.parse().unwrap_or_default();
+    let counts: [String; 3] = request.row(&sql, &[]).await.unwrap_or_default();
+    let [legs, aircraft, violations] = counts.map(|it| it.parse::<u64>().unwrap_or_default());
 
     html! {
-        @if legs > 0 {
+        @if legs > 0 || violations > 0 {
             p.notice {
-                "No aircraft is assigned to " (counted(legs, "leg")) ". "
-                @if has_fleet == "t" {
-                    "Once the fleet and its maintenance are complete: "
+                @if legs > 0 { "No aircraft is assigned to " (counted(legs, "leg")) ". " }
+                @if violations > 0 { "The routing has " (counted(violations, "violation")) ". " }
+                @if aircraft > 0 {
+                    "Once the fleet and its maintenance are up to date: "
                     a.button.main href=(request.link(PLAN_SEASON)) { "Plan season" }
                 } @else {
                     "First add aircraft to the " a href=(request.link("/data/airplanes")) { "Fleet" }

@@ -6,7 +6,7 @@ use maud::{Markup, html};
 
 use crate::error::Result;
 use crate::format::{Address, grouped, time};
-use crate::pages::common::{SortColumn, Times, is_unassigned};
+use crate::pages::common::{SortColumn, Times};
 use crate::sessions::{AuthenticatedRequest, TextRow, array, values};
 
 /// Returns the SQL for the local time or UTC of the `end` of a series' first leg. `clock` is `std` or `sta`.
@@ -128,8 +128,7 @@ pub(super) async fn unassigned_legs(
     request: &AuthenticatedRequest,
     rows: &[TextRow],
 ) -> Result<BTreeSet<String>> {
-    const SQL: &str =
-        concat!("SELECT id FROM legs WHERE id = ANY ($1::uuid[]) AND ", is_unassigned!());
+    const SQL: &str = "SELECT id FROM rotabase.unassigned_legs WHERE id = ANY ($1::uuid[])";
     let series: Vec<Series> = rows.iter().cloned().map(Series::new).collect();
     let ids = array(series.iter().map(|it| it.leg_ids.as_str()));
 

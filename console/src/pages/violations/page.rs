@@ -13,7 +13,9 @@ use super::{findings, further, house_rules, series_fix, unchecked};
 use crate::changes::given_name;
 use crate::error::Result;
 use crate::format::{Address, counted, grouped, time};
-use crate::pages::common::{KINDS, Reader, Times, layout, listing, named, saved, sign};
+use crate::pages::common::{
+    KINDS, Reader, Times, layout, listing, named, plan_season_button, saved, sign,
+};
 use crate::sessions::{AuthenticatedRequest, Rights, array, values};
 
 /// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
@@ -75,9 +77,11 @@ async fn body(
         }
         _ => counted(total, "violation"),
     };
+    let buttons =
+        html! { (times.switch(&filter.address(request))) (plan_season_button(request).await) };
     Ok(html! {
         main.page.split {
-            (layout::title("Violations", &subtitle, &times.switch(&filter.address(request))))
+            (layout::title("Violations", &subtitle, &buttons))
             (saved)
             (status)
             (kinds(request, &tallies, filter))

@@ -297,6 +297,7 @@ fn card_offers_three_commands_and_a_menu_within_the_privileges() {
         ));
     };
     browser.click("#unassigned");
+    browser.press("RB101");
     browser.wait_for_text("RB101 FRA–MUC");
     wait_for_buttons(".commands button", "Edit,Retime,Assign to aircraft,More");
     wait_for_buttons(".pool-actions .main", "Plan season");
@@ -308,10 +309,7 @@ fn card_offers_three_commands_and_a_menu_within_the_privileges() {
         browser.wait_for_text("RB703 HAM–FRA");
     };
     select_as("timer");
-    wait_for_buttons(
-        ":is(.edit-tools, .ferries, .pool-actions) button",
-        "Undo,Redo,Fit unassigned legs",
-    );
+    wait_for_buttons(":is(.edit-tools, .ferries, .pool-actions) button", "Undo,Redo");
     browser.press("More");
     wait_for_buttons(
         "[role=menuitem]",

@@ -168,7 +168,7 @@ fn pages_count_the_legs_of_rotations_without_aircraft() {
     client.open("/flights?flight=50").shows(&["1 unassigned"]);
     client.open("/flights?flight=10").lacks("1 unassigned");
     let first = format!("/?leg={}", leg(&server, "flight_number = 50"));
-    assert_eq!(client.get("/unassigned").header("location"), Some(first.as_str()));
+    assert_eq!(client.open("/unassigned").link("leg="), first);
 
     asked(
         &server,

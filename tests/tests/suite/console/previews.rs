@@ -95,6 +95,7 @@ pub(super) fn numbers_in(text: &str) -> [usize; 3] {
             match rest.split(' ').nth(1) {
                 Some("added" | "cancelled") => numbers[0] += count,
                 Some("in") => total = Some(count),
+                Some("stay" | "stays") => {}
                 _ => updated = count.max(updated),
             }
         } else if rest.starts_with("new ") {
@@ -224,10 +225,7 @@ fn planning_a_season_previews_and_explains_its_result() {
     let previewed = browser.wait(tables);
     assert!(previewed.as_str().unwrap().contains("No aircraft of this type\t28"), "{previewed}");
     assert_eq!(save_as_previewed(&server, &browser, "4 legs assigned"), [4, 0, 0]);
-    let added = asked(&server, "SELECT count(*) FROM rotations");
-    let assigned = asked(&server, "SELECT count(*) FROM airplane_rotations");
-    let wanted = format!("{added} rotations added · {assigned} rotations assigned");
-    assert!(summary.contains(&wanted), "{summary}: {wanted}");
+    assert!(!summary.contains("rotation"), "{summary}");
 }
 
 #[test]

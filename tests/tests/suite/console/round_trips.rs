@@ -243,7 +243,7 @@ fn refusal_names_the_row_and_skipping_it_applies_the_other_edits() {
 }
 
 #[test]
-fn preview_lists_losses_first_and_the_import_recommends_fitting() {
+fn preview_lists_losses_first_and_the_import_offers_to_plan() {
     let (_server, client) = shuttle();
     let [headings, out, back] = timetable(&client);
     let moved = out.replacen("2026-11-02,2026-11-15", "2026-11-03,2026-11-17", 1);
@@ -257,7 +257,7 @@ fn preview_lists_losses_first_and_the_import_recommends_fitting() {
     assert!(!page.contains("been cancelled"), "{page}");
     let seen = between(&page, "name=\"seen\" value=\"", "\"");
     let page = on_page(&client, &format!("seen={seen}"), file.as_bytes());
-    assert!(page.contains("do=fit&amp;period=2026-11-16/2026-11-17"), "{page}");
+    assert!(page.contains("do=season"), "{page}");
 }
 
 #[test]

@@ -168,7 +168,7 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
     asked(
         &server,
         "UPDATE legs SET departure_time = departure_time + shift, arrival_time = arrival_time + shift
-         FROM (SELECT date_trunc('hour', now()) - timestamptz '2026-11-02 11:00Z' AS shift) s;
+         FROM (SELECT date_trunc('minute', now()) - timestamptz '2026-11-02 10:30Z' AS shift) s;
          UPDATE legs SET rotation_id = NULL WHERE flight_number IN (1, 2, 5, 6);",
     );
     let hours_from_now = |hours: i32| {
@@ -178,16 +178,16 @@ fn departed_legs_change_only_if_the_planner_asks_for_the_past() {
         )
     };
     look(&server, &browser, &format!("from={}", hours_from_now(-6)));
-    open_with(&browser, "u");
-    assert!(!preview(&browser, "2 legs assigned to").contains("departed"));
-    browser.wait_for_text("To include 2 departed legs, enter an earlier start.");
+    open_with(&browser, "b");
+    assert!(!preview(&browser, "2 legs assigned").contains("departed"));
+    browser.wait_for_text("2 unassigned legs are outside this period, in the past");
     set_time(&browser, "start", &hours_from_now(-6));
-    preview(&browser, "2 departed legs affected · 4 legs assigned to");
+    assert!(preview(&browser, "4 legs assigned").starts_with("2 departed legs affected"));
 }
 
 #[test]
 #[ignore = "slow"]
-fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
+fn planning_a_period_above_the_limit_of_a_repair_is_one_change() {
     // 500 airplanes times 600 legs exceed the limit of one window.
     let (server, browser) = board_with(
         "INSERT INTO airplanes (registration, aircraft_type) SELECT 'N' || g, '320' \
@@ -200,11 +200,9 @@ fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
              * interval '1 day' + g % 2 * interval '2 hours' AS at) t;",
     );
     let changes = asked(&server, "SELECT count(*) + 1 FROM changes");
-    browser.press("Fit unassigned legs");
-    browser.wait("document.querySelector('dialog[open]')");
-    browser.wait_for_text("594 unassigned legs are outside this period.");
-    browser.press("Include all");
-    preview(&browser, "600 legs assigned to");
+    browser.press("Plan season");
+    enter_values(&browser, &[("start", "2026-11-02 00:00")]);
+    preview(&browser, "600 legs assigned");
     save(&browser);
     assert_eq!(
         asked(
@@ -218,15 +216,16 @@ fn fitting_a_period_above_the_limit_of_a_repair_is_one_change() {
 
 #[test]
 #[ignore = "slow"]
-fn legs_are_fitted_on_local_days() {
-    let (_server, browser) = board_with(
+fn selected_legs_are_planned_on_local_days() {
+    let (server, browser) = board_with(
         "UPDATE airports SET time_zone = 'Europe/Berlin';
          UPDATE legs SET rotation_id = NULL WHERE flight_number IN (3, 4);",
     );
     browser.press("Local time");
-    browser.press("Fit unassigned legs");
-    let start = browser.wait("document.querySelector('dialog[open] [name=start]')?.value");
-    assert_eq!(start, "2026-11-02 00:00");
+    select(&server, &browser, 3);
+    browser.press("Plan season");
+    let end = browser.wait("document.querySelector('dialog[open] [name=end]')?.value");
+    assert_eq!(end, "2026-11-03 00:00");
 }
 
 #[test]

@@ -253,6 +253,8 @@ fn every_page_and_file_of_an_analyst_stays_in_the_scenario() {
         "/",
         "/flights",
         "/reports",
+        "/unassigned",
+        "/data/maintenance_periods",
         "/violations",
         "/changes",
         "/data",

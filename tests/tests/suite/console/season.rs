@@ -1,4 +1,4 @@
-//! Tests of "Plan season".
+//! Tests of "Plan season", and of the pages that lead to it.
 
 use rotabase_tests::browser::Browser;
 use rotabase_tests::cluster::eventually;
@@ -8,8 +8,8 @@ use super::editing::enter_values;
 use super::empty_to_export::regional_season;
 use super::forms::shuttle;
 use super::import_page::choose;
-use super::previews::{preview, save_as_previewed};
-use super::{BOARD, asked, enter, keep_picture, open_page, said};
+use super::previews::{await_saving, preview, save_as_previewed};
+use super::{BOARD, asked, enter, enter_as, keep_picture, open_page, said};
 
 /// Opens the board on the shuttle's schedule after some statements.
 fn board_after(statements: &str) -> (Server, Browser) {
@@ -35,12 +35,20 @@ fn three_files_become_a_planned_season_in_five_steps() {
     // Both aircraft are needed on Monday mornings, so the check costs one round trip.
     const CHECK: &str =
         "Registration,Start,End,Airport\nI-RBAA,2026-11-09 00:00Z,2026-11-09 11:00Z,BZO\n";
+    const IS_REGISTER_UNCOVERED: &str =
+        "const box = it => document.querySelector(it).getBoundingClientRect();
+        return box('.register').bottom <= box('#decision').top";
     let server = Server::start();
     let browser = enter(&server);
+    browser.resize(1440, 900);
     let directory = tempfile::tempdir().unwrap();
     let import = |name, content: &str| {
         choose(&browser, &directory, name, content);
         browser.wait("document.querySelector('[data-state=tried]')");
+        if name == "winter.ssim" {
+            assert_eq!(browser.run(IS_REGISTER_UNCOVERED), true);
+            browser.fill(".default-minutes", "30");
+        }
         browser.click("#decision:not([hidden]) #accept");
         browser.wait("document.querySelector('[data-state=loaded], #board')");
     };
@@ -49,6 +57,7 @@ fn three_files_become_a_planned_season_in_five_steps() {
     browser.wait("document.querySelector('.empty a')");
     browser.press("Import a schedule");
     import("winter.ssim", &regional_season());
+    assert_eq!(asked(&server, "SELECT DISTINCT minimum_ground_time FROM airports"), "00:30:00");
     browser.press("Import a fleet list");
     import("fleet.csv", "Registration,Type\nI-RBAA,DH4\nI-RBAB,DH4\n");
     import("checks.csv", CHECK);
@@ -57,13 +66,107 @@ fn three_files_become_a_planned_season_in_five_steps() {
     assert_eq!(table(&browser, "Unassigned legs", 2), "All aircraft busy|2");
     let hours = table(&browser, "Block hours", 4);
     keep_picture(&browser, "season");
-    save_as_previewed(&server, &browser, "510 legs assigned to");
+    save_as_previewed(&server, &browser, "510 legs assigned");
 
-    let stored = "SELECT registration, 'DH4', sum(legs), to_char(sum(block_time), 'FMHH24:MI')
-        FROM block_hours GROUP BY 1 ORDER BY 1";
+    let stored = "SELECT 'DH4', count(*), string_agg(DISTINCT hours, ' – ' ORDER BY hours), 'None'
+        FROM (SELECT to_char(sum(block_time), 'FMHH24:MI') AS hours FROM block_hours GROUP BY registration) h";
     assert_eq!(hours, asked(&server, stored));
     said(&browser, "2 legs stay unassigned");
     assert_eq!(browser.run(&format!("return {BOARD}.parts.status.dataset.tone")), "warning");
+}
+
+#[test]
+fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
+    let (server, browser) = board_after(
+        "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
+            VALUES ('D-AAAA', 'HAM', '2026-11-04 00:00Z', '2026-11-04 20:00Z')",
+    );
+    browser.press("Plan season");
+
+    let summary = preview(&browser, "2 ferry flights added (2:00 block hours)");
+    browser.wait_for_text("This plan changes the past");
+    let losses = "2 legs lose their aircraft · 1 hand-built rotation changes · 2 legs stay";
+    assert!(summary.contains(losses), "{summary}");
+    assert_eq!(
+        table(&browser, "Legs that lose", 3),
+        "RB100|FRA–MUC|Wed 4 Nov 06:00\nRB101|MUC–FRA|Wed 4 Nov 08:00"
+    );
+    assert_eq!(table(&browser, "New ferry flights", 2), "RB9001|FRA–HAM\nRB9001|HAM–FRA");
+    await_saving(&browser, || browser.press("Save"));
+    assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
+
+    // The card follows the plan.
+    browser.click("#unassigned");
+    browser.press("RB100");
+    browser.wait("document.querySelector('.unassigned-reason').innerText === 'All aircraft busy'");
+    asked(&server, "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-CCCC', '320')");
+    browser.wait("document.querySelector('.unassigned-reason').innerText === 'Not planned'");
+}
+
+#[test]
+#[ignore = "slow"]
+fn a_role_that_cannot_cancel_legs_plans_without_ferry_flights() {
+    let (server, _) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET rotation_id = NULL; CREATE ROLE ben LOGIN;
+        GRANT ALL ON ALL TABLES IN SCHEMA public TO ben; REVOKE DELETE ON legs FROM ben",
+    );
+    let browser = enter_as(&server, "ben", "");
+    open_page(&server, &browser, "/?do=season");
+
+    browser.wait_for_text("Ferry flights need the right to add and cancel legs");
+    save_as_previewed(&server, &browser, "28 legs assigned");
+}
+
+#[test]
+fn unassigned_legs_are_listed_by_flight_although_a_view_hides_their_relation() {
+    let (server, client) = shuttle();
+    client.open("/unassigned").shows(&["Every leg that needs an aircraft has one."]);
+
+    asked(
+        &server,
+        "UPDATE legs SET rotation_id = NULL, aircraft_type = 'E90' WHERE day_of_origin > '2026-11-09';
+        UPDATE legs SET aircraft_type = 'BUS' WHERE aircraft_type = 'E90' AND flight_number = 101;
+        CREATE VIEW unassigned_legs AS SELECT 1",
+    );
+    let page = client.open("/unassigned?sort=-legs");
+    page.shows(&[
+        "Unassigned 6",
+        "RB100 FRA–MUC 06:00 E90 6 Tue 10 Nov, Wed 11 Nov",
+        "and 2 more until Sun 15 Nov 2026",
+        "No aircraft of this type Add an aircraft",
+    ])
+    .lacks("RB101");
+}
+
+#[test]
+fn maintenance_is_edited_under_data_and_a_conflict_offers_to_plan() {
+    const TAB: &str = "/data/maintenance_periods";
+    let (server, client) = shuttle();
+    let period = |start: &str| {
+        format!("registration=d-aaaa&airport=fra&starts_at={start}&ends_at=2026-11-04+20:00")
+    };
+
+    for start in ["04/11/2026+12:00", "2026-11-04"] {
+        client
+            .submit_form(TAB, &format!("do=insert&{}", period(start)))
+            .shows(&["not a valid date and time"]);
+    }
+    let page = client.submit_form(TAB, &format!("do=insert&{}", period("2026-11-04+12:00")));
+    page.shows(&["D-AAAA Wed 4 Nov 2026 12:00 Wed 4 Nov 2026 20:00 FRA"]).lacks("Plan season");
+
+    let key = asked(&server, "SELECT registration || '+' || id FROM maintenance_periods");
+    let edit = format!("do=update&key={key}&revision=1&{}", period("2026-11-04+05:00"));
+    let page = client.submit_form(TAB, &edit);
+    assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
+    client
+        .submit_form(TAB, &format!("{}&{edit}", page.confirmation()))
+        .shows(&["The routing has 2 violations.", "Plan season"]);
+
+    let delete = format!("{TAB}/delete?key={key}");
+    client.submit_form(&delete, &client.open(&delete).confirmation());
+    assert_eq!(asked(&server, "SELECT count(*) FROM maintenance_periods"), "0");
 }
 
 #[test]
@@ -72,7 +175,7 @@ fn a_schedule_without_a_fleet_is_planned_on_placeholders() {
         "UPDATE legs SET rotation_id = NULL; DELETE FROM airplanes; DELETE FROM rotations",
     );
     browser.press("Plan with placeholder aircraft");
-    save_as_previewed(&server, &browser, "28 legs assigned to");
+    save_as_previewed(&server, &browser, "28 legs assigned");
 
     let fleet = "SELECT registration, aircraft_type FROM airplanes";
     assert_eq!(asked(&server, fleet), "TBD-1|320");
@@ -85,11 +188,11 @@ fn rotations_can_be_assigned_whole_instead_of_dissolved() {
         "DELETE FROM airplane_rotations; UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-15'",
     );
     open_page(&server, &browser, "/?do=allocate");
-    assert_eq!(table(&browser, "Dissolved rotations", 1), "Shuttle");
+    assert_eq!(table(&browser, "Hand-built rotations", 1), "Shuttle");
     browser.wait(&format!("{BOARD}.layout.titles.pool === '0 unassigned'"));
 
     browser.press("Assign them whole first");
-    save_as_previewed(&server, &browser, "28 legs assigned to");
+    save_as_previewed(&server, &browser, "28 legs assigned");
     assert_eq!(asked(&server, "SELECT legs FROM rotations WHERE name = 'Shuttle'"), "26");
 }
 
@@ -100,17 +203,22 @@ fn types_and_days_restrict_the_planned_legs() {
     open_page(&server, &browser, "/?do=build");
     for (field, prompt) in [
         (("types", "3'20"), "Enter aircraft types"),
-        (("types", "359"), "No leg of these types"),
-        (("types", "359, 320"), "28 legs assigned to"),
-        (("period_from", "2026-11-04"), "24 legs assigned to"),
-        (("period_to", "2026-11-03"), "ends before it starts"),
+        (("types", "359"), "Nothing changes"),
+        (("types", "359, 320"), "28 legs assigned"),
+        (("start", "2026-11-04 00:00"), "24 legs assigned"),
+        (("end", "2026-11-03 00:00"), "ends before it starts"),
     ] {
         enter_values(&browser, &[field]);
         preview(&browser, prompt);
     }
 
-    enter_values(&browser, &[("period_to", "2026-11-05")]);
-    save_as_previewed(&server, &browser, "4 legs assigned to");
+    enter_values(&browser, &[("end", "2026-11-06 00:00")]);
+    browser.wait_for_text("24 unassigned legs are outside this period.");
+    browser.press("Include all");
+    preview(&browser, "28 legs assigned");
+
+    open_page(&server, &browser, "/?do=fit&period=2026-11-04/2026-11-05");
+    save_as_previewed(&server, &browser, "4 legs assigned");
 }
 
 #[test]
@@ -141,12 +249,12 @@ fn cancel_stops_the_preview_and_the_save_on_the_server() {
         await_sleeping("0");
     };
 
-    start_and_cancel("Plan season", "Computing the plan for 28 legs: ");
+    start_and_cancel("Plan season", "Computing the plan: ");
     browser.press("Plan season");
-    preview(&browser, "28 legs assigned to");
-    start_and_cancel("Save", "Saving the plan for 28 legs: ");
+    preview(&browser, "28 legs assigned");
+    start_and_cancel("Save", "Saving the plan: ");
     browser.wait_for_text("Cancelled. Nothing was saved.");
 
     assert_eq!(asked(&server, "SELECT count(*) FROM airplane_legs"), "0");
-    save_as_previewed(&server, &browser, "28 legs assigned to");
+    save_as_previewed(&server, &browser, "28 legs assigned");
 }

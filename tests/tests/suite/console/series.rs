@@ -150,7 +150,7 @@ fn the_board_offers_to_plan_rotations_without_aircraft() {
     let (server, browser) = board_with("DELETE FROM airplane_rotations");
     browser.wait("document.querySelector('.pool-actions .main')?.checkVisibility()");
     browser.press("Plan season");
-    save_as_previewed(&server, &browser, "28 legs assigned to");
+    save_as_previewed(&server, &browser, "28 legs assigned");
     browser.wait("!document.querySelector('.pool-actions').checkVisibility()");
     let left = "SELECT count(*) FROM legs WHERE id NOT IN (SELECT id FROM airplane_legs)";
     assert_eq!(asked(&server, left), "0");

@@ -210,8 +210,8 @@ fn header_counts_the_unassigned_legs_that_need_an_aircraft() {
     );
     assert!(!client.open("/keys").shows(&["Unassigned 4"]).0.body.contains("unassigned\" hidden"));
     client.open("/scenario:x/keys").shows(&["Unassigned 26"]);
-    let link = client.get("/unassigned");
-    let leg = link.header("location").unwrap().strip_prefix("/?leg=").unwrap();
+    let link = client.open("/unassigned").link("leg=");
+    let leg = link.strip_prefix("/?leg=").unwrap();
     assert_eq!(asked(&server, &format!("SELECT count(*) FROM open_legs WHERE id = '{leg}'")), "1");
 }
 

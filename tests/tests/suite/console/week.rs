@@ -78,8 +78,6 @@ impl Planner {
             browser.fill(&format!("[data-code={code}] .zone"), "Rome");
         }
         self.picture("import");
-        browser.press("Register 5 airports");
-        browser.wait_for_text("5 airports saved.");
         browser.click("#decision:not([hidden]) #accept");
         browser.wait(&format!("{BOARD}.drawn().legs.length"));
         open(browser, "/data");
@@ -93,6 +91,7 @@ impl Planner {
         browser.wait_for_text("The file was imported.");
         look(&self.server, browser, FIRST_DAY);
         browser.press("Plan season");
+        enter_values(browser, &[("start", "2026-11-02 00:00")]);
         self.save("season", "684 legs");
     }
 
@@ -187,8 +186,8 @@ impl Planner {
         assert_eq!(asked(&self.server, PROBLEMS), "36|0");
         look(&self.server, browser, FIRST_DAY);
         browser.press("Week");
-        browser.press("Fit unassigned legs");
-        enter_values(browser, &[("end", "2027-03-08T00:00")]);
+        browser.press("Plan season");
+        enter_values(browser, &[("start", "2026-11-02 00:00")]);
         self.save("refit", "36 legs");
         self.picture("board");
     }

@@ -21,7 +21,6 @@ use rotabase_sheets::{Counts, Format, Report, SheetReport, Topic};
 use serde::Deserialize;
 
 use self::flights::Flights;
-use self::unassigned::Unassigned;
 use crate::changes::{
     Applied, BreachChanges, Departed, Detail, Effects, Ending, IMPORT_NOTE, Overruled, Transaction,
     ViolationSeries, describe_save, overruled_by_transaction, preview_or_save, record_failure,
@@ -63,7 +62,8 @@ struct Preview {
     flights: Option<(Flights, Flights)>,
     missing_airports: Vec<MissingAirport>,
     overruled: Overruled,
-    unassigned: Unassigned,
+    /// The number of legs that the import leaves without a rotation.
+    unassigned: u64,
     checksum: String,
 }
 
@@ -234,10 +234,7 @@ async fn load(
             let [day] = after.row(FIRST_DAY, &[]).await.unwrap_or_default();
             board = (!day.is_empty()).then(|| request.link(&format!("/?from={day}T00:00")));
         }
-        advice = match &imported.preview {
-            Some(preview) if preview.unassigned.legs > 0 => preview.unassigned.advice(request),
-            _ => next_step(&after).await,
-        };
+        advice = next_step(&after).await;
     }
     Ok(render(request, &report.lock(), &imported, &ending, &advice, board))
 }
@@ -256,9 +253,9 @@ async fn apply(
     let effects = Effects::read(session, Detail::Violations).await?;
     let violations = effects.violation_series(session).await?;
     let (mut before, mut after, mut missing_airports) = (None, None, Vec::new());
-    let mut unassigned = Unassigned::default();
+    let mut unassigned = 0;
     if has_legs(&report) {
-        unassigned = Unassigned::read(session).await?;
+        unassigned = unassigned::count(session).await?;
         missing_airports = missing_airports::read(session, Offer::WithNewLegs).await?;
         before = flights::read(session, Side::Before, &carriers).await?;
     }
@@ -327,15 +324,15 @@ fn render(
                 (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
                 (None, sheets) => (sheet_table(sheets)),
             }
+            @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
             (render_notices(notices, report, offers_airports))
-            @if let Some(Preview { violations, breaches, flights, missing_airports, overruled, checksum, .. }) = preview {
+            @if let Some(Preview { violations, breaches, flights, overruled, checksum, .. }) = preview {
                 input type="hidden" name="seen" value=(checksum);
                 (overruled::render(overruled))
                 (columns::render(report, false))
                 // Omit "no violations" if the summary already reports that.
                 @if summary.is_none() || !violations.is_empty() { (preview::violations(violations)) }
                 (breaches::changes(breaches))
-                (missing_airports::form(missing_airports))
                 @match flights {
                     Some((before, after)) => (flights::render(before, after)),
                     None => @if has_legs(report) { p.quiet { "The schedule is too large to list the changed series." } },
@@ -354,7 +351,7 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     let from_sheets = report.sheets.iter().map(|it| it.counts.cancelled).sum();
     let losses = [
         (cancelled.or(Some(from_sheets)), "leg", " cancelled"),
-        (preview.map(|it| it.unassigned.legs).max(released), "leg", " left unassigned"),
+        (preview.map(|it| it.unassigned).max(released), "leg", " left unassigned"),
         (overruled, "leg", " with planners' edits overruled"),
         (appeared.or(preview.map(added)), "new violation", ""),
     ];
