@@ -17,6 +17,7 @@ use uuid::Uuid;
 
 use super::cascade::missing_cascade;
 use super::open_write::{Attempt, AttemptResult, classify, failed, has_changed, in_one_write};
+use super::stalled::StalledSnapshot;
 use super::{Commands, newest_snapshot, submit};
 use crate::state::blocking::blocking_for;
 use crate::state::node::leg_ids::LegIdSource;
@@ -108,9 +109,11 @@ impl ComputedChange {
         }
         for piece in self.pieces(requests) {
             statement.cancel().check()?;
-            submit(context, piece, statement)
-                .await
-                .map_err(|error| self.name_table(error, context))?;
+            let Err(error) = submit(context, piece, statement).await else { continue };
+            if let SubmitError::Write(WriteError::Refused { refusal, .. }) = &error {
+                StalledSnapshot::of(context).check_refusal(refusal)?;
+            }
+            return Err(self.name_table(error, context));
         }
         if let Some(txn) = context.transaction.open_mut() {
             txn.note_undone(events, &self.undoes);

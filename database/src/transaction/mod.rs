@@ -21,6 +21,7 @@ pub(crate) mod rehearsals;
 pub(crate) mod row_locks;
 mod side_effects;
 mod snapshot;
+pub(crate) mod stalled;
 pub(crate) mod store;
 mod submit;
 pub(crate) mod temporary;
@@ -33,5 +34,5 @@ pub(crate) use deferred::{check_deferred, preview_versions};
 pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
-pub(crate) use snapshot::newest_snapshot;
+pub(crate) use snapshot::{exists, newest_snapshot};
 pub(crate) use submit::{Commands, Pipeline, submit};

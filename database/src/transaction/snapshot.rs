@@ -1,5 +1,6 @@
 //! The snapshot from which a write is computed.
 
+use rotabase_engine::schedule::{AggregateId, ChildKey};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 
@@ -18,4 +19,21 @@ pub(crate) fn newest_snapshot(context: &mut StatementContext) -> Result<Snapshot
         txn.advance(&newest)?;
     }
     txn.snapshot(now)
+}
+
+/// Returns whether an aggregate's own row exists, or else its `child` row if one is given.
+pub(crate) fn exists(
+    id: &AggregateId,
+    child: Option<ChildKey>,
+    snapshot: &Snapshot,
+) -> Result<bool> {
+    if let Some(key) = child {
+        return Ok(snapshot.has_child(*id, key)?);
+    }
+    Ok(match id {
+        AggregateId::Airport(code) => snapshot.airport(*code)?.is_some(),
+        AggregateId::Airplane(registration) => snapshot.airplane(*registration)?.is_some(),
+        AggregateId::Rotation(rotation) => snapshot.rotation(*rotation)?.is_some(),
+        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => false,
+    })
 }

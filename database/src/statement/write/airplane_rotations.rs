@@ -12,15 +12,14 @@ use rotabase_queries::tables::airplane_rotations::{ROTATION, ROTATION_ID, comple
 use rotabase_queries::types::Datum;
 
 use super::earlier_parts::after_earlier_parts;
-use super::existing_keys::exists;
 use super::insert::insert_changes;
 use super::rows::StatementCommands;
-use super::stale::{check_lookup, check_refusal};
 use crate::state::session::cause::Cause;
 use crate::state::sqlstate;
-use crate::transaction::StatementContext;
 use crate::transaction::assignments::prepare_assignments;
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::stalled::StalledSnapshot;
+use crate::transaction::{StatementContext, exists};
 
 /// The feature name in the error that a cluster returns until all of its nodes support the feature.
 pub(crate) const SEVERAL_ROTATIONS_FEATURE: &str = "assigning several rotations to an airplane";
@@ -41,13 +40,14 @@ pub(super) fn assignment_changes(
     // A dump has each airplane's current rotation twice: here and in `airplanes`.
     let is_restoring = dump::is_restoring(&context.settings.shared());
     let snapshot = after_earlier_parts(context, exec)?;
+    let stalled = StalledSnapshot::of(context);
     let reads = context.transaction.open().and_then(OpenTransaction::reads);
 
     let mut given = BTreeSet::new();
     let mut new = Vec::with_capacity(rows.len());
     for mut row in rows {
         if let Err(error) = name_rotation(&mut row, &snapshot) {
-            check_lookup(context, |it| Ok(name_rotation(&mut row.clone(), it).is_ok()))?;
+            stalled.check_lookup(|it| Ok(name_rotation(&mut row.clone(), it).is_ok()))?;
             // An earlier part of the statement may have renamed the rotation.
             let is_missing = error.state == SqlState::FOREIGN_KEY_VIOLATION;
             if !is_missing || name_rotation(&mut row, &exec.snapshot).is_err() {
@@ -64,7 +64,7 @@ pub(super) fn assignment_changes(
         for id in [AggregateId::Airplane(registration), AggregateId::Rotation(rotation)] {
             if !exists(&id, None, &snapshot)? {
                 let refusal = Refusal::Missing(id);
-                check_refusal(context, &refusal)?;
+                stalled.check_refusal(&refusal)?;
                 return Err(context.cause.refused_row(&refusal, Target::AirplaneRotations.table()));
             }
         }
@@ -77,9 +77,8 @@ pub(super) fn assignment_changes(
         }
 
         if !skips && !is_restoring {
-            check_lookup(context, |it| {
-                Ok(it.assigned_rotation(registration, rotation)?.is_some())
-            })?;
+            stalled
+                .check_lookup(|it| Ok(it.assigned_rotation(registration, rotation)?.is_some()))?;
             let table = Target::AirplaneRotations.table();
             let key = format!("{registration}, {rotation}");
             let error = sqlstate::rotation_already_assigned(registration, rotation);

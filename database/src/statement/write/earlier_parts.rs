@@ -14,9 +14,8 @@ use rotabase_queries::tables::rotations;
 use rotabase_queries::types::{Datum, compare};
 
 use super::airplane_rotations::keep_existing_assignment;
-use super::existing_keys::exists;
 use super::rows::{find_row, row_key};
-use crate::transaction::{StatementContext, newest_snapshot};
+use crate::transaction::{StatementContext, exists, newest_snapshot};
 
 /// Returns the statement's snapshot with the changes of its earlier parts.
 pub(super) fn after_earlier_parts(

@@ -1,18 +1,16 @@
 //! ON CONFLICT DO NOTHING for all tables except legs and assignments. A shard refuses only the first existing key of a
 //! statement, so retrying without that row alone would take one attempt per existing key.
 
-use rotabase_engine::schedule::{AggregateId, ChildKey};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::Part;
-use rotabase_queries::projection::Snapshot;
 use rustc_hash::FxHashSet;
 
 use super::rows::StatementCommands;
 use crate::state::session::running;
 use crate::transaction::StatementContext;
-use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::row_locks::read_newest;
+use crate::transaction::{exists, newest_snapshot};
 
 /// Omits the rows whose key exists or occurs in an earlier row. The first command of each row must create it.
 pub(super) async fn drop_existing_keys(
@@ -52,21 +50,4 @@ pub(super) async fn drop_existing_keys(
 
     changes.rows = kept;
     Ok(())
-}
-
-/// Returns whether an aggregate's own row exists, or else its `child` row if one is given.
-pub(super) fn exists(
-    id: &AggregateId,
-    child: Option<ChildKey>,
-    snapshot: &Snapshot,
-) -> Result<bool> {
-    if let Some(key) = child {
-        return Ok(snapshot.has_child(*id, key)?);
-    }
-    Ok(match id {
-        AggregateId::Airport(code) => snapshot.airport(*code)?.is_some(),
-        AggregateId::Airplane(registration) => snapshot.airplane(*registration)?.is_some(),
-        AggregateId::Rotation(rotation) => snapshot.rotation(*rotation)?.is_some(),
-        AggregateId::Flight(_) | AggregateId::IdempotencyKey(_) | AggregateId::Scenario(_) => false,
-    })
 }

@@ -22,7 +22,6 @@ use super::rows::{
     ChangedRow, StatementCommands, changed_twice, insert_rows, needs_time_zones, read_version,
     reads_outside_plan, refuse_repeated_keys, row_key,
 };
-use super::stale::check_refusal;
 use super::submit::{
     not_written, note_maintenance_airports, submit, try_submit, warn_of_suspicious_values,
 };
@@ -41,6 +40,7 @@ use crate::statement::read::{
 use crate::transaction::StatementContext;
 use crate::transaction::locked_writes::note_written;
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{preview_versions, unique_keys};
 
 /// Executes an INSERT.
@@ -258,7 +258,7 @@ async fn upsert(
     let (mut changes, skipped) = upserted?;
 
     note_written(context, || [changes.written(), skipped.written()].concat());
-    // A generated id differs in each run, and no other session can ask for it.
+    // No other session can ask for a generated id.
     if rows.iter().all(|row| row[0].is_some()) {
         note_written(context, || changes.new_keys());
     }
@@ -391,7 +391,7 @@ fn drop_known_ids(
             kept.push(row);
         } else if !skips {
             let refusal = Refusal::LegExists(id);
-            check_refusal(context, &refusal)?;
+            StalledSnapshot::of(context).check_refusal(&refusal)?;
             return Err(sqlstate::refused(&refusal));
         } else if let (Some(reads), Some(stored)) = (&reads, stored) {
             let holder = stored.owner.aggregate();

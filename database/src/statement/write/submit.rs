@@ -9,7 +9,7 @@ use rotabase_queries::types::Datum;
 use rotabase_raft::{Decided, WriteError};
 
 use super::rows::StatementCommands;
-use super::stale::{check_refusal, is_stale};
+use super::stale::is_stale;
 use crate::state::session::api::Severity;
 use crate::state::session::parts::Recomputation;
 use crate::state::session::running;
@@ -17,6 +17,7 @@ use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::copy::{MaintenanceAirports, SuspiciousLegs, ground_times_given};
 use crate::transaction::StatementContext;
+use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{self, Commands};
 
 /// Submits the commands of a statement and converts a failure into a SQL error.
@@ -51,7 +52,7 @@ pub(super) async fn not_written(
         return request_recomputation(context, changes, parameters);
     }
     if let SubmitError::Write(WriteError::Refused { refusal, .. }) = &error
-        && let Err(conflict) = check_refusal(context, refusal)
+        && let Err(conflict) = StalledSnapshot::of(context).check_refusal(refusal)
     {
         return conflict;
     }

@@ -119,10 +119,13 @@ impl AirplaneRotations {
         if let Ok(id) = Uuid::parse_str(text.trim_matches(is_blank)) {
             return Ok(RotationId(id));
         }
-        self.names.find(text, &converter.snapshot)?.ok_or_else(|| {
-            error!(FOREIGN_KEY_VIOLATION, "rotation \"{text}\" does not exist")
-                .with_hint("Import leg_rotations first.")
-        })
+        if let Some(id) = self.names.find(text, &converter.snapshot)? {
+            return Ok(id);
+        }
+
+        converter.output.stalled.check_lookup(|it| Ok(it.rotations_named(text, 1)?))?;
+        Err(error!(FOREIGN_KEY_VIOLATION, "rotation \"{text}\" does not exist")
+            .with_hint("Import leg_rotations first."))
     }
 
     /// Sends the commands for all rows, after the whole input has been read. Returns the number of existing assignments.

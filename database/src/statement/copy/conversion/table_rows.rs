@@ -130,7 +130,7 @@ impl TableRows {
             self.note_leg_id(converter, id)?;
         } else if self.target == Target::Legs && self.ids.is_some() {
             converter.output.leg_ids = converter.output.leg_ids.max(LegIdSource::FoundFree);
-            if !self.identify_leg(line, &row, &mut change)? {
+            if !self.identify_leg(converter, line, &row, &mut change)? {
                 given = None;
             }
         }
@@ -158,6 +158,7 @@ impl TableRows {
     /// Gives its id to the leg that `change` inserts. Returns whether that is the id of a stored leg.
     fn identify_leg(
         &mut self,
+        converter: &CopyConverter,
         line: u64,
         row: &[Option<Datum>],
         change: &mut RowChange,
@@ -167,7 +168,7 @@ impl TableRows {
         else {
             return Ok(false);
         };
-        let Some(stored) = ids.stored_leg(line, leg)? else {
+        let Some(stored) = ids.stored_leg(line, leg, &converter.output.stalled)? else {
             leg.id = ids.new_leg_id(leg)?;
             return Ok(false);
         };
@@ -201,7 +202,9 @@ impl TableRows {
         if !self.leg_ids.insert(id)
             || (self.has_stored_legs && converter.snapshot.leg(id)?.is_some())
         {
-            return Err(refused(&Refusal::LegExists(id)));
+            let refusal = Refusal::LegExists(id);
+            converter.output.stalled.check_refusal(&refusal)?;
+            return Err(refused(&refusal));
         }
         Ok(())
     }

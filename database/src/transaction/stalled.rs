@@ -1,0 +1,56 @@
+//! Turns a constraint violation into 40001 if only a snapshot that has stopped advancing causes it.
+//!
+//! Each check compares the row that causes the error. If any concurrent write sufficed, a client of a busy server would
+//! retry a real violation for ever.
+
+use rotabase_engine::schedule::Refusal;
+use rotabase_queries::error::Result;
+use rotabase_queries::projection::Snapshot;
+
+use super::open::OpenTransaction;
+use super::{StatementContext, exists};
+use crate::state::sqlstate;
+
+/// The transaction's base and the node's snapshot, if the base is older than the isolation level promises.
+pub(crate) struct StalledSnapshot(Option<(Snapshot, Snapshot)>);
+
+impl StalledSnapshot {
+    pub(crate) fn of(context: &StatementContext) -> Self {
+        let base = context.transaction.open().and_then(OpenTransaction::stalled_base);
+        Self(base.map(|base| (base.clone(), context.database.projections().snapshot())))
+    }
+
+    /// Like [`Self::check_lookup`], for the row that has caused `refusal`.
+    pub(crate) fn check_refusal(&self, refusal: &Refusal) -> Result<()> {
+        match refusal {
+            Refusal::Missing(id) | Refusal::AlreadyExists(id) => {
+                self.check_lookup(|it| exists(id, None, it))
+            }
+            Refusal::ChildExists(id, key) => self.check_lookup(|it| exists(id, Some(*key), it)),
+            Refusal::LegExists(id) => self.check_lookup(|it| Ok(it.leg(*id)?.is_some())),
+            Refusal::LegsOverlap { added, existing } => self.check_lookup(|it| {
+                let rows = [it.leg(added.id)?, it.leg(existing.id)?];
+                Ok(rows.map(|row| row.map(|row| (row.owner, row.leg.block))))
+            }),
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails with 40001 if `find` has different results on the two snapshots.
+    pub(crate) fn check_lookup<T: PartialEq>(
+        &self,
+        find: impl Fn(&Snapshot) -> Result<T>,
+    ) -> Result<()> {
+        let Some((base, newest)) = &self.0 else { return Ok(()) };
+        if find(base)? == find(newest)? {
+            return Ok(());
+        }
+
+        Err(sqlstate::conflict()
+            .with_detail(
+                "The statement depends on a row that has changed since the transaction's snapshot. \
+                 That snapshot stopped advancing after a conflict or a large write.",
+            )
+            .with_hint("The transaction might succeed if retried."))
+    }
+}
