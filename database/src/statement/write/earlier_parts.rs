@@ -152,9 +152,14 @@ impl<'e> CurrentRows<'e> {
         for (column, value) in new.into_iter().enumerate() {
             let is_changed = compare::any(&old[column], &value).is_ne();
             rebased[column] = match (self.target, self.target.columns()[column], &row[column]) {
-                // This column represents the assignments, so even its former value can add one.
-                (Target::Airplanes, "rotation_id", _) if !matches!(value, Datum::Null) => {
-                    if !assigned.contains(&column) || self.is_deleted_rotation(old, &value)? {
+                // The former value is a change only if an earlier part has left the row without a rotation.
+                (Target::Airplanes | Target::Legs, "rotation_id", rotation)
+                    if !matches!(value, Datum::Null) =>
+                {
+                    let reattaches = matches!(rotation, Datum::Null) && assigned.contains(&column);
+                    if !(is_changed || reattaches)
+                        || self.is_deleted_rotation(old, column, &value)?
+                    {
                         continue;
                     }
                     value
@@ -169,16 +174,17 @@ impl<'e> CurrentRows<'e> {
         update(&row, rebased)
     }
 
-    /// Returns whether an earlier part has deleted `rotation`, and with it an assignment of `airplane`.
-    fn is_deleted_rotation(&self, airplane: &[Datum], rotation: &Datum) -> Result<bool> {
-        let (Some(AggregateId::Airplane(registration)), Datum::Uuid(id)) =
-            (self.target.owner(airplane), rotation)
-        else {
-            return Ok(false);
+    /// Returns whether an earlier part has deleted `rotation`, to which a leg or an airplane belonged.
+    /// `column` is the index of its `rotation_id`.
+    fn is_deleted_rotation(&self, row: &[Datum], column: usize, rotation: &Datum) -> Result<bool> {
+        let Datum::Uuid(id) = *rotation else { return Ok(false) };
+        let belonged = match self.target.owner(row) {
+            Some(AggregateId::Airplane(registration)) => {
+                self.selected.snapshot.assigned_rotation(registration, RotationId(id))?.is_some()
+            }
+            _ => matches!(row[column], Datum::Uuid(former) if former == id),
         };
-        let id = RotationId(*id);
-        Ok(self.snapshot().rotation(id)?.is_none()
-            && self.selected.snapshot.assigned_rotation(registration, id)?.is_some())
+        Ok(belonged && self.snapshot().rotation(RotationId(id))?.is_none())
     }
 
     /// Returns the legs and airplanes that must be detached when a rotation is deleted. Both are empty for other tables.
