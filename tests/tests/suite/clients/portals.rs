@@ -232,3 +232,20 @@ fn a_query_that_fails_late_sends_no_notification() {
     ]);
     assert_eq!(answers[answers.len() - 2..], ["E C22012 Mdivision by zero", "Z I"]);
 }
+
+#[test]
+fn a_pipeline_has_the_default_modes_after_discard_all() {
+    compare(&[
+        &["query SET default_transaction_read_only = on"],
+        &[
+            "parse d DISCARD ALL",
+            "bind p d",
+            "execute p 0",
+            "parse i INSERT INTO airports (code) VALUES ('FRA')",
+            "bind q i",
+            "execute q 0",
+            "sync",
+        ],
+        &["query SELECT count(*) FROM airports"],
+    ]);
+}
