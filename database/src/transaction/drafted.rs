@@ -8,9 +8,10 @@
 //! emit the same events if the versions are unchanged. Otherwise the [open write](super::open_write) reserves the
 //! aggregates and runs the statement again.
 
+use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{AttemptError, Request, offload};
+use rotabase_raft::{AttemptError, Request, WriteError, offload};
 
 use super::open::OpenTransaction;
 use super::open_write::{self, AttemptResult, classify, failed};
@@ -45,25 +46,25 @@ impl StatementDraft {
         result: Result<T>,
         statement: &running::StatementGuard,
     ) -> AttemptResult<Result<T>> {
-        let mut drafted = context.parts.drafted.take().unwrap_or_default();
+        let DraftedCommands { accepted: mut submissions, refused } =
+            context.parts.drafted.take().unwrap_or_default();
         let Some(txn) = context.transaction.lend_open() else { return Ok(result) };
         let Some(base) = txn.base().cloned() else { return Ok(result) };
         offload::rest_if_large(txn.size()).await;
         drop(txn);
 
-        let requests = drafted.accepted.iter().flat_map(|(requests, _)| requests);
-        let refusing = drafted.refused_by.map(|id| (id, None));
-        let subjects = requests.map(Request::subject).chain(refusing).collect();
-        if result.is_err() {
-            // A refusal is final only if its aggregate is unchanged.
-            let Some(id) = drafted.refused_by else { return Ok(result) };
-            let version = base.version(&id).map_err(|error| failed(SqlError::from(error)))?;
-            drafted.accepted = vec![(vec![Request::check(id, version)], LegIdSource::Generated)];
-        }
-
-        let Err(error) = decide_at(context, drafted, &base, statement).await else {
-            return Ok(result);
+        // A failed statement submits its commands too, because the holder of a row may remove the cause of the error.
+        submissions.extend(refused.filter(|_| result.is_err()));
+        let requests = submissions.iter().flat_map(|(requests, _)| requests);
+        let subjects = requests.map(Request::subject).collect();
+        let error = match decide_at(context, submissions, &base, statement).await {
+            Ok(()) => return Ok(result),
+            Err(SubmitError::Write(WriteError::Refused { .. })) if result.is_err() => {
+                return Ok(result);
+            }
+            Err(error) => error,
         };
+
         // This failure replaces any request of the parts to run again.
         context.parts.take_recomputation();
         let failure = classify(error, || subjects);
@@ -74,14 +75,14 @@ impl StatementDraft {
     }
 }
 
-/// Has the leaders decide the accepted commands, provided that their aggregates have the versions of `base`.
+/// Has the leaders decide commands, provided that their aggregates have the versions of `base`.
 async fn decide_at(
     context: &mut StatementContext,
-    drafted: DraftedCommands,
+    submissions: Vec<(Vec<Request<Schedule>>, LegIdSource)>,
     base: &Snapshot,
     statement: &running::StatementGuard,
 ) -> Result<(), SubmitError> {
-    for (mut requests, leg_ids) in drafted.accepted {
+    for (mut requests, leg_ids) in submissions {
         for request in &mut requests {
             request.expected_version = Some(base.version(&request.id).map_err(SqlError::from)?);
         }

@@ -6,15 +6,18 @@
 //!           └──── rewind ◀───┘
 //! ```
 //!
-//! Locks only grow, and a run that needs no new one is the last. A failed run also locks its rows, because their holder
-//! may remove the cause of the error.
+//! Locks only grow, and a repeated run that locks no further stored row is the last. A failed run also locks its rows,
+//! because their holder may remove the cause of the error.
 
 use std::collections::BTreeSet;
 
-use rotabase_engine::schedule::Schedule;
+use rotabase_engine::domain::OWN_PART;
+use rotabase_engine::position::Version;
+use rotabase_engine::schedule::{LegId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::{Row, RowLock, Subject};
+use uuid::Uuid;
 
 use super::StatementContext;
 use super::open::OpenTransaction;
@@ -74,6 +77,7 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         let result = write.run_in_transaction(context, statement).await;
         let mut written = context.parts.to_lock.take().unwrap_or_default();
 
+        let is_repeated = !locked.is_empty();
         written.rows.retain(|row| locked.insert(*row));
         if written.rows.is_empty() {
             return result;
@@ -86,7 +90,10 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         // The transaction's own view cannot advance past a change to a row that it has written.
         let newest = context.database.projections().snapshot();
         let txn = open_transaction(context)?;
-        if txn.is_fixed() || !have_changed(&written, &newest)? {
+        if txn.is_fixed()
+            || !have_changed(&written, &newest)?
+            || (is_repeated && are_new(&written, &newest)?)
+        {
             txn.advance_since(mark, &newest)?;
             return result;
         }
@@ -123,4 +130,20 @@ fn have_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
         }
     }
     Ok(false)
+}
+
+/// Returns whether only the transaction has the rows. Their keys may be random, so that each run locks other ones.
+fn are_new(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
+    for snapshot in written.base.iter().chain([newest]) {
+        for (id, part) in &written.rows {
+            let is_stored = match *part {
+                OWN_PART => snapshot.version(id)? != Version(0),
+                leg => snapshot.leg(LegId(Uuid::from_u128(leg)))?.is_some(),
+            };
+            if is_stored {
+                return Ok(false);
+            }
+        }
+    }
+    Ok(true)
 }

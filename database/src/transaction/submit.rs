@@ -13,6 +13,7 @@ use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_raft::{Decided, Feature, Outcome, Request, WriteError, offload};
 
+use super::locked_writes::note_written;
 use super::open_write::{self, Attempt, AttemptResult};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::time_zones;
@@ -90,6 +91,7 @@ pub(super) async fn dispatch(
         context.visibility.note_time_zones();
     }
 
+    note_written(context, || commands.requests.iter().map(|it| (it.id, None)).collect());
     if let Some(txn) = context.transaction.lend_open() {
         return add_to_transaction(context, txn, commands);
     }
@@ -205,8 +207,8 @@ fn add_to_transaction(
 
     match (&mut context.parts.drafted, &decided) {
         (Some(drafted), Ok(_)) => drafted.accepted.push((requests, leg_ids)),
-        (Some(drafted), Err(SubmitError::Write(WriteError::Refused { request, .. }))) => {
-            drafted.refused_by = Some(requests[*request].id);
+        (Some(drafted), Err(SubmitError::Write(WriteError::Refused { .. }))) => {
+            drafted.refused = Some((requests, leg_ids));
         }
         _ => {}
     }

@@ -39,8 +39,8 @@ pub(crate) struct StatementParts {
 pub(crate) struct DraftedCommands {
     /// The accepted commands of each submission, in order.
     pub(crate) accepted: Vec<(Vec<Request<Schedule>>, LegIdSource)>,
-    /// The aggregate that has last refused a command.
-    pub(crate) refused_by: Option<AggregateId>,
+    /// The commands of the last submission that was refused.
+    pub(crate) refused: Option<(Vec<Request<Schedule>>, LegIdSource)>,
 }
 
 /// The rows that one run of a statement writes in a transaction.

@@ -22,13 +22,15 @@ async fn run_behind(
     (holder, releasing): (&TestClient, &[&str]),
 ) -> Vec<String> {
     let process = waiter.one("SELECT pg_backend_pid()").await;
-    let release = async {
-        while holder.one(&format!("SELECT pg_blocking_pids({process})")).await == "{}" {
-            tokio::time::sleep(std::time::Duration::from_millis(5)).await;
-        }
-        holder.run_all(releasing).await;
-    };
-    tokio::join!(waiter.rows(waiting), release).0
+    tokio::join!(waiter.rows(waiting), run_when_blocking(holder, &process, releasing)).0
+}
+
+async fn run_when_blocking(holder: &TestClient, process: &str, statements: &[&str]) {
+    let is_blocking = format!("SELECT pg_backend_pid() = ANY (pg_blocking_pids({process}))");
+    while holder.one(&is_blocking).await != "t" {
+        tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+    }
+    holder.run_all(statements).await;
 }
 
 #[tokio::test]
@@ -116,4 +118,49 @@ async fn only_the_last_run_affects_the_session() {
         assert_eq!(run_behind((&one, &string), (&other, &["COMMIT"])).await, ["unset"]);
         assert_eq!(one.notices(), []);
     }
+}
+
+#[tokio::test]
+async fn a_with_waits_for_its_rows_before_it_reports_a_violation() {
+    let server = Server::start_sharded();
+    let (one, other) = (TestClient::strong(&server).await, TestClient::strong(&server).await);
+    one.run_all(&[AIRPORTS, "INSERT INTO airplanes (registration) VALUES ('A')"]).await;
+
+    for (number, locked, rest) in
+        [(1, "airports", ""), (2, "airplanes", ""), (3, "airports", "; SELECT WHERE false")]
+    {
+        let id = uuid(number);
+        let create = format!("INSERT INTO rotations (id) VALUES ('{id}')");
+        other.run_all(&["BEGIN", &format!("SELECT FROM {locked} FOR UPDATE"), &create]).await;
+        let both = format!(
+            "WITH a AS (UPDATE {locked} SET revision = revision + 1)
+             INSERT INTO airplanes (registration, rotation_id) VALUES ('B{number}', '{id}'){rest}"
+        );
+        run_behind((&one, &both), (&other, &["COMMIT"])).await;
+    }
+
+    assert_eq!(one.one("SELECT count(*) FROM airplane_rotations").await, "3");
+}
+
+#[tokio::test]
+async fn a_random_key_does_not_repeat_an_upsert_for_each_concurrent_write() {
+    let server = Server::start();
+    let clients = join_all((0..3).map(|_| TestClient::strong(&server))).await;
+    clients[0].run("INSERT INTO rotations (name) VALUES ('R')").await;
+    clients[1].run("SELECT pg_advisory_lock(1)").await;
+    clients[2].run("SELECT pg_advisory_lock(2)").await;
+    let process = clients[0].one("SELECT pg_backend_pid()").await;
+
+    // Each run waits for the lock of the revision that it has read, whose holder then changes the rotation.
+    let upsert = "INSERT INTO legs (id, rotation_id, carrier, flight_number, day_of_origin,
+            departure_airport, arrival_airport, departure_time, arrival_time)
+        SELECT gen_random_uuid(), id, 'LH', revision, '2026-03-01', 'FRA', 'MUC',
+            '2026-03-01 01:00Z', '2026-03-01 02:00Z' FROM rotations
+        ON CONFLICT (id) DO UPDATE SET flight_number = 9
+        RETURNING pg_advisory_xact_lock(flight_number); SELECT";
+    let change = ["UPDATE rotations SET name = name || 'x'", "SELECT pg_advisory_unlock_all()"];
+    let changes = clients[1..].iter().map(|holder| run_when_blocking(holder, &process, &change));
+    tokio::join!(clients[0].run(upsert), join_all(changes));
+
+    assert_eq!(clients[0].one("SELECT flight_number FROM legs").await, "2");
 }
