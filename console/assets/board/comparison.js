@@ -6,11 +6,12 @@ import { look } from './theme.js';
 /** @typedef {import('./layout.js').Place} Place */
 /**
  * A leg in its earlier place. `target` is its new place if that is in view. `isCovered` is whether a leg is there now.
- * @typedef {{ leg: import('./store.js').Leg, place: Place, target: Place|null, isCovered: boolean }} Origin
+ * @typedef {{ leg: import('./store.js').Leg, place: Place, target: Place|null, isCovered: boolean, isCancelled: boolean }} Origin
  */
 
 /**
- * Draws outlines at the legs' old positions, arrows to their new positions, and a plus sign on added legs.
+ * Draws outlines at the legs' old positions, arrows to their new positions, and a plus sign on added legs. Cancelled
+ * legs are struck through, because a ferry flight has a dashed outline too.
  * @param {CanvasRenderingContext2D} context
  * @param {import('./sheet.js').Sheet} sheet
  * @param {Origin[]} origins
@@ -21,11 +22,12 @@ export function drawComparison(context, sheet, origins, changed) {
     context.beginPath();
     context.rect(sheet.headWidth, sheet.axisHeight, sheet.planWidth, sheet.planHeight + sheet.poolHeight);
     context.clip();
-    for (const { leg, place, target, isCovered } of origins) {
+    for (const { leg, place, target, isCovered, isCancelled } of origins) {
         // Clear the label of the gap that the leg has left.
         context.fillStyle = look.theme.ground;
         if (!isCovered) context.fillRect(place.x, place.y, place.width, place.height);
         drawBar(context, leg, place.x, place.y, place.width, place.height, { isEmpty: true, isSilent: isCovered });
+        if (isCancelled && !isCovered) drawStrike(context, place);
         // No arrow is needed if the old and new bars overlap.
         if (!target || (target.y === place.y && Math.abs(target.x - place.x) < place.width)) continue;
         drawArrow(context, place.x + 6, place.y + place.height / 2, target.x + 6, target.y + target.height / 2);
@@ -37,6 +39,16 @@ export function drawComparison(context, sheet, origins, changed) {
         if (isAdded) drawPlus(context, place.x - 1, place.y);
     }
     context.restore();
+}
+
+/** @param {CanvasRenderingContext2D} context @param {Place} place */
+function drawStrike(context, { x, y, width, height }) {
+    context.strokeStyle = look.theme.focus;
+    context.lineWidth = 1.5;
+    context.beginPath();
+    context.moveTo(x, y + height);
+    context.lineTo(x + width, y);
+    context.stroke();
 }
 
 /** @param {CanvasRenderingContext2D} context @param {number} x @param {number} y */

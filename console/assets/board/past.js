@@ -293,7 +293,8 @@ export class Past {
         const origins = lines.flatMap(line => this.#earlierLegs(line, from - DAY, to + DAY).flatMap(leg => {
             const [place, now] = [board.layout.place(leg, line), shown.get(leg.id)];
             const isCovered = board.legsOf(line, leg.departure, leg.arrival).length > 0;
-            return place ? [{ leg, place, target: now ? board.layout.place(now) : null, isCovered }] : [];
+            const isCancelled = this.effectOn(leg) === 'removed';
+            return place ? [{ leg, place, target: now ? board.layout.place(now) : null, isCovered, isCancelled }] : [];
         }));
         drawComparison(context, board.sheet, origins, [...shown.values()].flatMap(leg => {
             const effect = this.effectOn(leg);
@@ -303,7 +304,7 @@ export class Past {
     }
 
     /**
-     * Returns `added` or `changed` for a leg that differs.
+     * Returns `added`, `removed` or `changed` for a leg that differs.
      * @param {Leg} leg
      */
     effectOn(leg) {

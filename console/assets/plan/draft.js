@@ -75,10 +75,23 @@ export function evaluate(board, line, moves, span, distant = []) {
         from = Math.min(from, leg.departure - AROUND, departure - AROUND);
         to = Math.max(to, leg.arrival + AROUND, arrival + AROUND);
     }
+    return evaluateWithin(board, line, moves, [from, to], distant);
+}
+
+/**
+ * Like `evaluate`, but ignores all legs outside a time range, except `distant`.
+ * @param {Board} board
+ * @param {Line} line
+ * @param {readonly Placed[]} moves at least those that begin or end in the range
+ * @param {[number, number]} range
+ * @param {readonly Leg[]} [distant]
+ * @returns {Evaluation}
+ */
+export function evaluateWithin(board, line, moves, [from, to], distant = []) {
     const near = board.legsOf(line, from, to);
     const before = [...near, ...distant.filter(leg => !near.some(it => it.id === leg.id))].sort((a, b) => a.departure - b.departure);
     const gone = new Set(moves.map(it => it.leg.id));
-    const come = moves.filter(it => it.line?.id === line.id).map(moved);
+    const come = moves.filter(it => it.line?.id === line.id && it.departure < to && it.arrival > from).map(moved);
     const legs = [...before.filter(leg => !gone.has(leg.id)), ...come].sort((a, b) => a.departure - b.departure);
     const minimums = minimumsOf(board, line);
     const periods = periodsIn(line, from, to);

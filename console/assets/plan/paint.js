@@ -51,17 +51,16 @@ function clip(context, { headWidth, sheet }) {
 }
 
 /**
- * Draws a line with the moves applied, and returns its legs in view.
+ * Draws an evaluated line, and returns its legs in view.
  * @param {CanvasRenderingContext2D} context
  * @param {Board} board
  * @param {Line} line
- * @param {readonly Placed[]} moves
+ * @param {import('./draft.js').Evaluation} evaluation
  */
-export function paintLine(context, board, line, moves) {
+export function paintLine(context, board, line, { legs, findings }) {
     const y = board.y(line);
     if (y === null) return [];
     const [from, to] = board.span;
-    const { legs, findings } = evaluate(board, line, moves, [from, to]);
     const after = asDrawn(findings, legs);
     const height = board.lineHeight;
     const part = { left: board.scale.left, width: board.sheet.planWidth, perPixel: board.scale.perPixel };
@@ -122,7 +121,7 @@ export class Painter {
         const y = board.y(line);
         if (y === null) return;
         const there = moves.filter(it => it.line?.id === line.id || (it.leg.rotation !== null && board.lineOf(it.leg) === line));
-        const shown = paintLine(context, board, line, there);
+        const shown = paintLine(context, board, line, evaluate(board, line, there, board.span));
         const exact = { ...look, hour: board.scale.hour };
         /**
          * @param {Leg} leg

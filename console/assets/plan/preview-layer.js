@@ -2,6 +2,7 @@
 
 import { drawComparison } from '../board/comparison.js';
 import { AROUND } from '../board/store.js';
+import { evaluateWithin } from './draft.js';
 import { legOf } from './effects.js';
 import { paintLine } from './paint.js';
 import { counted } from './words.js';
@@ -120,9 +121,10 @@ export class PreviewLayer {
         const { board } = this;
         const period = this.#period;
         if (!(this.legs.length || period) || board.isFar) return;
-        const [from, to] = board.span;
+        // The stored legs and their changes must cover the same range, or legs that are not neighbours would be joined.
+        const [from, to] = [board.span[0] - AROUND, board.span[1] + AROUND];
         const near = this.legs.filter(it =>
-            [it.before, it.after].some(leg => leg && leg.departure < to + AROUND && leg.arrival > from - AROUND),
+            [it.before, it.after].some(leg => leg && leg.departure < to && leg.arrival > from),
         );
         const origins = board.lines
             .filter(line => board.y(line) !== null)
@@ -138,7 +140,10 @@ export class PreviewLayer {
                 ];
                 const isChanged =
                     moves.length > 0 || period?.registration === line.id || periods.length < line.periods.length;
-                const drawn = isChanged ? paintLine(context, board, { ...line, periods }, moves) : [];
+                const changed = { ...line, periods };
+                const drawn = isChanged
+                    ? paintLine(context, board, changed, evaluateWithin(board, changed, moves, [from, to]))
+                    : [];
                 return there.flatMap(({ before: leg, after }) => {
                     const place = leg?.row === line.id && this.#place(leg);
                     if (
@@ -147,7 +152,7 @@ export class PreviewLayer {
                     )
                         return [];
                     const isCovered = drawn.some(it => it.departure < leg.arrival && it.arrival > leg.departure);
-                    return [{ leg, place, target: after && this.#place(after), isCovered }];
+                    return [{ leg, place, target: after && this.#place(after), isCovered, isCancelled: !after }];
                 });
             });
         drawComparison(

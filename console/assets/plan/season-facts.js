@@ -22,8 +22,15 @@ const loss = (count, one, many) => fact(count, one, many, true);
 export function seasonFacts({ counts, departed, assigned, hand_built }, { notices, breaches }) {
     return outcomesOf(notices, 'season').flatMap(season => {
         const added = `added (${duration(season.ferry_minutes)} block hours)`;
-        const left = season.opened.count ? 'unassigned in all' : 'unassigned';
+        const left = 'unassigned in the period';
+
+        // A missed check is also a violation, but gets only its own line.
+        const missed = season.missed_checks.count;
+        const newInPeriod = Math.max(0, (counts.violations.new.maintenance ?? 0) - season.missed_periods.count);
+        const otherNew = sumOf(counts.violations.new) - Math.min(missed, newInPeriod);
         const remaining = season.remaining_violations;
+        const violation = missed ? 'other violation' : 'violation';
+
         return [
             ...(isChange(counts) ? [] : [{ text: 'Nothing changes', is_loss: false }]),
             ...loss(sumOf(departed), 'departed leg affected', 'departed legs affected'),
@@ -37,11 +44,11 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
             ...fact(season.deleted_ferries.count, 'ferry flight cancelled', 'ferry flights cancelled'),
             ...loss(breaches?.added.count ?? 0, 'new breach of a house rule', 'new breaches of house rules'),
             ...loss(breaches?.unchecked.length ?? 0, 'house rule not checked', 'house rules not checked'),
-            ...loss(season.missed_checks.count, 'check is missed', 'checks are missed'),
+            ...loss(missed, 'check is missed', 'checks are missed'),
             ...loss(season.unregistered_airports.count, 'station is not registered', 'stations are not registered'),
             ...fact(sumOf(counts.violations.resolved), 'violation resolved', 'violations resolved'),
-            ...loss(sumOf(counts.violations.new), 'new violation', 'new violations'),
-            ...loss(remaining, 'violation remains in the period', 'violations remain in the period'),
+            ...loss(otherNew, 'new violation', 'new violations'),
+            ...loss(remaining - missed, `${violation} remains in the period`, `${violation}s remain in the period`),
             ...(remaining ? [] : [{ text: 'no violation in the period', is_loss: false }]),
         ];
     });

@@ -33,11 +33,25 @@ export function table(name, headings, rows, total = rows.length) {
     const rest = `and ${(total - rows.length).toLocaleString('en')} more`;
     if (total > rows.length)
         body.push(make('tr', {}, make('td', { colspan: String(headings.length), class: 'quiet' }, rest)));
-    return make(
+    const listing = make(
         'div',
         { class: 'listing', tabindex: '0', role: 'region', 'aria-label': name },
         make('table', {}, make('thead', {}, head), make('tbody', {}, ...body)),
     );
+    markHiddenRows(listing);
+    return listing;
+}
+
+/**
+ * Keeps the class `has-more` on a box while it has rows below its edge. Many systems hide scrollbars.
+ * @param {HTMLElement} box
+ */
+function markHiddenRows(box) {
+    const update = () => box.classList.toggle('has-more', box.scrollHeight - box.scrollTop - box.clientHeight > 1);
+    box.addEventListener('scroll', update);
+
+    const observer = new ResizeObserver(update);
+    for (const element of [box, ...box.children]) observer.observe(element);
 }
 
 /**
