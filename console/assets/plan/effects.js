@@ -24,10 +24,14 @@ import { counted } from './words.js';
  *    pattern: Record<'leg'|'other'|'ground', string[]> }} Violation
  */
 /**
+ * A rotation as it was before a change, with the numbers of its legs by what happens to them.
+ * @typedef {{ name: string, aircraft: Aircraft[], legs: Record<'cancelled'|'unassigned'|'reassigned'|'moved'|'added', number> }} ChangedRotation
+ */
+/**
  * The effects of a change. `facts` describe it, with the losses first. The lists hold only the first entries, and `drawn`
  * those nearest to the view. `reload` lists the rotations to reload, and is null if the board must reload everything.
  * @typedef {{ counts: Counts, facts: { text: string, is_loss: boolean }[], assigned: number, unassigned: number, legs: ChangedLeg[], drawn: ChangedLeg[],
- *    moved: ChangedLeg[], hand_built: import('./outcomes.js').Listed<string>,
+ *    moved: ChangedLeg[], hand_built: import('./outcomes.js').Listed<ChangedRotation>,
  *    departed: Record<'cancelled'|'unassigned'|'others', number>,
  *    violations: Violation[], mismatches: Mismatch[], reload: string[]|null }} Effects
  */

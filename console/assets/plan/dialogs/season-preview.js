@@ -186,6 +186,22 @@ function unregisteredOf({ unregistered_airports: stations }) {
     return stations.count ? [make('p', { class: 'notice' }, text)] : [];
 }
 
+/** @param {import('../effects.js').ChangedRotation} rotation */
+function rotationCells({ name, aircraft, legs }) {
+    /** @type {[count: number, change: string][]} */
+    const changes = [
+        [legs.cancelled, 'cancelled'],
+        [legs.unassigned, 'unassigned'],
+        [legs.reassigned, 'moved to another aircraft'],
+        [legs.moved, 'moved to another rotation'],
+        [legs.added, 'added'],
+    ];
+    const lines = changes.filter(([count]) => count).map(([count, change]) => `${counted(count, 'leg')} ${change}`);
+
+    const registrations = aircraft.map(it => it.registration).join(', ');
+    return [name || 'Unnamed', registrations || 'None', make('span', { class: 'wraps' }, lines.join('\n'))];
+}
+
 /** @param {Effects} effects @param {Season} season @param {Node[]} offer */
 function rotationsOf({ hand_built: changed }, { dissolved_rotations: dissolved }, offer) {
     if (!changed.count) return [];
@@ -193,12 +209,7 @@ function rotationsOf({ hand_built: changed }, { dissolved_rotations: dissolved }
     const title = 'Hand-built rotations that change';
     return [
         make('h3', { class: 'warned' }, title),
-        table(
-            title,
-            ['Rotation'],
-            changed.items.map(it => [it || 'Unnamed']),
-            changed.count,
-        ),
+        table(title, ['Rotation', 'Aircraft', 'Change'], changed.items.map(rotationCells), changed.count),
         ...(dissolved.count ? offer : []),
     ];
 }

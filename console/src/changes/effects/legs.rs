@@ -1,6 +1,6 @@
 //! Compares the legs that a transaction affects, including those that change aircraft with their rotation.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::{Side, WrittenRows};
@@ -9,7 +9,7 @@ use rotabase_queries::error::SqlError;
 use serde::Serialize;
 
 use super::counts::LegCounts;
-use super::rotations::{Aircraft, Rotations, is_same_fleet};
+use super::rotations::{Aircraft, RotationChanges, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::{Departed, Placements};
 use crate::format::{Digest, minutes};
@@ -169,8 +169,8 @@ pub(super) struct LegChanges {
     listed: BTreeMap<(Option<Loss>, bool), Ranking>,
     /// The first legs that move from one aircraft to another.
     pub(super) moved: Ranking,
-    /// The ids of the rotations that gain or lose legs, or lose their aircraft.
-    pub(super) rotations: BTreeSet<String>,
+    /// The rotations that gain or lose legs, or lose their aircraft, by id.
+    pub(super) rotations: BTreeMap<String, RotationChanges>,
     pub(super) departed: Departed,
     /// The changed legs nearest to the board's view.
     pub(super) drawn: Ranking,
@@ -299,8 +299,18 @@ impl LegChanges {
     fn add_rotations(&mut self, leg: &ChangedLeg) {
         let [before, after] =
             [&leg.before, &leg.after].map(|it| it.as_ref().map(|it| &it.rotation));
-        if before != after || leg.loss.is_some() || leg.changes_aircraft() {
-            self.rotations.extend(before.into_iter().chain(after).cloned());
+        if let Some(id) = after.filter(|_| before != after) {
+            self.rotations.entry(id.clone()).or_default().added += 1;
+        }
+
+        let leaves = before != after || leg.loss.is_some() || leg.changes_aircraft();
+        let Some(id) = before.filter(|_| leaves) else { return };
+        let changes = self.rotations.entry(id.clone()).or_default();
+        match leg.loss {
+            Some(Loss::Cancelled) => changes.cancelled += 1,
+            Some(Loss::Unassigned) => changes.unassigned += 1,
+            None if leg.changes_aircraft() => changes.reassigned += 1,
+            None => changes.moved += 1,
         }
     }
 

@@ -1,6 +1,6 @@
 //! Compares the rotations that a transaction affects, and their aircraft.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::WrittenRows;
@@ -38,11 +38,31 @@ struct Rotation {
     aircraft: Vec<Aircraft>,
 }
 
-/// The number of changed rotations that planners have built, and their first names in alphabetical order.
+/// The numbers of a rotation's legs by what happens to them.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(super) struct RotationChanges {
+    pub(super) cancelled: usize,
+    pub(super) unassigned: usize,
+    /// The legs that move from one aircraft to another.
+    pub(super) reassigned: usize,
+    /// The other legs that leave the rotation.
+    pub(super) moved: usize,
+    pub(super) added: usize,
+}
+
+/// A changed rotation, with the name and the aircraft that it had before.
+#[derive(Serialize)]
+struct ChangedRotation {
+    name: String,
+    aircraft: Vec<Aircraft>,
+    legs: RotationChanges,
+}
+
+/// The number of changed rotations that planners have built, and the first of them by name.
 #[derive(Serialize)]
 pub(super) struct HandBuilt {
     count: usize,
-    items: Vec<String>,
+    items: Vec<ChangedRotation>,
 }
 
 /// Both states of the written rotations and of the written airplanes' rotations.
@@ -104,14 +124,24 @@ impl Rotations {
         digest
     }
 
-    /// Returns those of the rotations `ids` that had legs before the change, and no generated name.
-    pub(super) fn hand_built(&self, ids: &BTreeSet<String>, listed_max: usize) -> HandBuilt {
-        let before = ids.iter().filter_map(|id| self.states[0].get(id));
-        let hand_built = before.filter(|it| it.legs != "0" && !is_generated(&it.name));
-        let mut items: Vec<String> = hand_built.map(|it| it.name.clone()).collect();
+    /// Returns those of the `changed` rotations that had legs before the change, and no generated name.
+    pub(super) fn hand_built(
+        &self,
+        changed: &BTreeMap<String, RotationChanges>,
+        listed_max: usize,
+    ) -> HandBuilt {
+        let before = changed.iter().filter_map(|(id, legs)| Some((self.states[0].get(id)?, *legs)));
+        let hand_built = before.filter(|(it, _)| it.legs != "0" && !is_generated(&it.name));
+        let mut items: Vec<_> = hand_built
+            .map(|(it, legs)| ChangedRotation {
+                name: it.name.clone(),
+                aircraft: it.aircraft.clone(),
+                legs,
+            })
+            .collect();
 
         let count = items.len();
-        items.sort_shared_by(Ord::cmp);
+        items.sort_shared_by(|one, other| one.name.cmp(&other.name));
         items.truncate(listed_max);
         HandBuilt { count, items }
     }
