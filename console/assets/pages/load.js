@@ -248,10 +248,13 @@ class ImportForm {
         else this.outcome.replaceChildren(await part(`${BASE}/data/airports/missing`));
     }
 
-    /** Imports the file, after the airports that the user has edited. */
-    submit() {
+    /**
+     * Imports the file, after the airports that the user has edited.
+     * @param {string} [scenario] the name of a new scenario that receives the file
+     */
+    submit(scenario) {
         const airports = [...this.outcome.querySelectorAll('.missing-airports')].find(isEdited);
-        return airports ? this.saveAirports(airports, () => this.send(false)) : this.send(false);
+        return airports ? this.saveAirports(airports, () => this.send(false, scenario)) : this.send(false, scenario);
     }
 }
 
@@ -306,7 +309,7 @@ function attach(form) {
     find('#leave', HTMLElement).addEventListener('click', () => upload.reset());
     document
         .getElementById('try')
-        ?.addEventListener('click', () => upload.send(false, scenarioName(upload.file?.name ?? '')));
+        ?.addEventListener('click', () => upload.submit(scenarioName(upload.file?.name ?? '')));
     find('#stop', HTMLElement).addEventListener('click', () => upload.running?.abort());
     attachChoices(upload);
     upload.outcome.addEventListener('focusin', ({ target }) => {

@@ -123,7 +123,7 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
             }
             p.actions #decision hidden {
                 button.main #accept type="submit" { "Import" } " "
-                @if offers_scenario && has_legs { button #try type="button" title="Review the file's changes, and merge them later" { "Load into a new scenario" } " " }
+                @if offers_scenario && has_legs { button #try type="button" title="Review the file's changes, and merge them later. Edited airports are saved in the plan at once." { "Load into a new scenario" } " " }
                 button #leave type="button" { "Discard file" } " "
                 span #unanswered.quiet { "Answer the questions first." }
                 label { "Reason " input name="note" maxlength="200" placeholder="optional"; }
