@@ -6,7 +6,9 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::common::wording::capitalised;
-use super::common::{Reader, SortColumn, Times, layout, listing, plan_season_button};
+use super::common::{
+    IS_SCHEDULE_OVER, Reader, SortColumn, Times, layout, listing, plan_season_button,
+};
 use crate::error::Result;
 use crate::format::{counted, grouped, time};
 use crate::sessions::{AuthenticatedRequest, Rights, TextRow, values};
@@ -16,6 +18,18 @@ const TITLE: &str = "Unassigned legs";
 
 /// The maximum number of dates that a row links to the board.
 const DATES_MAX: usize = 4;
+
+/// The unassigned legs, each with the nearest ferry flight of its type and route within two hours.
+const LEGS_WITH_FERRIES: &str = "SELECT DISTINCT ON (leg.id) leg.*, ferry.flight AS ferry,
+        ferry.departure_time - leg.departure_time AS shift
+    FROM rotabase.unassigned_legs leg
+    LEFT JOIN (SELECT concat(carrier, flight_number, suffix) AS flight, aircraft_type,
+            departure_airport, arrival_airport, departure_time
+        FROM legs WHERE service_type = 'P' AND rotation_id IN (SELECT rotation_id FROM airplane_rotations)) ferry
+    ON ferry.departure_airport = leg.departure_airport AND ferry.arrival_airport = leg.arrival_airport
+        AND ferry.aircraft_type = leg.aircraft_type AND leg.reason <> 'not planned'
+        AND ferry.departure_time - leg.departure_time BETWEEN interval '-2 hours' AND interval '2 hours'
+    ORDER BY leg.id, abs(extract(epoch FROM ferry.departure_time - leg.departure_time)), shift DESC, ferry.flight";
 
 const COLUMNS: [SortColumn; 7] = [
     ("flight", "Flight", "carrier, flight_number, suffix"),
@@ -60,14 +74,17 @@ fn query(times: Times, asked: &PageParams) -> String {
     format!(
         "SELECT sum(legs) OVER (), sum(CASE WHEN has_departed THEN legs END) OVER (),
             concat(carrier, flight_number, suffix), departure_airport || '–' || arrival_airport,
-            std, aircraft_type, reason, has_departed, legs, first_legs, last_day
+            std, aircraft_type, reason, has_departed, legs, first_legs, last_day,
+            ferry, ferry_std, (extract(epoch FROM shift) / 60)::int, {IS_SCHEDULE_OVER}
         FROM (SELECT carrier, flight_number, suffix, departure_airport, arrival_airport,
                 to_char({departure}, 'HH24:MI') AS std, aircraft_type, reason,
-                departure_time < now() AS has_departed, count(*) AS legs,
+                departure_time < now() AS has_departed, shift, count(*) AS legs,
+                (array_agg(ferry ORDER BY departure_time))[1] AS ferry,
+                to_char(min({departure} + shift), 'HH24:MI') AS ferry_std,
                 min(departure_time) AS first_departure, max({day}) AS last_day,
                 array_to_string((array_agg(concat(id, ' ', {day}) ORDER BY departure_time))
                     [1:{DATES_MAX}], ',') AS first_legs
-            FROM rotabase.unassigned_legs GROUP BY 1, 2, 3, 4, 5, 6, 7, 8, 9) flights
+            FROM ({LEGS_WITH_FERRIES}) unassigned GROUP BY 1, 2, 3, 4, 5, 6, 7, 8, 9, 10) flights
         ORDER BY {order} {limit}"
     )
 }
@@ -108,10 +125,11 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
     })
 }
 
-/// Renders the legs of a flight that have one reason. The forms open with the first of them.
+/// Renders the legs of a flight that have one reason and remedy. The forms open with the first of them.
 fn row(request: &AuthenticatedRequest, row: &TextRow, rights: Rights) -> Markup {
-    let [_, _, flight, route, std, aircraft_type, reason, has_departed, legs, first_legs, last_day] =
+    let [_, _, flight, route, std, aircraft_type, reason, has_departed, rest @ ..]: [String; 15] =
         values(row.clone());
+    let [legs, first_legs, last_day, ferry, ferry_std, shift, is_over] = rest;
     let legs: usize = legs.parse().unwrap_or(0);
     let dates: Vec<_> = first_legs.split(',').filter_map(|it| it.split_once(' ')).collect();
     let board = request.link_to_leg(dates.first().map_or("", |(id, _)| id));
@@ -133,9 +151,14 @@ fn row(request: &AuthenticatedRequest, row: &TextRow, rights: Rights) -> Markup 
             }
             td {
                 (capitalised(&reason.replace("airplanes", "aircraft").replace("airplane", "aircraft")))
-                div.quiet { (remedy(request, &reason, &aircraft_type)) }
+                div.quiet {
+                    @if has_departed == "t" && is_over == "f" { "Assign the aircraft that flew it, or cancel the leg." }
+                    @else if let Ok(minutes) = shift.parse::<i64>() { (ferry_remedy(&ferry, &ferry_std, minutes)) }
+                    @else { (remedy(request, &reason, &aircraft_type)) }
+                }
             }
             td.links {
+                @if legs > 1 && (rights.update || rights.delete) { div.quiet { "First date only:" } }
                 @if rights.update {
                     a href=(board.with("do", "retime")) { "Retime" }
                     a href=(board.with("do", "edit")) { "Edit" }
@@ -143,6 +166,15 @@ fn row(request: &AuthenticatedRequest, row: &TextRow, rights: Rights) -> Markup 
                 @if rights.delete { a.bad href=(board.with("do", "cancel")) { "Cancel…" } }
             }
         }
+    }
+}
+
+/// Advises replacing a ferry flight that departs `minutes` after the leg.
+fn ferry_remedy(flight: &str, std: &str, minutes: i64) -> Markup {
+    html! {
+        "Ferry flight " (flight) " flies this route at " (std) ". To replace it, "
+        @if minutes != 0 { "retime the leg by " (time::shift(minutes)) ", " }
+        "cancel the ferry flight and plan the season."
     }
 }
 
@@ -154,12 +186,12 @@ fn remedy(request: &AuthenticatedRequest, reason: &str, aircraft_type: &str) -> 
     html! {
         @match reason {
             _ if aircraft_type.is_empty() => "Edit the flight to give it an aircraft type.",
-            "not planned" => "An aircraft is free. Plan the season to assign it.",
+            "not planned" => "Plan the season to assign it. An aircraft is free.",
             "no airplane of this type" => { a href=(fleet) { "Add an aircraft" } ", or change the flight's type." },
             "all airplanes busy" => {
-                "Change its time or type, " a href=(checks) { "move a check" } " or " a href=(fleet) { "add an aircraft" } "."
+                "Plan the season. If the leg remains, change its time or type, " a href=(checks) { "move a check" } " or " a href=(fleet) { "add an aircraft" } "."
             },
-            _ => "Plan with ferry flights. If the leg remains, change its time or type.",
+            _ => "Plan the season with ferry flights. If the leg remains, change its time or type.",
         }
     }
 }

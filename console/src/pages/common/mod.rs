@@ -24,4 +24,4 @@ pub(crate) use listing::{ROWS, SortColumn};
 pub(crate) use preview::{Submitted, type_mismatches};
 pub(crate) use reader::{Reader, accepts_html, wants_page};
 pub(crate) use times::Times;
-pub(crate) use unassigned::{COUNT_UNASSIGNED, PLAN_SEASON, plan_season_button};
+pub(crate) use unassigned::{COUNT_UNASSIGNED, IS_SCHEDULE_OVER, PLAN_SEASON, plan_season_button};

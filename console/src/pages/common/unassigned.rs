@@ -8,7 +8,11 @@ use crate::sessions::AuthenticatedRequest;
 /// The query that counts the unassigned legs.
 pub(crate) const COUNT_UNASSIGNED: &str = "SELECT count(*) FROM rotabase.unassigned_legs";
 
-/// The address of the form that assigns them.
+/// The condition that all legs have departed. Only then does "Plan season" propose to plan the past.
+pub(crate) const IS_SCHEDULE_OVER: &str =
+    "NOT EXISTS (SELECT 1 FROM legs WHERE departure_time >= now())";
+
+/// The address of the form that assigns the legs.
 pub(crate) const PLAN_SEASON: &str = "/?do=season";
 
 /// Renders the button that opens that form, if the role may assign rotations.

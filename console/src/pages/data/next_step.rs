@@ -3,7 +3,7 @@
 use maud::{Markup, html};
 
 use crate::format::counted;
-use crate::pages::common::{COUNT_UNASSIGNED, PLAN_SEASON};
+use crate::pages::common::{COUNT_UNASSIGNED, IS_SCHEDULE_OVER, PLAN_SEASON};
 use crate::sessions::{AuthenticatedRequest, may_write};
 
 /// Renders the next step towards a plan without unassigned legs and violations, if one is left.
@@ -11,7 +11,8 @@ pub(super) async fn next_step(request: &AuthenticatedRequest) -> Markup {
     const MAY_ASSIGN: &str = may_write!("'airplane_rotations'", "INSERT");
     // No assignment resolves a duplicate flight number.
     let sql = format!(
-        "SELECT ({COUNT_UNASSIGNED}), (SELECT count(*) FROM airplanes),
+        "SELECT ({COUNT_UNASSIGNED} WHERE departure_time >= now() OR {IS_SCHEDULE_OVER}),
+            (SELECT count(*) FROM airplanes),
             (SELECT count(*) FROM schedule_violations) - (SELECT count(*) FROM designator_violations)
         WHERE {MAY_ASSIGN}"
     );

@@ -76,6 +76,24 @@ fn three_files_become_a_planned_season_in_five_steps() {
 }
 
 #[test]
+#[ignore = "slow"]
+fn a_typed_ground_time_applies_to_a_file_in_a_new_scenario() {
+    let (server, browser) = board_after("SELECT 1");
+    let directory = tempfile::tempdir().unwrap();
+    browser.press("Data");
+    choose(&browser, &directory, "winter.ssim", &regional_season());
+    browser.wait("document.querySelector('[data-state=tried]')");
+
+    browser.fill(".default-minutes", "30");
+    browser.click("#decision:not([hidden]) #try");
+    browser.wait_for_text("Merge into the plan");
+
+    let minimum = "SELECT minimum_ground_time FROM airports WHERE code = 'BZO'";
+    assert_eq!(asked(&server, minimum), "00:30:00");
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "28");
+}
+
+#[test]
 fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
     let (server, browser) = board_after(
         "INSERT INTO maintenance_periods (registration, airport, starts_at, ends_at)
@@ -91,6 +109,9 @@ fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
         table(&browser, "Legs that lose", 3),
         "RB100|FRA–MUC|Wed 4 Nov 06:00\nRB101|MUC–FRA|Wed 4 Nov 08:00"
     );
+    let rotations = table(&browser, "Hand-built rotations", 3);
+    assert!(rotations.starts_with("Shuttle|D-AAAA|2 legs unassigned"), "{rotations}");
+    keep_picture(&browser, "late-check");
     assert_eq!(table(&browser, "New ferry flights", 2), "RB9001|FRA–HAM\nRB9001|HAM–FRA");
     await_saving(&browser, || browser.press("Save"));
     assert_eq!(asked(&server, "SELECT count(*) FROM schedule_violations"), "0");
@@ -136,8 +157,49 @@ fn unassigned_legs_are_listed_by_flight_although_a_view_hides_their_relation() {
         "RB100 FRA–MUC 06:00 E90 6 Tue 10 Nov, Wed 11 Nov",
         "and 2 more until Sun 15 Nov 2026",
         "No aircraft of this type Add an aircraft",
+        "First date only:",
     ])
     .lacks("RB101");
+}
+
+#[test]
+fn the_remedy_names_the_nearest_ferry_flight_of_the_type_and_route() {
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET service_type = 'P' WHERE day_of_origin = '2026-11-04';
+        INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport, arrival_airport,
+                departure_time, arrival_time, aircraft_type)
+            SELECT 'RB', flight, '2026-11-04', 'FRA', destination, departs, departs + interval '1 hour', kind
+            FROM (VALUES (1, 'MUC', '320', timestamptz '2026-11-04 05:30Z'), (2, 'HAM', '320', '2026-11-04 05:30Z'),
+                (3, 'MUC', 'E90', '2026-11-04 05:30Z'), (4, 'MUC', '320', '2026-11-04 08:01Z'))
+                AS leg (flight, destination, kind, departs)",
+    );
+
+    let page = client.open("/unassigned").shows(&[
+        "Ferry flight RB100 flies this route at 06:00",
+        "retime the leg by +0:30",
+        "Plan the season. If the leg remains",
+    ]);
+    assert_eq!(page.text().matches("flies this route").count(), 1);
+}
+
+#[test]
+fn departed_legs_of_a_running_season_do_not_ask_for_a_plan() {
+    let (server, client) = shuttle();
+    asked(&server, "UPDATE legs SET rotation_id = NULL WHERE day_of_origin = '2026-11-04'");
+    client.open("/data/maintenance_periods").shows(&["No aircraft is assigned to 2 legs."]);
+
+    asked(
+        &server,
+        "UPDATE legs SET day_of_origin = day_of_origin + 20000, departure_time = departure_time + '20000 days',
+            arrival_time = arrival_time + '20000 days' WHERE day_of_origin = '2026-11-15'",
+    );
+    client.open("/data/maintenance_periods").lacks("No aircraft is assigned");
+    client
+        .open("/unassigned")
+        .shows(&["Assign the aircraft that flew it"])
+        .lacks("Plan the season");
 }
 
 #[test]
@@ -153,6 +215,10 @@ fn maintenance_is_edited_under_data_and_a_conflict_offers_to_plan() {
             .submit_form(TAB, &format!("do=insert&{}", period(start)))
             .shows(&["not a valid date and time"]);
     }
+    client
+        .submit_form(TAB, &format!("do=insert&{}", period("2026-11-04+21:00")))
+        .shows(&["The maintenance period must end after it starts."])
+        .lacks("T21:00");
     let page = client.submit_form(TAB, &format!("do=insert&{}", period("2026-11-04+12:00")));
     page.shows(&["D-AAAA Wed 4 Nov 2026 12:00 Wed 4 Nov 2026 20:00 FRA"]).lacks("Plan season");
 
