@@ -28,8 +28,14 @@ pub fn with_extension(directory: &Path, extension: &str) -> Vec<PathBuf> {
 
 /// Unpacks an archive of `tests/data/released/`.
 pub fn unpack(archive: &str, to: &Path) {
-    let archive = in_repository("tests/data/released").join(archive);
-    tool::run(Command::new("tar").arg("xzf").arg(archive).arg("-C").arg(to), "").expect_success();
+    unpack_members(archive, &[], to);
+}
+
+/// Unpacks the named directories of such an archive, or all if `members` is empty.
+pub fn unpack_members(archive: &str, members: &[&str], to: &Path) {
+    let mut tar = Command::new("tar");
+    tar.arg("xf").arg(in_repository("tests/data/released").join(archive));
+    tool::run(tar.arg("-C").arg(to).args(members), "").expect_success();
 }
 
 /// Returns the content of every file below a directory, by relative path.

@@ -8,10 +8,11 @@ use std::process::Command;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::{eventually, poll};
 use rotabase_tests::command::offline;
-use rotabase_tests::files::{in_repository, read, unpack, with_extension};
+use rotabase_tests::files::{in_repository, read, unpack, unpack_members, with_extension};
 use rotabase_tests::server::{DEADLINE, Server, binary};
 use rotabase_tests::tool;
 use tempfile::TempDir;
@@ -19,6 +20,10 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::{Error, NoTls};
 
 use crate::suite::sql::history_access::assert_index_equals_scan;
+
+/// The releases that have one archive for each directory, and whose wrong results 0.1.4 corrected.
+const BEFORE_0_1_4: [&str; 6] =
+    ["9dfd2b7", "91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4"];
 
 fn archives() -> PathBuf {
     in_repository("tests/data/released")
@@ -48,7 +53,7 @@ fn assert_airport_codes_are_kept(released: &str, current: &str) {
 }
 
 /// Compares the relations and the queries of `expected` with the server's rows. Returns the number of rows.
-async fn compare_rows(server: &Server, expected: &Path) -> usize {
+async fn compare_rows(server: &Server, release: &str, expected: &Path) -> usize {
     let client = server.connect().await;
     client.batch_execute("SET rotabase.consistency = 'strong'").await.unwrap();
     let mut paths =
@@ -76,6 +81,7 @@ async fn compare_rows(server: &Server, expected: &Path) -> usize {
             continue;
         }
         let [shown, rows] = [shown, rows].map(|csv| match path.file_stem().unwrap().to_str() {
+            _ if !BEFORE_0_1_4.contains(&release) => csv,
             Some("flight_series") => without_variations(&csv),
             Some("schedule_findings") => without_corrected_warnings(&csv),
             _ => csv,
@@ -146,15 +152,21 @@ impl Fixture {
 
     fn with_expected(release: &'static str, name: &str, expected: &str) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        unpack(&format!("{release}/{name}.tar.gz"), directory.path());
-        unpack(&format!("{release}/{expected}.expected.tar.gz"), directory.path());
-        let expected = directory.path().join(format!("{expected}.expected"));
+        let expected = format!("{expected}.expected");
+        if BEFORE_0_1_4.contains(&release) {
+            unpack(&format!("{release}/{name}.tar.gz"), directory.path());
+            unpack(&format!("{release}/{expected}.tar.gz"), directory.path());
+        } else {
+            unpack_members(&format!("{release}.tar.xz"), &[name, &expected], directory.path());
+        }
+
+        let expected = directory.path().join(expected);
         Self { release, data: directory.path().join(name), expected, directory }
     }
 
     /// Checks the rows, the positions of the leg feed and a password.
     async fn check_reads(&self, server: &Server) {
-        assert!(compare_rows(server, &self.expected).await > 1000);
+        assert!(compare_rows(server, self.release, &self.expected).await > 1000);
         compare_feed(server, self.release, &self.expected).await;
         for (password, is_valid) in [("planner-password", true), ("another", false)] {
             let conninfo = format!("{} user=planner password={password}", server.conninfo());
@@ -266,8 +278,8 @@ async fn every_released_directory_opens_with_all_rows() {
         // Start twice, so that the second start reads the files of the first.
         for _ in 0..2 {
             let mut server = Server::start_on(&directory.path().join(name), &[]);
-            compared +=
-                compare_rows(&server, &directory.path().join(format!("{name}.expected"))).await;
+            let expected = directory.path().join(format!("{name}.expected"));
+            compared += compare_rows(&server, "9dfd2b7", &expected).await;
             assert!(server.terminate().success());
         }
     }
@@ -317,7 +329,7 @@ async fn leg_history_of_a_released_directory_is_continuous_and_indexed() {
 }
 
 async fn check_single_nodes(release: &'static str) {
-    for name in ["alone", "sharded", "killed"] {
+    for name in ["killed", "alone", "sharded"].into_iter().take(sized(1, 3)) {
         Fixture::new(release, name).check_single_node(&[]).await;
     }
     Fixture::new(release, "archived").check_single_node(&["--set", "log_archive=archive"]).await;
@@ -339,12 +351,14 @@ async fn check_clusters(release: &'static str) {
     for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
         let fixture = Fixture::new(release, name);
         let servers = fixture.start_cluster(nodes);
-        eventually("a member logs the irreversible step", || {
-            let logs: String = servers.iter().map(Server::log).collect();
-            logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
-        });
+        if BEFORE_0_1_4.contains(&release) {
+            eventually("a member logs the irreversible step", || {
+                let logs: String = servers.iter().map(Server::log).collect();
+                logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
+            });
+        }
 
-        for server in &servers[..full_nodes] {
+        for server in &servers[..sized(1, full_nodes)] {
             fixture.check_reads(server).await;
         }
         fixture.check_writes(&servers[0]);
@@ -436,15 +450,30 @@ async fn backup_of_b0269db4_restores_to_its_end_and_to_a_timestamp() {
     check_backup("b0269db4").await;
 }
 
+#[tokio::test]
+async fn restored_directory_of_de158ad5_opens_with_both_timelines() {
+    Fixture::new("de158ad5", "restored").check_single_node(&[]).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn single_nodes_of_de158ad5_open() {
+    check_single_nodes("de158ad5").await;
+}
+
+#[tokio::test]
+async fn backup_of_de158ad5_restores_to_its_end_and_to_a_timestamp() {
+    check_backup("de158ad5").await;
+}
+
 /// One test covers all releases, because their clusters have the same peer addresses.
 #[tokio::test]
 #[ignore = "slow"]
 async fn clusters_of_all_releases_open() {
-    check_clusters("91ed30c").await;
-    check_clusters("47dd4662").await;
-    check_clusters("bf880692").await;
-    check_clusters("e659bd12").await;
-    check_clusters("b0269db4").await;
+    let releases = ["91ed30c", "47dd4662", "bf880692", "e659bd12", "b0269db4", "de158ad5"];
+    for release in releases.into_iter().rev().take(sized(1, releases.len())) {
+        check_clusters(release).await;
+    }
 }
 
 /// Removes `itinerary_variation` from the rows of `flight_series`. That column has the numbers of an export, which
