@@ -4,6 +4,7 @@
 
 import datetime as dt
 import os
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Iterator
@@ -104,9 +105,13 @@ def main() -> None:
     cursor = connection.cursor()
 
     print(compare(cursor, ROOT / "docs/examples/season.ssim"), "legs of the example compared")
-    if samples := os.environ.get("SAMPLE_FILES"):
-        for season in sorted((ROOT / samples / "data/seasons").glob("*.ssim")):
-            compare(cursor, season)
+
+    samples = os.environ.get("SAMPLE_FILES")
+    seasons = sorted((ROOT / samples / "data/seasons").glob("*.ssim")) if samples else []
+    if not seasons:
+        print("skipped: the real seasons, which need $SAMPLE_FILES/data/seasons", file=sys.stderr)
+    for season in seasons:
+        compare(cursor, season)
 
 
 main()

@@ -6,6 +6,7 @@
 //! first records the expected output on PostgreSQL 15. Cargo clients take minutes to compile, so they run only when
 //! named. A script with the line `# nodes: N` runs on a cluster, whose ports are in the variable `NODE_PORTS`.
 //! One with the line `# postgres: no` needs Rotabase's own statements, so `--record` keeps its expected output.
+//! A script that omits a part prints `skipped: REASON` to standard error, and its result repeats that line.
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, ExitCode};
@@ -50,7 +51,8 @@ struct Client {
 
 /// The result of testing one client.
 enum Outcome {
-    Passed,
+    /// The script passed, apart from the parts that it reported as skipped.
+    Passed(Vec<String>),
     Skipped(String),
     Failed(String),
 }
@@ -191,8 +193,8 @@ impl Client {
         Ok(())
     }
 
-    /// Compares the script's output on a new Rotabase server with the expected output.
-    fn compare(&self) -> Result<(), String> {
+    /// Compares the script's output on a new Rotabase server with the expected output. Returns its skipped parts.
+    fn compare(&self) -> Result<Vec<String>, String> {
         let printed = if let Some(nodes) = self.nodes {
             let cluster = Cluster::start(nodes);
             self.run(&(1..=nodes).map(|number| cluster.node(number).port).collect::<Vec<_>>())
@@ -204,7 +206,8 @@ impl Client {
         diff.args(["-U1", "--label", "expected", "--label", "Rotabase"]).arg(self.expected());
         let difference = tool::run(diff.arg("-"), &printed.out);
         if printed.success && difference.success {
-            return Ok(());
+            let skipped = printed.err.lines().filter(|line| line.starts_with("skipped: "));
+            return Ok(skipped.map(str::to_owned).collect());
         }
         let lines = difference.out.lines().chain(difference.err.lines());
         let lines: Vec<&str> = lines.take(SHOWN_LINES_MAX).collect();
@@ -224,7 +227,7 @@ impl Client {
         let postgres = postgres.filter(|_| self.runs_on_postgres);
         let recorded = postgres.map_or(Ok(()), |postgres| self.record(postgres));
         match recorded.and_then(|()| self.compare()) {
-            Ok(()) => Outcome::Passed,
+            Ok(skipped) => Outcome::Passed(skipped),
             Err(reason) => Outcome::Failed(reason),
         }
     }
@@ -391,9 +394,9 @@ fn main() -> ExitCode {
         let began = Instant::now();
         let outcome = client.outcome(&options, postgres.as_ref());
         let said = match outcome {
-            Outcome::Passed => {
+            Outcome::Passed(skipped) => {
                 passed += 1;
-                "ok".to_owned()
+                skipped.iter().fold("ok".to_owned(), |text, part| text + ", " + part)
             }
             Outcome::Skipped(reason) => format!("skipped, {reason}"),
             Outcome::Failed(reason) => {
