@@ -308,9 +308,8 @@ fn element_change(old: &SentLeg, new: &SentLeg) -> Option<Body> {
         body.segments.extend(new.other_segments().flat_map(wrapped));
     }
 
-    // Segment data can name the operating carrier, so a change to it can change that carrier too.
     let mut elements = Vec::new();
-    if old.operator != new.operator || !body.segments.is_empty() {
+    if new.restates_operator(old) {
         elements = operator_change(old, new)?;
     }
     let is_removed = |old: &&Element| new.elements.iter().all(|it| it.number != old.number);

@@ -16,7 +16,9 @@ use crate::record::{Field, Line};
 use crate::segment::Segment;
 use crate::{codeshare, operator};
 
-/// The name of segment data among the unsent values.
+// Names of unsent values.
+pub(super) const DISCLOSURE: &str = "operating airline disclosure";
+pub(super) const OWNER: &str = "aircraft owner";
 pub(super) const SEGMENT_DATA: &str = "segment data";
 
 /// The fields of a leg record that exported messages never have.
@@ -95,7 +97,7 @@ impl SentLeg {
             ("L" | "S", Some(carrier)) => {
                 self.operator.push(Element::new(number, carrier.as_str()));
                 if owner != carrier.as_str() {
-                    self.add_unsent("aircraft owner", fields, OWNER_FIELD);
+                    self.add_unsent(OWNER, fields, OWNER_FIELD);
                 }
                 return;
             }
@@ -103,7 +105,7 @@ impl SentLeg {
                 self.operator.push(Element::new(number, NAMED_IN_SEGMENT));
             }
             _ => {
-                self.add_unsent("operating airline disclosure", fields, DISCLOSURE_FIELD);
+                self.add_unsent(DISCLOSURE, fields, DISCLOSURE_FIELD);
                 // A receiver would otherwise take the owner for the operating carrier.
                 let is_other = owner.parse::<Carrier>().is_ok_and(|it| it != self.leg.carrier());
                 if is_other && named.is_none() {
@@ -208,6 +210,12 @@ impl SentLeg {
         self.has_types_of(other)
             && self.cabin == other.cabin
             && self.cabin_segments().eq(other.cabin_segments())
+    }
+
+    /// Returns whether an ADM from `old` to this leg states the operator. Segment data can name the operating carrier, so
+    /// a change to it can change that carrier too.
+    pub(super) fn restates_operator(&self, old: &Self) -> bool {
+        self.operator != old.operator || self.other_segments().ne(old.other_segments())
     }
 
     pub(super) fn has_elements_of(&self, other: &Self) -> bool {

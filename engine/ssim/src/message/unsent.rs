@@ -6,7 +6,7 @@ use rotabase_engine::schedule::Leg;
 
 use super::clock::UtcOffsets;
 use super::instruction::Kind;
-use super::sent_leg::{SEGMENT_DATA, SentLeg, is_addressable};
+use super::sent_leg::{DISCLOSURE, OWNER, SEGMENT_DATA, SentLeg, is_addressable, stated_operator};
 
 /// A field of SSIM records that exported messages erase or leave outdated at their receiver.
 #[derive(Clone, Copy, Debug)]
@@ -38,6 +38,9 @@ impl UnsentFields {
             let mut names: BTreeSet<&str> = sent.unsent.iter().map(|it| it.0).collect();
             names.extend(omits_line.then_some(SEGMENT_DATA));
             names.extend(gets_other_classes.then_some("booking classes"));
+            if stated_operator(legs, at) != sent.operator {
+                names.extend([OWNER, DISCLOSURE]);
+            }
             self.add(&sent.leg, names);
         }
     }
@@ -48,7 +51,9 @@ impl UnsentFields {
             let same_route = before.iter().filter(|old| old.route() == new.route());
             if let Some(old) = same_route.min_by_key(|old| old.leg.block != new.leg.block) {
                 let changed = old.unsent.symmetric_difference(&new.unsent);
-                self.add(&new.leg, changed.map(|it| it.0).collect());
+                let overwritten =
+                    new.unsent.iter().filter(|it| it.0 == OWNER && new.restates_operator(old));
+                self.add(&new.leg, changed.chain(overwritten).map(|it| it.0).collect());
             }
         }
     }

@@ -4,7 +4,7 @@ mod check;
 mod copy;
 mod file_faults;
 mod known_airports;
-mod messages;
+pub(super) mod messages;
 mod reloads;
 mod schedule_files;
 mod spreadsheets;

@@ -6,7 +6,9 @@ use rotabase_tests::schedule::shift;
 use rotabase_tests::server::Server;
 
 use super::round_trip::deliver;
-use super::{apply, copy_out, load_file, mark, schedule, with_airports, with_flight};
+use super::{
+    apply, copy_in, copy_out, load_file, mark, schedule, unsent, with_airports, with_flight,
+};
 
 const EXPORT: &str = "COPY ssim TO STDOUT";
 const REROUTE: &str = "UPDATE legs SET arrival_airport = 'LHR' WHERE leg_sequence = 2";
@@ -45,7 +47,7 @@ fn day_number(date: &str) -> usize {
 }
 
 /// Returns a file with `values` at their positions in each leg record.
-fn with_fields(file: &str, values: &[(usize, &str)]) -> String {
+pub(super) fn with_fields(file: &str, values: &[(usize, &str)]) -> String {
     let mut edited = String::new();
     for mut record in file.lines().map(str::to_owned) {
         if record.starts_with('3') {
@@ -129,6 +131,33 @@ fn meals_and_restrictions_survive_or_cause_a_warning() {
     assert!(notices.contains("WARNING:  messages cannot carry"), "{notices}");
     assert!(notices.contains("traffic restrictions of 56 legs"), "{notices}");
     assert_eq!(partner.rows("SELECT count(onward_flight) FROM leg_details"), "56");
+}
+
+#[test]
+fn an_owner_or_disclosure_that_messages_overwrite_causes_a_warning() {
+    let amend = |elements: &str, segment: &str| {
+        copy_in(&format!("SSM|ADM|RB100 {elements}|02NOV26 03NOV26 12|{segment}"), "")
+    };
+    let repeat_route = "UPDATE legs SET departure_airport = 'FRA', arrival_airport = 'MUC'
+        WHERE leg_sequence = 2 AND day_of_origin <= '2026-11-03'";
+    let cases = [
+        // An ADM for any segment data repeats the operating carrier, which replaces the owner.
+        (amend("9/WL", "") + &amend("", "FRAMUC 50/ZZ123"), amend("", "FRAMUC 99/1")),
+        // No segment line can name the operating carrier of only one leg on a repeated route.
+        (amend("2/X 3/WL", "FRAMUC 127/ZZ/ISLAND AIR"), repeat_route.to_owned()),
+    ];
+
+    let mut failures = Vec::new();
+    for (details, change) in cases {
+        let (sender, partner) = (with_flight(), with_airports());
+        sender.run(&details);
+        load_file(&partner, &copy_out(&sender, EXPORT), "");
+
+        let notices = publish(&sender, &partner, || sender.run(&change));
+        let [sent, received] = [&sender, &partner].map(|it| copy_out(it, EXPORT));
+        failures.extend(unsent::compare([&sent, &received], &notices).err());
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 #[test]

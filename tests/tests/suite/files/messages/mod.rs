@@ -11,6 +11,7 @@ mod planner_edits;
 mod privileges;
 mod round_trip;
 mod seats;
+pub(crate) mod unsent;
 mod utc_dates;
 
 use rotabase_tests::server::Server;

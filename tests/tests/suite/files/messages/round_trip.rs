@@ -1,15 +1,17 @@
 //! The defining property of exported messages: the SSIM export of one point in time, plus the messages since then,
 //! equals the current schedule. Random flights cross the date line and clock changes, and get random edits. The
-//! receiver applies one message at a time.
+//! receiver applies one message at a time. `MESSAGE_SEEDS` selects a number or a range of seeds, such as `60..80`.
 
 use std::collections::BTreeSet;
-use std::fmt::Write as _;
+use std::ops::Range;
 
+use rotabase_test_size::sized;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
+use rotabase_tests::tool::ProgramOutput;
 
 use super::details::dated_records;
-use super::{copy_in, copy_out, load_file, mark, with_airports};
+use super::{copy_in, copy_out, load_file, mark, unsent, with_airports};
 
 const AIRPORTS: [&str; 8] = ["FRA", "MUC", "LHR", "DEL", "JFK", "AKL", "HNL", "SYD"];
 const TYPES: [&str; 4] = ["'320'", "'359'", "'789'", "NULL"];
@@ -101,22 +103,45 @@ pub(super) fn deliver(server: &Server, messages: &str) -> String {
     printed.err
 }
 
-/// Returns the legs of a server with their published details, after the statements in `prelude`.
-fn legs_with_details(server: &Server, prelude: &str) -> String {
-    let query = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport,
-        departure_time, arrival_airport, arrival_time, departure_utc_offset, arrival_utc_offset,
-        service_type, aircraft_type, operating_carrier
-        FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 11, 12, 13";
-    let legs = server.rows(&format!("{prelude} {query}"));
+/// Returns the messages and the notices of an export.
+fn export(sender: &Server, options: &str) -> ProgramOutput {
+    let script = format!("\\set QUIET on\nCOPY schedule_messages TO STDOUT ({options});");
+    let printed = sender.psql(&script);
+    assert!(printed.success, "{}", printed.err);
+    printed
+}
 
-    // Segment lines cannot distinguish two legs on one route, which the export reports.
-    let query = "SELECT flight_number FROM legs
-        GROUP BY flight_number, suffix, day_of_origin, departure_airport, arrival_airport
-        HAVING count(*) > 1";
-    let repeated = server.rows(&format!("{prelude} {query}"));
-    let mut records = dated_records(&copy_out(server, &format!("{prelude} COPY ssim TO STDOUT")));
-    records.retain(|record| repeated.lines().all(|it| record.split(' ').next() != Some(it)));
-    legs + "\n" + &records.join("\n")
+/// The legs of a server, and their published details.
+struct Published {
+    legs: Vec<String>,
+    file: String,
+}
+
+impl Published {
+    /// Reads a server's schedule after the statements in `prelude`.
+    fn by(server: &Server, prelude: &str) -> Self {
+        let query = "SELECT carrier, flight_number, suffix, day_of_origin, departure_airport,
+            departure_time, arrival_airport, arrival_time, departure_utc_offset, arrival_utc_offset,
+            service_type, aircraft_type, operating_carrier
+            FROM legs ORDER BY 1, 2, 3, 4, 5, 6, 7, 8, 11, 12, 13";
+        Self {
+            legs: server.rows(&format!("{prelude} {query}")).lines().map(str::to_owned).collect(),
+            file: copy_out(server, &format!("{prelude} COPY ssim TO STDOUT")),
+        }
+    }
+
+    /// Asserts that the receiver has the same legs, and that the export has warned of each difference in their details.
+    #[track_caller]
+    fn assert_received(&self, received: &Self, export: &ProgramOutput, subject: &str) {
+        let compared = if self.legs == received.legs {
+            unsent::compare([&self.file, &received.file], &export.err)
+        } else {
+            Err(unsent::differences(&self.legs, &received.legs))
+        };
+        if let Err(differences) = compared {
+            panic!("{subject}:\n{differences}\n{}\n{}", export.err, export.out);
+        }
+    }
 }
 
 /// Returns a statement that edits some dates and legs of one flight.
@@ -180,22 +205,20 @@ fn check_round_trip(seed: u64) {
         let since = mark(&sender);
         let edits: String = (0..30).map(|_| edit(&random, start)).collect();
         sender.rows(&edits);
-        let export = format!(
-            "COPY schedule_messages TO STDOUT (SINCE '{since}', TIME_MODE {mode}, ASM_UNTIL '{}')",
+        let options = format!(
+            "SINCE '{since}', TIME_MODE {mode}, ASM_UNTIL '{}'",
             day_after(&sender, start, random.below(DAYS))
         );
-        let messages = copy_out(&sender, &export);
+        let export = export(&sender, &options);
+
         let receiver = with_airports();
         load_file(&receiver, &file, "");
-        deliver(&receiver, &messages);
-        let [sent, received] = [&sender, &receiver].map(|it| legs_with_details(it, ""));
-        assert!(
-            sent == received,
-            "seed {seed}, {mode}:\n{}\n{messages}",
-            differences(&sent, &received)
-        );
-        actions
-            .extend(messages.split("\n\n").filter_map(|it| it.lines().nth(2)).map(str::to_owned));
+        deliver(&receiver, &export.out);
+        let [sent, received] = [&sender, &receiver].map(|it| Published::by(it, ""));
+        sent.assert_received(&received, &export, &format!("seed {seed}, {mode}"));
+
+        let messages = export.out.split("\n\n");
+        actions.extend(messages.filter_map(|it| it.lines().nth(2)).map(str::to_owned));
     }
     assert!(actions.len() >= 5, "seed {seed} exercises only {actions:?}");
 }
@@ -223,59 +246,52 @@ fn check_successive_exports(seed: u64) {
             random.pick(&["utc", "local"]),
             day_after(&sender, start, 2 * round)
         );
-        let (until, messages) = std::thread::scope(|scope| {
+        let (until, export) = std::thread::scope(|scope| {
             for script in &scripts {
                 scope.spawn(|| sender.psql(script));
             }
             let until = sender
                 .rows(&format!("SELECT clock_timestamp() FROM pg_sleep(0.0{})", random.below(9)));
-            let export = format!(
-                "COPY schedule_messages TO STDOUT (SINCE '{since}', UNTIL '{until}', {options})"
-            );
-            (until, copy_out(&sender, &export))
+            let export = export(&sender, &format!("SINCE '{since}', UNTIL '{until}', {options}"));
+            (until, export)
         });
-        let notices = deliver(&receiver, &messages);
+        let notices = deliver(&receiver, &export.out);
         // Exports omit the day of a departure on the flight's date, even if the leg has moved far.
         let mut warnings = notices.lines().filter(|line| line.contains("WARNING"));
         assert!(
             warnings.all(|line| line.contains("moved by more than 12 hours")
                 || line.contains("retimed across the boundary")),
-            "seed {seed}, round {round}: {notices}\n{messages}"
+            "seed {seed}, round {round}: {notices}\n{}",
+            export.out
         );
-        let sent = legs_with_details(&sender, &format!("SET rotabase.as_of = '{until}';"));
-        let received = legs_with_details(&receiver, "");
-        assert!(
-            sent == received,
-            "seed {seed}, round {round}:\n{}\n{messages}",
-            differences(&sent, &received)
-        );
+
+        let sent = Published::by(&sender, &format!("SET rotabase.as_of = '{until}';"));
+        let received = Published::by(&receiver, "");
+        sent.assert_received(&received, &export, &format!("seed {seed}, round {round}"));
+
+        // The warning advises a file. Without one, its differences would remain in the later rounds.
+        if dated_records(&sent.file) != dated_records(&received.file) {
+            receiver.run("TRUNCATE legs;");
+            load_file(&receiver, &sent.file, "");
+        }
         since = until;
     }
 }
 
-fn seeds(default: u64) -> std::ops::Range<u64> {
-    0..std::env::var("MESSAGE_SEEDS").map_or(default, |count| count.parse().unwrap())
+fn seeds(full_size: u64) -> Range<u64> {
+    let Ok(seeds) = std::env::var("MESSAGE_SEEDS") else { return 0..sized(1, full_size) };
+    let (first, end) = seeds.split_once("..").unwrap_or(("0", &seeds));
+    first.parse().unwrap()..end.parse().unwrap()
 }
 
 #[test]
 #[ignore = "slow"]
 fn receiver_of_many_exports_under_concurrent_writes_does_not_drift() {
-    seeds(2).for_each(check_successive_exports);
+    seeds(20).for_each(check_successive_exports);
 }
 
-fn differences(sent: &str, received: &str) -> String {
-    let (sent, received): (BTreeSet<&str>, BTreeSet<&str>) =
-        (sent.lines().collect(), received.lines().collect());
-    let mut text = String::new();
-    for leg in sent.symmetric_difference(&received) {
-        writeln!(text, "{}: {leg}", if sent.contains(leg) { "sent" } else { "received" }).unwrap();
-    }
-    text
-}
-
-/// Set `MESSAGE_SEEDS` to run more seeds.
 #[test]
 #[ignore = "slow"]
 fn an_export_plus_the_messages_since_equals_the_schedule() {
-    seeds(4).for_each(check_round_trip);
+    seeds(100).for_each(check_round_trip);
 }

@@ -1,15 +1,26 @@
 //! The partners: two loaders of whole files, and a second server that gets one file and then only messages.
 
+use std::collections::BTreeSet;
+
 use futures::TryStreamExt as _;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
 use super::REGISTER_AIRPORTS;
-use super::leg::{StoredLegs, assert_same, stored_legs};
+use super::leg::{Leg, StoredLegs, assert_same, stored_legs};
 use super::loader::Loader;
+use crate::suite::files::messages::unsent;
 
 const OPTIONS: &str = "CONFIGURATIONS '320=C12Y156', TERMINALS 'DEL=3'";
+
+/// Selects the legs whose UTC offsets contradict their time zones. Messages cannot carry such offsets.
+const CONTRADICTING_LEGS: &str = "SELECT id FROM legs
+    JOIN airports d ON d.code = departure_airport JOIN airports a ON a.code = arrival_airport
+    WHERE departure_time AT TIME ZONE d.time_zone
+            <> departure_time AT TIME ZONE 'UTC' + departure_utc_offset * interval '1 minute'
+        OR arrival_time AT TIME ZONE a.time_zone
+            <> arrival_time AT TIME ZONE 'UTC' + arrival_utc_offset * interval '1 minute'";
 
 pub(super) struct Receivers {
     utc: Loader,
@@ -20,8 +31,8 @@ pub(super) struct Receivers {
     since: String,
     /// The last day whose changes are ad hoc messages.
     asm_until: String,
-    /// Whether an export has warned that its messages cannot carry some UTC offsets.
-    lacks_offsets: bool,
+    /// The legs with other UTC offsets at the partner, of which an export has warned.
+    lacking_offsets: BTreeSet<Leg>,
     /// The number of messages so far.
     pub(super) messages: usize,
 }
@@ -46,7 +57,7 @@ impl Receivers {
             _server: server,
             since,
             asm_until,
-            lacks_offsets: false,
+            lacking_offsets: BTreeSet::new(),
             messages: 0,
         }
     }
@@ -65,22 +76,33 @@ impl Receivers {
             assert_same(legs.values(), loader.legs(), &format!("{step}: the {mode} file"));
         }
 
-        self.send_messages(sender, message_mode, step).await;
+        let warned = self.send_messages(sender, message_mode, step).await;
         let received = stored_legs(&self.partner).await;
         assert_same(legs.values(), received.values(), &format!("{step}: the partner"));
 
         // The partner's own export shows the seats, terminals and onward flights that the messages have left there.
         let file = export(&self.partner, "COPY ssim TO STDOUT (TIME_MODE utc)").await;
         let subject = format!("{step}: the partner's export");
-        let (exported, has_offsets) = (Loader::with_file(&file), !self.lacks_offsets);
-        let [sent, received] = [&self.utc, &exported].map(|loader| {
-            let legs = loader.loaded.iter();
-            legs.map(move |it| (&it.leg, &it.details, has_offsets.then_some(&it.offsets)))
-        });
+        let exported = Loader::with_file(&file);
+        let loaded = [&self.utc.loaded, &exported.loaded];
+        let [sent, received] = loaded.map(|legs| legs.iter().map(|it| (&it.leg, &it.details)));
         assert_same(sent, received, &subject);
+
+        let [sent, received]: [BTreeSet<_>; 2] =
+            loaded.map(|legs| legs.iter().map(|it| (&it.leg, &it.offsets)).collect());
+        let lacking: BTreeSet<Leg> = sent.difference(&received).map(|it| it.0.clone()).collect();
+        let contradicting: BTreeSet<&Leg> =
+            sender.rows(CONTRADICTING_LEGS).await.iter().map(|id| &legs[id]).collect();
+        let added: Vec<&Leg> = lacking.difference(&self.lacking_offsets).collect();
+        assert!(
+            added.len() <= warned && lacking.iter().all(|leg| contradicting.contains(leg)),
+            "{subject} has other UTC offsets, after a warning about {warned} legs: {added:#?}"
+        );
+        self.lacking_offsets = lacking;
     }
 
-    async fn send_messages(&mut self, sender: &TestClient, mode: &str, step: &str) {
+    /// Delivers the messages since the last call. Returns the number of legs in the warning about UTC offsets.
+    async fn send_messages(&mut self, sender: &TestClient, mode: &str, step: &str) -> usize {
         let until = sender.one("SELECT clock_timestamp()").await;
         let statement = format!(
             "COPY schedule_messages TO STDOUT
@@ -97,8 +119,8 @@ impl Receivers {
 
         let notices = sender.notices();
         let warnings = notices.iter().filter(|it| it.message().contains("cannot carry"));
-        self.lacks_offsets |=
-            warnings.filter_map(|it| it.detail()).any(|it| it.contains("UTC offsets"));
+        let details = warnings.filter_map(|it| it.detail());
+        details.map(|detail| unsent::warned_legs(detail, "UTC offsets")).sum()
     }
 }
 
