@@ -116,6 +116,7 @@ is_present() {
         postgresql-15) [[ $(initdb --version 2> /dev/null) == *") 15."* ]] ;;
         procps) has_program ps ;;
         fonts-liberation) [ -n "$(fc-list 2> /dev/null)" ] ;;
+        xz-utils) has_program xz ;;
         iproute2) has_program ip ;;
         python3-*) python3 -c "import ${1#python3-}" 2> /dev/null ;;
         libpostgresql-jdbc-java) [ -e /usr/share/java/postgresql.jar ] ;;

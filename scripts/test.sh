@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
-# Installs missing packages, builds the server and runs the tests, except the slow ones. Arguments go to
-# `cargo nextest run`, and ROTABASE selects another server binary for the black-box tests.
-# `--slow` as the first argument includes the slow tests, and gives the others their full sizes.
+# Installs missing packages, builds the server and runs the tests, except the slow ones.
+#
+#   scripts/test.sh [--area NAME] [--slow] [ARGUMENT…]
+#
+#   --area NAME  Runs only the tests of one area, including its slow ones at their quick sizes.
+#   --slow       Includes the slow tests, and gives all tests their full sizes.
+#
+# Other arguments go to `cargo nextest run`. ROTABASE selects another server binary for the black-box tests.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/common.sh
 . scripts/test_selection.sh
-steps=$(($# == 0 ? 5 : 3))
+. scripts/areas.sh
 
 # The version of the test runner that is installed if the host has none.
 NEXTEST=0.9.143
@@ -32,16 +37,19 @@ provide_psycopg() {
     /usr/bin/python3 -m pip install --quiet --target "$target/python" 'psycopg>=3.1,<3.2' || missing+=(python3-psycopg)
 }
 
+# Installs the packages that every area needs, and the given ones.
 install_test_packages() {
     add_postgresql_repository
-    install_build_packages postgresql-15 pgbouncer iproute2 openssl python3-venv python3-sqlalchemy python3-asyncpg \
-        libpostgresql-jdbc-java default-jdk-headless 'chromium|chromium-browser' 'chromium-driver|chromium-chromedriver' \
-        node-typescript fonts-liberation procps haproxy
-    if has_apt && ! is_installed python3-psycopg && update_lists && ! is_available python3-psycopg; then
-        provide_psycopg
-    else
-        install_packages python3-psycopg
-    fi
+    local package others=()
+    for package in "$@"; do
+        if [ "$package" = python3-psycopg ] && has_apt && ! is_installed "$package" && update_lists && ! is_available "$package"; then
+            provide_psycopg
+        else
+            others+=("$package")
+        fi
+    done
+    install_build_packages postgresql-15 iproute2 procps python3 "${others[@]}"
+
     # Most tests need only psql and pgbench, of any version.
     if has_apt && ! is_installed postgresql-15; then install_packages postgresql; fi
     # Debian's wrapper would select the newest psql, whose output differs from that of version 15.
@@ -63,10 +71,40 @@ test_python_package() (
         pytest --quiet -p no:cacheprovider python/tests
 )
 
+area='' is_full_size=false arguments=()
+while [ $# -gt 0 ]; do
+    case $1 in
+        --area) area=${2:-}; select_area "$area"; shift ;;
+        --area=*) area=${1#*=}; select_area "$area" ;;
+        --slow) is_full_size=true ;;
+        *) arguments+=("$1") ;;
+    esac
+    shift
+done
+
+if [ -n "$area" ]; then
+    includes_slow=true
+    selected_crates=("${crates[@]/#/--package=}" --package=rotabase-tests)
+    selection=("${selected_crates[@]}" --filterset "$(area_filter "$area")")
+else
+    includes_slow=$is_full_size
+    selected_crates=(--workspace)
+    selection=()
+    packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} xz-utils
+        "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
+    if $includes_slow; then packages+=(haproxy nginx); fi
+fi
+
+# cargo-nextest runs neither the examples nor the Python tests, so its arguments and sizes cannot apply to them.
+steps=3 runs_examples=false runs_python=false
+if [ "${#arguments[@]}" = 0 ] && ! $is_full_size; then
+    steps=4 runs_examples=true
+    case $area in '' | clients) steps=5 runs_python=true ;; esac
+fi
+
 require_cargo
 step "Checking packages"
-install_test_packages
-if [ "${1:-}" = --slow ]; then install_packages nginx; fi
+install_test_packages "${packages[@]}"
 provide_nextest
 report_missing
 build_server
@@ -74,12 +112,21 @@ export ROTABASE=${ROTABASE:-$server_binary}
 # Most black-box tests wait for servers much of the time, so each core runs several tests.
 export NEXTEST_TEST_THREADS=${NEXTEST_TEST_THREADS:-$((2 * $(nproc)))}
 
+if $is_full_size; then
+    export FULL_SIZE=1
+else
+    # Clearing huge pages takes a tenth of the CPU time of a short-lived server.
+    export MIMALLOC_ALLOW_THP=${MIMALLOC_ALLOW_THP:-0}
+fi
+
 status=0
 step "Compiling and running the tests"
-run_nextest "$@" || status=$?
-if [ $# = 0 ]; then
+run_nextest "$includes_slow" "${selection[@]}" "${arguments[@]}" || status=$?
+if $runs_examples; then
     step "Running the documentation's examples"
-    cargo test --doc --workspace || status=$?
+    cargo test --doc "${selected_crates[@]}" || status=$?
+fi
+if $runs_python; then
     step "Testing the Python package"
     test_python_package || status=$?
 fi

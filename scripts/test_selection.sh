@@ -19,18 +19,11 @@ has_prerequisite() {
     fi
 }
 
-# Runs `cargo nextest run` with the arguments. Skips the tests whose prerequisite is missing, and also the slow tests
-# unless the first argument is `--slow`, which also selects the full sizes.
+# Runs `cargo nextest run` with the arguments after the first. Skips the tests whose prerequisite is missing, and also
+# the slow tests unless the first argument is `true`.
 run_nextest() {
-    local includes_slow=false name reason skipped=()
-    if [ "${1:-}" = --slow ]; then
-        includes_slow=true
-        local -x FULL_SIZE=1
-        shift
-    else
-        # Clearing huge pages takes a tenth of the CPU time of a short-lived server.
-        local -x MIMALLOC_ALLOW_THP=${MIMALLOC_ALLOW_THP:-0}
-    fi
+    local includes_slow=$1 name reason skipped=()
+    shift
 
     while read -r name reason; do
         if [[ $reason = slow* ]] && ! $includes_slow; then

@@ -5,7 +5,7 @@ use std::process::{Command, Output, Stdio};
 
 /// The Debian packages that the tests need. The README's test command installs them.
 pub const PACKAGES: &str = "postgresql-15 pgbouncer python3-psycopg python3-sqlalchemy python3-asyncpg \
-    libpostgresql-jdbc-java default-jdk-headless chromium chromium-driver node-typescript";
+    libpostgresql-jdbc-java default-jdk-headless chromium chromium-driver";
 
 /// The output and status of a finished program.
 #[derive(Clone, Debug)]

@@ -1,6 +1,5 @@
 //! The repository: its source rules, builds, scripts, packages and manual.
 
-mod areas;
 mod builds;
 mod hidden_apis;
 mod manual;

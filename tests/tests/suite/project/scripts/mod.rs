@@ -1,5 +1,6 @@
 //! Tests of the README's commands. Stubs replace cargo, pytest and the package manager, so nothing is built or installed.
 
+mod areas;
 mod ci;
 
 use std::os::unix::fs::symlink;
@@ -216,6 +217,8 @@ fn the_test_command_skips_slow_tests_and_those_without_their_prerequisite() {
     for (arguments, failing, expected) in [
         ("", "", [true, false, true]),
         ("", "unshare", [true, true, true]),
+        ("--area cluster", "", [false, false, false]),
+        ("--area cluster --slow", "", [false, false, false]),
         ("--slow", "", [false, false, false]),
         ("--slow", "unshare", [false, true, true]),
     ] {
@@ -223,7 +226,11 @@ fn the_test_command_skips_slow_tests_and_those_without_their_prerequisite() {
         let skipped =
             [slow, root, both].map(|name| printed.out.contains(&format!("--skip {name}")));
         assert_eq!(skipped, expected, "{printed:?}");
-        assert_eq!(printed.out.contains("FULL_SIZE=1"), arguments == "--slow", "{printed:?}");
+        assert_eq!(
+            printed.out.contains("FULL_SIZE=1"),
+            arguments.ends_with("--slow"),
+            "{printed:?}"
+        );
         assert_eq!(printed.err.contains("needs root"), failing == "unshare", "{printed:?}");
     }
 }

@@ -1,0 +1,33 @@
+# Runs the tests at their full sizes, which take too long for every change.
+name: Slow tests
+
+on:
+  schedule:
+    - cron: "43 1 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  tests:
+    strategy:
+      fail-fast: false
+      matrix:
+        step: [tests, console, soak, faults, simulation, clients]
+    runs-on: ubuntu-latest
+    timeout-minutes: 300
+    # The tests install Debian 12 packages, create network namespaces and mount small file systems.
+    container:
+      image: rust:1.95-bookworm
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v7
+      - run: rustup component add rustfmt
+      - uses: taiki-e/install-action@nextest
+      - name: Build the optimised server, which the thousands of seeds need
+        if: matrix.step == 'tests'
+        run: |
+          scripts/run.sh --release < /dev/null
+          echo "ROTABASE=$PWD/target/release/rotabase" >> "$GITHUB_ENV"
+      - run: .ci/release ${{ matrix.step }}

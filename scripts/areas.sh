@@ -1,0 +1,61 @@
+# The areas of `scripts/test.sh --area`. This file is sourced from the repository root.
+# shellcheck shell=bash
+
+# Sets `crates` to the crates whose own tests belong to the area $1, and `packages` to the Debian packages that it needs
+# besides those of every area. Its black-box tests are the directory of the same name in tests/tests/suite/.
+# shellcheck disable=SC2034 # The caller reads both arrays.
+select_area() {
+    case $1 in
+        backup)
+            crates=(rotabase-{backup,engine,projection})
+            packages=(openssl python3-venv xz-utils)
+            ;;
+        clients)
+            crates=(rotabase)
+            packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} "${JAVA_PACKAGES[@]}")
+            ;;
+        cluster)
+            crates=(rotabase-raft)
+            packages=(haproxy openssl pgbouncer python3-psycopg)
+            ;;
+        console)
+            crates=(rotabase-console)
+            packages=(nginx openssl "${BROWSER_PACKAGES[@]}")
+            ;;
+        files)
+            crates=(rotabase-{airports,sheets,ssim})
+            packages=()
+            ;;
+        planning)
+            crates=(rotabase-{planning,solver})
+            packages=(pgbouncer)
+            ;;
+        project)
+            crates=(rotabase-{benches,fuzz,probe,test-size,unify})
+            packages=(openssl python3-{asyncpg,psycopg})
+            ;;
+        sql)
+            crates=(rotabase-{calendar,executor,queries,sql,values})
+            packages=()
+            ;;
+        transactions)
+            crates=(rotabase-{database,model,simulation})
+            packages=()
+            ;;
+        *)
+            echo "unknown area \"$1\"" >&2
+            echo "The areas are: $(basename -a tests/tests/suite/*/ | paste -s -d ' ' -)" >&2
+            exit 2
+            ;;
+    esac
+}
+
+BROWSER_PACKAGES=('chromium|chromium-browser' 'chromium-driver|chromium-chromedriver' fonts-liberation)
+JAVA_PACKAGES=(default-jdk-headless libpostgresql-jdbc-java)
+
+# Prints the filter that omits the black-box tests of other areas. The tests of their harness belong to `project`.
+area_filter() {
+    local others='package(=rotabase-tests)'
+    [ "$1" != project ] || others='binary_id(=rotabase-tests::main)'
+    echo "test(/^suite::$1::/) or not $others"
+}
