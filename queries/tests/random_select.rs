@@ -130,7 +130,7 @@ fn optimising_random_queries_does_not_change_their_rows() {
 fn tiny_and_varying_memory_budgets_do_not_change_the_rows_of_random_queries() {
     let (catalog, directory) = (common::catalog(), tempfile::tempdir().unwrap());
     let mut compared = 0;
-    for seed in SEEDS {
+    for seed in SEEDS.step_by(sized(4, 1)) {
         let query = random_select(seed);
         let Ok(plan) = common::plan(&catalog, &query) else { continue };
         let plan = Arc::new(optimize(plan));
@@ -146,5 +146,5 @@ fn tiny_and_varying_memory_budgets_do_not_change_the_rows_of_random_queries() {
             compared += 1;
         }
     }
-    assert!(compared > 600, "{compared} runs fitted their budget");
+    assert!(compared > sized(140, 600), "{compared} runs fitted their budget");
 }

@@ -1,4 +1,6 @@
 //! Runs the simulation over a range of seeds. Replay a failure with `cargo simulate --seed N`.
+//!
+//! Only the full size has enough seeds to check that every fault and every rare path has occurred.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -24,6 +26,10 @@ const SHRUNK_SEEDS: [u64; 3] = [28, 14, 4];
 /// The number of seeds that run without reservations.
 const UNRESERVED_SEEDS: u64 = 28;
 
+fn is_full_size() -> bool {
+    sized(false, true)
+}
+
 /// Maps `work` over `items` on all cores, preserving their order.
 fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<O> {
     let next = AtomicUsize::new(0);
@@ -48,9 +54,9 @@ fn for_all<I: Sync, O: Send>(items: &[I], work: impl Fn(&I) -> O + Sync) -> Vec<
     done.into_iter().map(|(_, output)| output).collect()
 }
 
-/// Runs the first `count` seeds, and asserts that no oracle fails.
+/// Runs the first `count` seeds, or one at the quick size, and asserts that no oracle fails.
 fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
-    let seeds: Vec<u64> = (0..count).collect();
+    let seeds: Vec<u64> = sized(1..2, 0..count).collect();
     let reports = for_all(&seeds, |seed| (*seed, run(Options { seed: *seed, ..options })));
     let wrong: Vec<String> = reports
         .iter()
@@ -59,8 +65,9 @@ fn run_all(count: u64, options: Options) -> Vec<(u64, Report)> {
         .collect();
     assert!(
         wrong.is_empty(),
-        "{} seeds of {count}, {options:?}:\n{}",
+        "{} seeds of {}, {options:?}:\n{}",
         wrong.len(),
+        seeds.len(),
         wrong.join("\n")
     );
     reports
@@ -160,6 +167,9 @@ fn checker_rejects_errors_without_their_documented_cause() {
 #[ignore = "slow"]
 fn sql_transactions_have_a_serial_order_under_faults() {
     let reports = run_all(SQL_SEEDS, Options { sql: true, ..Options::default() });
+    if !is_full_size() {
+        return;
+    }
 
     let committed: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
     assert!(committed > 35 * reports.len(), "only {committed} transactions committed");
@@ -180,6 +190,10 @@ fn sql_transactions_have_a_serial_order_under_faults() {
 #[ignore = "slow"]
 fn nodes_converge_without_data_loss_under_all_faults() {
     let reports = run_all(SEEDS, Options::default());
+    if !is_full_size() {
+        return;
+    }
+
     for fault in Fault::ALL.into_iter().chain([Fault::DeposedLeader]) {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times > 0, "{fault:?} never came");
@@ -202,6 +216,10 @@ fn nodes_converge_without_data_loss_under_all_faults() {
 #[ignore = "slow"]
 fn write_nodes_lose_no_data_when_shards_move_or_full_nodes_are_lost() {
     let reports = run_all(WRITE_NODE_SEEDS[0], Options { write_nodes: true, ..Options::default() });
+    if !is_full_size() {
+        return;
+    }
+
     for fault in Fault::OF_WRITE_NODES {
         let times: u32 = reports.iter().filter_map(|(_, report)| report.faults.get(&fault)).sum();
         assert!(times >= 3, "{fault:?} was injected only {times} times");
@@ -226,7 +244,7 @@ fn all_checks_hold_with_shrunk_thresholds() {
     for (count, options) in SHRUNK_SEEDS.into_iter().zip(kinds) {
         let reports = run_all(count, options);
         let stored: usize = reports.iter().map(|(_, report)| report.statements[0]).sum();
-        assert!(stored > 25 * reports.len(), "only {stored} statements were stored");
+        assert!(stored > sized(1, 25) * reports.len(), "only {stored} statements were stored");
         assert!(reports.iter().all(|(_, report)| report.shrunk.len() > 30));
     }
 }
@@ -234,10 +252,14 @@ fn all_checks_hold_with_shrunk_thresholds() {
 #[test]
 #[ignore = "slow"]
 fn same_seed_reproduces_the_same_run() {
-    for seed in [1, 4, 11] {
+    for seed in [1, 4, 11].into_iter().take(sized(1, 3)) {
         let options = Options { seed, ..Options::default() };
         assert_eq!(run(options), run(options), "seed {seed}");
     }
+    if !is_full_size() {
+        return;
+    }
+
     let partial = Options { seed: 1, write_nodes: true, ..Options::default() };
     assert_eq!(run(partial), run(partial), "seed 1 with write nodes");
     let shrunk = Options { seed: 1, thresholds: Thresholds::Shrunk, ..Options::default() };
@@ -251,13 +273,17 @@ fn same_seed_reproduces_the_same_run() {
 #[ignore = "slow"]
 fn claims_alone_keep_the_log_correct() {
     let planted = Some(Bug::ReservationsIgnored);
-    let seeds: Vec<u64> = (0..UNRESERVED_SEEDS).collect();
+    let seeds: Vec<u64> = (0..sized(1, UNRESERVED_SEEDS)).collect();
     let reports = for_all(&seeds, |&seed| run(Options { seed, planted, ..Options::default() }));
 
     for (seed, report) in reports.iter().enumerate() {
         let expected = usize::from(report.claim_conflicts > 0);
         assert_eq!(report.wrong.len(), expected, "seed {seed}: {report}");
     }
+    if !is_full_size() {
+        return;
+    }
+
     let changes_leaders = |report: &&Report| report.faults.contains_key(&Fault::DeposedLeader);
     let conflicts: u64 = reports.iter().filter(changes_leaders).map(|it| it.claim_conflicts).sum();
     assert!(conflicts > 1000, "only {conflicts} writes met a claim");
@@ -347,7 +373,8 @@ fn is_detected(bug: Bug) -> bool {
 #[test]
 #[ignore = "slow"]
 fn planted_bugs_are_detected() {
-    let found = for_all(&Bug::ALL, |bug| is_detected(*bug));
-    let missed: Vec<_> = Bug::ALL.iter().zip(found).filter(|it| !it.1).map(|it| it.0).collect();
+    let bugs: &[Bug] = sized(&[Bug::AckBeforeSync, Bug::RowLocksIgnored][..], &Bug::ALL);
+    let found = for_all(bugs, |bug| is_detected(*bug));
+    let missed: Vec<_> = bugs.iter().zip(found).filter(|it| !it.1).map(|it| it.0).collect();
     assert!(missed.is_empty(), "no seed finds {missed:?}");
 }

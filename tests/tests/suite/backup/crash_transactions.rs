@@ -95,7 +95,7 @@ fn cut_copies_short(data: &Path) {
     assert!(runtime.block_on(copy(client, rows(0))), "an uninterrupted COPY succeeds");
     let whole = began.elapsed();
     assert_eq!(legs_of(&server, 0), LEGS);
-    for round in 1..=ROUNDS {
+    for round in sized(4..=4, 1..=ROUNDS) {
         let client = runtime.block_on(server.connect());
         let copying = runtime.spawn(copy(client, rows(round)));
         // Spread the kills over the phases of a COPY: reading, deciding, preparing and committing.

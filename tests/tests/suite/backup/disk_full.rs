@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::{eventually, free_port};
 use rotabase_tests::server::{self, Server};
 use rotabase_tests::small_disk::SmallDisk;
@@ -68,7 +69,7 @@ fn fill_up(disk: &SmallDisk, server: &Server) -> usize {
 fn writes_stop_before_the_disk_is_full_and_resume_with_space() {
     let disk = SmallDisk::new(MEGABYTES).unwrap();
     let mut server = launch(&disk);
-    disk.leave(LEFT);
+    disk.leave(sized(22, LEFT));
     let mut stored = 0;
     let begun = Instant::now();
     let refused = loop {

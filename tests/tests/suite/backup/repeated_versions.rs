@@ -5,6 +5,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
+use rotabase_test_size::sized;
 use rotabase_tests::client::{TestClient, sqlstate};
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::command::{self, text};
@@ -66,7 +67,7 @@ async fn insert_until(
 /// Lets 36 clients insert into 30 rotations through three nodes. `INSERT_SECONDS` sets the duration.
 #[expect(clippy::print_stdout, reason = "a long run reports its size")]
 async fn insert_concurrently(shards: u16) {
-    let seconds = std::env::var("INSERT_SECONDS").map_or(25, |it| it.parse().unwrap());
+    let seconds = std::env::var("INSERT_SECONDS").map_or(sized(10, 25), |it| it.parse().unwrap());
     let mut cluster = Cluster::start_with_shards(3, shards);
     let observer = TestClient::strong(cluster.node(1)).await;
     let create = "INSERT INTO rotations (name) SELECT 'R' || generate_series(1, 30) RETURNING id";

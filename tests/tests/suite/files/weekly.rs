@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use rotabase_test_size::sized;
 use rotabase_tests::server::Server;
 use rotabase_tests::ssim::{self, Record};
 
@@ -332,7 +333,7 @@ fn weekly_reloads_with_manual_edits_match_the_model() {
     let mut last = BTreeMap::new();
     let mut legs = BTreeMap::new();
     server.run("INSERT INTO airports VALUES ('FRA', '30 minutes'), ('MUC', '45 minutes');");
-    for week in 0..WEEKS {
+    for week in 0..sized(3, WEEKS) {
         std::fs::write(&path, file(&plan)).unwrap();
         let copy = format!("\\copy ssim from '{}' with (replace)\n", path.display());
         let printed = server.psql(&copy);

@@ -2,6 +2,7 @@
 
 use std::process::Command;
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::TestClient;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::server::{Server, binary};
@@ -190,12 +191,13 @@ async fn an_import_draws_on_the_limit() {
 async fn a_million_legs_load_and_are_counted_within_512_mebibytes() {
     let (server, scripts) = (server_with(512), tempfile::tempdir().unwrap());
     let mut load = Command::new(binary());
-    load.args(["workload", "init", "--legs", "1000000", "--scripts"]).arg(scripts.path());
+    let legs = sized("100000", "1000000");
+    load.args(["workload", "init", "--legs", legs, "--scripts"]).arg(scripts.path());
     let loaded = load.arg(server.conninfo()).output().unwrap();
     assert!(loaded.status.success(), "{loaded:?}");
     let counts = "SELECT departure_airport, count(*) FROM legs GROUP BY 1";
     let client = TestClient::to(&server).await;
-    assert_eq!(client.one(&format!("SELECT sum(count) FROM ({counts}) c")).await, "1000000");
+    assert_eq!(client.one(&format!("SELECT sum(count) FROM ({counts}) c")).await, legs);
     assert_peak_below(&server, 512);
 }
 

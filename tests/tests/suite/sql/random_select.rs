@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use rotabase_test_size::sized;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::random_select::random_select;
 use rotabase_tests::server::Server;
@@ -93,7 +94,7 @@ async fn random_queries_match_postgresql() {
     fill(&server, &postgres);
     let (ours, theirs) = (connect(&server.conninfo()).await, connect(&postgres.conninfo()).await);
     let (mut failures, mut failed, mut rows, mut cut_off) = (String::new(), 0, 0, 0);
-    for seed in SEEDS {
+    for seed in SEEDS.step_by(sized(4, 1)) {
         let sql = random_select(seed);
         let (found, expected) = (outcome(&ours, &sql).await, outcome(&theirs, &sql).await);
         // A large join may time out on either server.
@@ -109,6 +110,6 @@ async fn random_queries_match_postgresql() {
         }
     }
     assert!(cut_off < 10, "{cut_off} queries took too long");
-    assert!(rows > 1000, "the queries find {rows} rows");
+    assert!(rows > sized(250, 1000), "the queries find {rows} rows");
     assert!(failures.is_empty(), "{failed} differ\n{failures}");
 }

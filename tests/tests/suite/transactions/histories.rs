@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::{TestClient, cells};
 use rotabase_tests::cluster::Cluster;
 use rotabase_tests::isolation::{End, ForbiddenCycles, History, Operation, Transaction, Value};
@@ -145,7 +146,9 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
         sessions.push(tokio::spawn(async move {
             let dice = SplitMix::new(u64::try_from(session).unwrap());
             let mut transactions = Vec::new();
-            while Instant::now() < until && transactions.len() < TRANSACTIONS_MAX / SESSIONS {
+            while Instant::now() < until
+                && transactions.len() < sized(150, TRANSACTIONS_MAX) / SESSIONS
+            {
                 transactions.push(transact(&talk, begin, &dice, &next).await);
             }
             transactions
@@ -167,7 +170,7 @@ async fn history_of(servers: &[&Server], begin: &'static str) -> History {
     }
     let committed = history.transactions.iter().filter(|it| it.end == End::Committed).count();
     let all = history.transactions.len();
-    assert!(committed >= COMMITTED_MIN, "{begin}: {committed} of {all} have committed");
+    assert!(committed >= sized(15, COMMITTED_MIN), "{begin}: {committed} of {all} have committed");
     history
 }
 

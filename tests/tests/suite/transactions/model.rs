@@ -26,13 +26,17 @@ async fn histories_of_moved_legs_match_the_model_on_eight_shards() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn one_client_matches_the_model_on_one_shard() {
-    for_each_seed(0..6, async |seed| sequential::run(SINGLE_NODES[0], seed, STEPS).await).await;
+    for_each_seed(0..sized(1, 6), async |seed| sequential::run(SINGLE_NODES[0], seed, STEPS).await)
+        .await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn one_client_matches_the_model_on_sixteen_shards() {
-    for_each_seed(6..10, async |seed| sequential::run(SINGLE_NODES[1], seed, STEPS).await).await;
+    for_each_seed(6..sized(7, 10), async |seed| {
+        sequential::run(SINGLE_NODES[1], seed, STEPS).await
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -56,8 +60,10 @@ async fn scenarios_follow_the_plan_and_merge_as_the_model_predicts() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn every_accepted_extreme_value_can_be_applied() {
-    for_each_seed(0..2, async |seed| extremes::run(if seed % 2 == 0 { 1 } else { 4 }, seed).await)
-        .await;
+    for_each_seed(0..sized(1, 2), async |seed| {
+        extremes::run(if seed % 2 == 0 { 1 } else { 4 }, seed).await
+    })
+    .await;
 }
 
 async fn contend(workload: Workload, topologies: &[Topology], rounds: u32) {
@@ -78,31 +84,31 @@ async fn leg_ids_stay_unique_on_a_single_node() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn leg_ids_stay_unique_across_leader_transfers() {
-    contend(Workload::Keys, &[Topology::Cluster], ROUNDS).await;
+    contend(Workload::Keys, &[Topology::Cluster], sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn references_hold_on_a_single_node() {
-    contend(Workload::References, &SINGLE_NODES, ROUNDS).await;
+    contend(Workload::References, &SINGLE_NODES, sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn references_hold_across_leader_transfers() {
-    contend(Workload::References, &[Topology::Cluster], ROUNDS).await;
+    contend(Workload::References, &[Topology::Cluster], sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn row_locks_neither_lose_updates_nor_hang_on_a_single_node() {
-    contend(Workload::RowLocks, &SINGLE_NODES, ROUNDS).await;
+    contend(Workload::RowLocks, &SINGLE_NODES, sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn row_locks_neither_lose_updates_nor_hang_across_leader_transfers() {
-    contend(Workload::RowLocks, &[Topology::Cluster], ROUNDS).await;
+    contend(Workload::RowLocks, &[Topology::Cluster], sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
@@ -114,13 +120,13 @@ async fn serializable_transactions_track_reads_of_changes() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn arbitrary_serializable_transactions_have_a_serial_order() {
-    contend(Workload::Serializable, &[SINGLE_NODES[1], Topology::Cluster], ROUNDS).await;
+    contend(Workload::Serializable, &[SINGLE_NODES[1], Topology::Cluster], sized(10, ROUNDS)).await;
 }
 
 #[tokio::test]
 #[ignore = "slow"]
 async fn workloads_that_seeds_choose_have_a_serial_order() {
-    for_each_seed(0..6, async |seed| concurrent::run_drawn(seed, ROUNDS / 2).await).await;
+    for_each_seed(0..sized(1, 6), async |seed| concurrent::run_drawn(seed, ROUNDS / 2).await).await;
 }
 
 #[tokio::test]
@@ -128,7 +134,7 @@ async fn workloads_that_seeds_choose_have_a_serial_order() {
 async fn concurrent_ssim_loads_succeed_and_keep_leg_ids_unique() {
     let test = async |seed| {
         for topology in [SINGLE_NODES[0], SINGLE_NODES[1], Topology::Cluster] {
-            imports::run(topology, seed, 6).await?;
+            imports::run(topology, seed, sized(2, 6)).await?;
         }
         Ok(())
     };

@@ -18,6 +18,7 @@ mod workload;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use rotabase_test_size::sized;
 use rotabase_tests::command;
 use rotabase_tests::server::DEADLINE;
 
@@ -48,7 +49,7 @@ fn survives_with_two_workers() {
 fn survives_the_workloads_that_seeds_choose() {
     let (seeds, duration) = match std::env::var("SOAK_SEED") {
         Ok(seed) => (vec![seed.parse().expect("SOAK_SEED is a whole number")], duration()),
-        Err(_) => ((0..SEEDS.into()).collect(), duration() / SEEDS),
+        Err(_) => ((0..sized(1, SEEDS).into()).collect(), duration() / SEEDS),
     };
     for seed in seeds {
         let workload = Workload::draw(seed);

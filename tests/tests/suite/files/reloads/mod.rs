@@ -129,7 +129,8 @@ async fn a_file_cancels_all_legs_of_a_split_itinerary_at_once() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn the_laws_hold_for_many_seeds() {
-    let seeds = std::env::var("RELOAD_SEEDS").unwrap_or_else(|_| "0..2000".to_owned());
+    let seeds =
+        std::env::var("RELOAD_SEEDS").unwrap_or_else(|_| sized("100..104", "0..2000").to_owned());
     let (from, to) = seeds.split_once("..").expect("RELOAD_SEEDS is a range such as 0..100");
     check_seeds(from.parse().unwrap()..to.parse().unwrap()).await;
 }

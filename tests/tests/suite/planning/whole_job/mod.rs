@@ -47,7 +47,7 @@ async fn partners_receive_the_schedule_that_was_planned_from_real_seasons() {
     let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
     for name in ["bq_2026_regional.ssim", "gna_2005_season_utc.ssim"] {
         let file = read(&in_repository(&samples).join("data/seasons").join(name));
-        for seed in seeds(3) {
+        for seed in seeds(sized(1, 3)) {
             let random = SplitMix::new(seed);
             run(format!("{name}, seed {seed}"), inputs::seasons(&random, &file), random).await;
         }

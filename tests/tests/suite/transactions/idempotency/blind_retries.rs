@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use rotabase_test_size::sized;
 use rotabase_tests::cluster::eventually;
 use rotabase_tests::load::connect;
 use rotabase_tests::net::{Net, psql_on_host};
@@ -18,15 +19,16 @@ use tokio_postgres::Client;
 
 use super::{is_duplicate, set_key};
 
-const CHANGES: usize = 10_000;
 const CLIENTS: usize = 32;
 const SHARDS: usize = 4;
 const NODES: [u8; 3] = [1, 2, 3];
 const PORT: u16 = 7432;
 const PASSWORD: &str = "namespaces";
 
-/// The number of changes that complete during each fault, and between two faults.
-const PHASE_CHANGES: usize = CHANGES / 10;
+/// Returns the number of changes. A tenth of them completes during each fault, and between two faults.
+fn changes() -> usize {
+    sized(2000, 10_000)
+}
 
 /// Three nodes, each in its own network namespace.
 struct Nodes {
@@ -108,7 +110,7 @@ impl Progress {
     /// Waits until `count` changes have finished. Only a complete standstill exceeds the deadline.
     fn wait_for(&self, count: usize) {
         let mut finished = 0;
-        while finished < count.min(CHANGES) {
+        while finished < count.min(changes()) {
             finished = eventually("another change finishes", || {
                 let now = self.finished.load(Ordering::Relaxed);
                 if now > finished { Ok(now) } else { Err(format!("{now} have finished")) }
@@ -117,7 +119,7 @@ impl Progress {
     }
 
     fn wait_for_phase(&self) {
-        self.wait_for(self.finished.load(Ordering::Relaxed) + PHASE_CHANGES);
+        self.wait_for(self.finished.load(Ordering::Relaxed) + changes() / 10);
     }
 }
 
@@ -138,7 +140,7 @@ async fn run_client(client: usize, conninfos: [String; 3], progress: Arc<Progres
     let mut node = client % 3;
     loop {
         let number = progress.started.fetch_add(1, Ordering::Relaxed);
-        if number >= CHANGES {
+        if number >= changes() {
             return;
         }
         let sql = change(number, client);
@@ -191,14 +193,14 @@ fn each_change_applies_once_under_leader_kills_and_partitions() {
             nodes.net.heal();
         }
     }
-    progress.wait_for(CHANGES);
+    progress.wait_for(changes());
     let keys = "SELECT count(idempotency_key), count(DISTINCT idempotency_key) FROM changes";
-    assert_eq!(nodes.query(keys), format!("{CHANGES}|{CHANGES}"));
+    assert_eq!(nodes.query(keys), format!("{0}|{0}", changes()));
     let rotations = "SELECT count(*), count(DISTINCT name) FROM rotations";
-    assert_eq!(nodes.query(rotations), format!("{CHANGES}|{CHANGES}"));
+    assert_eq!(nodes.query(rotations), format!("{0}|{0}", changes()));
     let delay =
         "SELECT (sum(extract(epoch FROM departure_time - '2027-01-01Z')) / 60)::int FROM legs";
-    assert_eq!(nodes.query(delay), (CHANGES / 4).to_string());
+    assert_eq!(nodes.query(delay), (changes() / 4).to_string());
     let duplicates = progress.duplicates.load(Ordering::Relaxed);
     println!("{duplicates} retries found their change already stored");
     assert!(duplicates > 0, "no retry met a stored change");
