@@ -1,9 +1,10 @@
-//! The airline's files of two successive weeks, with the legs that they mean.
+//! The airline's files of successive weeks, with the legs that they mean.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use rotabase_tests::random::SplitMix;
+use rotabase_tests::ssim::{self, Record};
 
 use super::leg::{DAY, Leg};
 use super::loader;
@@ -13,6 +14,12 @@ pub(super) struct Input {
     pub(super) file: String,
     /// The whole schedule after this input, without the planner's delays.
     pub(super) legs: Vec<Leg>,
+}
+
+impl Input {
+    pub(super) fn ssim(file: String) -> Self {
+        Self { statement: "COPY ssim FROM STDIN (REPLACE)", legs: loader::all_legs(&file), file }
+    }
 }
 
 /// An airport without clock changes, and its UTC offset in minutes.
@@ -101,6 +108,29 @@ impl Series {
     }
 }
 
+/// Returns an SSIM file with eight weeks of round trips from Frankfurt. Each week has its own records.
+pub(super) fn winter(random: &SplitMix) -> String {
+    let date = |day: u32| ssim::date(if day > 30 { (2026, 12, day - 30) } else { (2026, 11, day) });
+    let weeks: Vec<[String; 2]> =
+        (0..8).map(|week| [2 + 7 * week, 8 + 7 * week].map(date)).collect();
+
+    let mut records = Vec::new();
+    for (trip, hour) in (0..).zip([6, 7, 8, 10, 11, 12, 14, 15, 18]) {
+        let spoke = *random.pick(&["MUC", "VIE", "FCO", "MAD"]);
+        let weekdays = *random.pick(&["1234567", "12345  ", "1 3 5 7"]);
+        let back = 60 * hour + random.pick(&[120, 135]);
+        for (flight, airports, departure) in
+            [(2 * trip + 1, ("FRA", spoke), 60 * hour), (2 * trip + 2, (spoke, "FRA"), back)]
+        {
+            for (variation, [from, to]) in (1..).zip(&weeks) {
+                let daily = Record::daily(flight, (from, to), (departure, departure + 90));
+                records.push(Record { variation, airports, period: (from, to, weekdays), ..daily });
+            }
+        }
+    }
+    ssim::file("RB", &weeks[0][0], &weeks[7][1], &records)
+}
+
 /// The change to all records of one flight in next week's file.
 #[derive(Clone, Copy)]
 enum Revision {
@@ -112,6 +142,11 @@ enum Revision {
 
 /// Returns an SSIM file, and a second one that revises some of its flights.
 pub(super) fn seasons(random: &SplitMix, file: &str) -> [Input; 2] {
+    [file.to_owned(), revised(random, file, 0)].map(Input::ssim)
+}
+
+/// Revises some flights of an SSIM file, in the records that start after a day.
+pub(super) fn revised(random: &SplitMix, file: &str, today: i64) -> String {
     use Revision::*;
     let records: Vec<&str> = file.lines().filter(|record| record.starts_with('3')).collect();
     let revisions: BTreeMap<String, Revision> = [Cancel, Retime, Retime, Retype, RetimeAndRetype]
@@ -119,8 +154,12 @@ pub(super) fn seasons(random: &SplitMix, file: &str) -> [Input; 2] {
         .into();
 
     let mut next = String::new();
+    let mut revision = None;
     for record in file.lines() {
-        let revision = revisions.get(&loader::flight(record));
+        if record.starts_with('3') {
+            let is_future = loader::day(&record[14..21]) > today;
+            revision = revisions.get(&loader::flight(record)).filter(|_| is_future);
+        }
         let record = match (&record[..1], revision) {
             ("3" | "4", Some(Cancel)) => continue,
             ("3", Some(Retime)) => retimed(record),
@@ -130,11 +169,7 @@ pub(super) fn seasons(random: &SplitMix, file: &str) -> [Input; 2] {
         };
         writeln!(next, "{record}").unwrap();
     }
-
-    [file.to_owned(), next].map(|file| {
-        let legs = loader::all_legs(&file);
-        Input { statement: "COPY ssim FROM STDIN (REPLACE)", file, legs }
-    })
+    next
 }
 
 /// Adds up to 20 minutes to each time of a record, without changing its date.

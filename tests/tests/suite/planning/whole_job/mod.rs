@@ -8,6 +8,7 @@ mod inputs;
 mod leg;
 mod loader;
 mod receivers;
+mod weeks;
 
 use std::collections::BTreeMap;
 use std::ops::Range;

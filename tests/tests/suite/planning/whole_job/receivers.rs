@@ -25,7 +25,7 @@ const CONTRADICTING_LEGS: &str = "SELECT id FROM legs
 pub(super) struct Receivers {
     utc: Loader,
     local: Loader,
-    partner: TestClient,
+    pub(super) partner: TestClient,
     _server: Server,
     /// The time of the previous export.
     since: String,
