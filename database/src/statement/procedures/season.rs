@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{AggregateId, Leg, LegId};
+use rotabase_engine::schedule::{AggregateId, Leg, LegId, Registration};
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::planning::season::{
     self, AddedFerry, AirplaneHours, SeasonLegs, SeasonOptions, SeasonReport, Shortage, reason,
@@ -72,7 +72,9 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
         let designator = legs[*at].designator;
         format!("{designator} {}", designator.day_of_origin)
     };
-    let leg = |at: &usize| season_leg(legs, report, *at);
+    let leg = |at: &usize| {
+        season_leg(&legs[*at], report.former_airplanes.get(at).map(|it| it.registration))
+    };
     let left_by_reason = report.left.iter().map(|(shortage, left)| LeftLegs {
         reason: reason(*shortage).to_owned(),
         legs: listed(left, label),
@@ -116,6 +118,9 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
         added_ferries: Listed::first(EXPLANATIONS_MAX, report.added_ferries.iter().map(ferry)),
         deleted_ferries: Listed::first(EXPLANATIONS_MAX, report.deleted_ferries.iter().map(leg)),
         ferry_minutes: report.added_ferries.iter().map(|it| block_minutes(&it.leg)).sum(),
+        grounded_legs: listed(&report.remaining.grounded_legs, |(registration, leg)| {
+            season_leg(leg, Some(*registration))
+        }),
         missed_checks: checks(&report.remaining.missed_checks),
         parking_checks: checks(&report.parked.checks),
         stranded_airplanes: Listed::first(PREVIEW_ENTRIES_MAX, stranded),
@@ -128,15 +133,15 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
     }
 }
 
-fn season_leg(legs: &[Leg], report: &SeasonReport, at: usize) -> SeasonLeg {
-    let Leg { designator, arrival_airport, block, .. } = legs[at];
+fn season_leg(leg: &Leg, registration: Option<Registration>) -> SeasonLeg {
+    let Leg { designator, arrival_airport, block, .. } = leg;
     SeasonLeg {
         flight: AggregateId::Flight(designator.flight).to_string(),
         day_of_origin: designator.day_of_origin.to_string(),
         from: designator.departure_airport.to_string(),
         to: arrival_airport.to_string(),
         departure: block.departure().to_string(),
-        registration: report.former_airplanes.get(&at).map(|it| it.registration.to_string()),
+        registration: registration.map(|it| it.to_string()),
     }
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{LegId, RotationId};
+use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::finding::Finding;
 use rotabase_projection::finding_scan::FindingScan;
@@ -34,6 +34,8 @@ pub struct Remaining {
     pub of_routes: usize,
     /// The checks during which the airplane is at another airport, in the order of time.
     pub missed_checks: Vec<Period>,
+    /// The legs before the window that overlap a period within it, in departure order. The plan assumes that they fly.
+    pub grounded_legs: Vec<(Registration, Leg)>,
 }
 
 impl Remaining {
@@ -72,6 +74,7 @@ impl Remaining {
             remaining.add_line(line, window, minimums);
         }
         remaining.missed_checks.sort_shared_by_key(|it| (it.starts(), it.registration, it.airport));
+        remaining.grounded_legs.sort_shared_by_key(|(it, leg)| (leg.block.departure(), *it));
 
         let mut scan = FindingScan::of_tables([table::DESIGNATOR, table::AIRPLANE].into_iter());
         while let findings = scan.read(snapshot, SCAN_ROWS)?
@@ -104,6 +107,7 @@ impl Remaining {
             }
         }
 
+        let mut grounded = BTreeMap::new();
         for period in
             line.periods.iter().filter(|it| window.from < it.ends() && it.starts() < window.to)
         {
@@ -111,8 +115,13 @@ impl Remaining {
                 self.of_routes += 1;
                 if violation.problem != MaintenanceProblem::Overlap {
                     self.missed_checks.push(*period);
+                } else if violation.departure < window.from {
+                    grounded.insert(violation.leg, period.registration);
                 }
             }
         }
+
+        let rows = line.rows.iter();
+        self.grounded_legs.extend(rows.filter_map(|it| Some((*grounded.get(&it.leg.id)?, it.leg))));
     }
 }

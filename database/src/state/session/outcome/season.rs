@@ -52,6 +52,8 @@ pub struct SeasonOutcome {
     pub deleted_ferries: Listed<SeasonLeg>,
     /// The total block time of the new ferry flights.
     pub ferry_minutes: u64,
+    /// The legs before the window that overlap a maintenance period within it. The plan assumes that they fly.
+    pub grounded_legs: Listed<SeasonLeg>,
     /// The checks in the window during which the airplane is at another airport.
     pub missed_checks: Listed<SeasonCheck>,
     /// The checks that keep an airplane idle or parked, apart from `unreachable_periods`.
@@ -73,7 +75,7 @@ pub(crate) struct Remedies {
     pub(crate) ferries: bool,
 }
 
-/// A leg that was left or deleted.
+/// A leg that the result of `plan_season` names.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct SeasonLeg {
@@ -189,6 +191,7 @@ impl SeasonOutcome {
                 it.registration, it.airport, it.since
             )
         }));
+        lines.extend(section("grounded legs before from_time", &self.grounded_legs, leg_line));
         if self.remaining_violations > 0 {
             let count =
                 counted_plain(self.remaining_violations, "violation remains", "violations remain");
@@ -234,6 +237,10 @@ impl SeasonOutcome {
 
     pub(super) fn hint(&self) -> Option<String> {
         let hints = [
+            (self.grounded_legs.count > 0).then_some(
+                "The plan assumes that the grounded legs fly. \
+                 If they do not, replan from the start of their maintenance period.",
+            ),
             (self.left > 0).then_some(
                 "The view unassigned_legs has the left legs, \
                  and fleet_requirements counts the airplanes that the schedule needs.",
