@@ -9,6 +9,7 @@ use rotabase_queries::catalog::all_functions;
 use rotabase_queries::error::SqlState;
 use rotabase_queries::types::PgType;
 use rotabase_queries::types::functions::Callee;
+use rotabase_test_size::sized;
 
 use crate::common;
 
@@ -139,7 +140,7 @@ fn functions_do_not_panic_on_boundary_values() {
             Callee::Set(function) => function.arguments,
             Callee::Window(_) | Callee::Cast(_) | Callee::Procedure(_) => continue,
         };
-        for _ in 0..CALLS {
+        for _ in 0..sized(CALLS / 8, CALLS) {
             let arguments: Option<Vec<String>> =
                 types.iter().map(|ty| argument(*ty, &mut numbers)).collect();
             let Some(arguments) = arguments else { break };
@@ -155,7 +156,7 @@ fn functions_do_not_panic_on_boundary_values() {
         }
     }
     assert!(panicked.is_empty(), "{}", panicked.join("\n"));
-    assert!(answers > 20_000, "only {answers} calls returned a result");
+    assert!(answers > sized(2000, 20_000), "only {answers} calls returned a result");
 }
 
 /// A small argument that would produce a huge value is rejected before the value is allocated.

@@ -1,5 +1,6 @@
 //! Tests that a form saves the values that its user saw and meant.
 
+use rotabase_test_size::sized;
 use rotabase_tests::browser::key;
 use serde_json::{Value, json};
 
@@ -107,7 +108,7 @@ fn a_change_of_half_a_million_events_is_compared_with_its_preview() {
     let (server, client) = shuttle();
     asked(&server, "INSERT INTO rotations (name) SELECT 'spare' FROM generate_series(1, 5000)");
     let renames: Vec<_> =
-        (0..101).map(|it| format!("UPDATE rotations SET name = '{it}'")).collect();
+        (0..sized(3, 101)).map(|it| format!("UPDATE rotations SET name = '{it}'")).collect();
     let sql = format!(
         "SET LOCAL statement_timeout = 0; {};
         UPDATE legs SET aircraft_type = (SELECT max(aircraft_type) FROM airplanes)",

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
+use rotabase_test_size::sized;
 use rotabase_tests::client::connect;
 use rotabase_tests::postgres::Postgres;
 use rotabase_tests::server::Server;
@@ -112,6 +113,7 @@ async fn keywords_are_identifiers_where_postgresql_allows_them() {
     let words = theirs.query("SELECT word FROM pg_get_keywords()", &[]).await.unwrap();
     let mut words: Vec<String> = words.iter().map(|row| row.get(0)).collect();
     assert!(words.len() > 400);
+    words = words.into_iter().step_by(sized(5, 1)).collect();
     // Words that other dialects reserve.
     words.extend(
         ["top", "qualify", "sort", "pivot", "date", "convert", "semi", "div"].map(String::from),
