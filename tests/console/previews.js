@@ -92,6 +92,7 @@ function missedCheckIsOneWarning() {
             missed_checks: { count: 1 },
             missed_periods: { count: later },
             opened: none,
+            grounded_legs: none,
             added_ferries: none,
             deleted_ferries: none,
             unregistered_airports: none,

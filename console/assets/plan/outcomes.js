@@ -34,7 +34,7 @@
  * The fields that forms read, by the kind of outcome.
  * @typedef {{
  *    season: Record<'left'|'moved'|'ferry_minutes'|'remaining_violations'|'taken_from_other_types', number>
- *        & Record<'replan'|'allows_ferries', boolean> & Record<'opened'|'deleted_ferries', Listed<SeasonLeg>>
+ *        & Record<'replan'|'allows_ferries', boolean> & Record<'opened'|'deleted_ferries'|'grounded_legs', Listed<SeasonLeg>>
  *        & Record<'missed_checks'|'parking_checks', Listed<SeasonCheck>>
  *        & Record<'dissolved_rotations'|'skipped_airplanes', Listed<string>>
  *        & Record<'missed_periods'|'unreachable_periods'|'unregistered_airports', Listed<string>>

@@ -32,6 +32,7 @@ export function seasonFacts({ counts, departed, assigned, hand_built }, { notice
         const violation = missed ? 'other violation' : 'violation';
 
         return [
+            ...loss(season.grounded_legs.count, 'earlier leg overlaps maintenance', 'earlier legs overlap maintenance'),
             ...(isChange(counts) ? [] : [{ text: 'Nothing changes', is_loss: false }]),
             ...loss(sumOf(departed), 'departed leg affected', 'departed legs affected'),
             ...loss(season.opened.count, 'leg loses its aircraft', 'legs lose their aircraft'),

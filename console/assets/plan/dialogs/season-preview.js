@@ -100,6 +100,22 @@ const legCells = leg => [leg.flight, `${leg.from}–${leg.to}`, timeName(leg.dep
 const folded = (title, content) =>
     content.length ? [make('details', {}, make('summary', {}, title), ...content)] : [];
 
+/**
+ * Lists the legs that depart before the period, and overlap maintenance that reaches into it.
+ * @param {Season} season
+ */
+function groundedLegsOf({ grounded_legs: { items, count } }) {
+    if (!count) return [];
+
+    const title = 'Legs before the period that overlap maintenance';
+    const advice = 'The plan assumes that these legs fly. If they have not departed, start the period earlier.';
+    return [
+        make('h3', { class: 'warned' }, title),
+        make('p', { class: 'notice' }, advice),
+        table(title, legHeadings(), items.map(legCells), count),
+    ];
+}
+
 /** @param {Season} season */
 function lostLegsOf({ opened: { items, count } }) {
     const title = 'Legs that lose their aircraft';
@@ -265,6 +281,7 @@ export function seasonPreview(board, effects, answer, offer) {
         .map(it => ({ ...it, count: 1 }));
 
     return outcomesOf(answer.notices, 'season').flatMap(season => [
+        ...groundedLegsOf(season),
         ...lostLegsOf(season),
         ...rotationsOf(effects, season, offer),
         ...reasonsOf('Rotations that cannot be assigned whole', ['#Count', 'Rotations'], unplaced),
