@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use rotabase_test_size::sized;
 use rotabase_tests::server::Server;
 
 /// Queries over `legs`, each split into its select list and the clauses after WHERE.
@@ -192,7 +193,7 @@ fn columns_and_rows_give_the_same_answers_while_legs_change() {
     ];
     for change in changes {
         server.run(change);
-        compare(&server, 1);
+        compare(&server, sized(5, 1));
     }
 }
 
@@ -218,9 +219,9 @@ fn only_aggregates_may_leave_an_index_for_columns() {
 #[ignore = "slow"]
 fn parallel_column_scans_match_row_execution() {
     let server = load(84_000);
-    compare(&server, 4);
+    compare(&server, sized(12, 4));
     server.run("UPDATE legs SET arrival_airport = 'HAJ' WHERE flight_number = 3 AND day_of_origin < '2026-02-01'");
-    compare(&server, 5);
+    compare(&server, sized(15, 5));
 }
 
 #[test]
