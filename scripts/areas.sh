@@ -1,46 +1,43 @@
 # The areas of `scripts/test.sh --area`. This file is sourced from the repository root.
 # shellcheck shell=bash
 
-# Sets `crates` to the crates whose own tests belong to the area $1, and `packages` to the Debian packages that it needs
-# besides those of every area. Its black-box tests are the directory of the same name in tests/tests/suite/.
-# shellcheck disable=SC2034 # The caller reads both arrays.
+# Adds the area $1 to `areas`, the crates whose own tests it includes to `crates`, and the Debian packages that not
+# every area needs to `packages`. Its black-box tests are the directory of the same name in tests/tests/suite/.
 select_area() {
+    areas+=("$1")
     case $1 in
         backup)
-            crates=(rotabase-{backup,engine,projection})
-            packages=(openssl python3-venv xz-utils)
+            crates+=(rotabase-{backup,engine,projection})
+            packages+=(openssl python3-venv xz-utils)
             ;;
         clients)
-            crates=(rotabase)
-            packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} "${JAVA_PACKAGES[@]}")
+            crates+=(rotabase)
+            packages+=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} "${JAVA_PACKAGES[@]}")
             ;;
         cluster)
-            crates=(rotabase-raft)
-            packages=(haproxy openssl pgbouncer python3-psycopg)
+            crates+=(rotabase-raft)
+            packages+=(haproxy openssl pgbouncer python3-psycopg)
             ;;
         console)
-            crates=(rotabase-console)
-            packages=(nginx openssl "${BROWSER_PACKAGES[@]}")
+            crates+=(rotabase-console)
+            packages+=(nginx openssl "${BROWSER_PACKAGES[@]}")
             ;;
         files)
-            crates=(rotabase-{airports,sheets,ssim})
-            packages=()
+            crates+=(rotabase-{airports,sheets,ssim})
             ;;
         planning)
-            crates=(rotabase-{planning,solver})
-            packages=(pgbouncer)
+            crates+=(rotabase-{planning,solver})
+            packages+=(pgbouncer)
             ;;
         project)
-            crates=(rotabase-{benches,fuzz,probe,test-size,unify})
-            packages=(openssl python3-{asyncpg,psycopg})
+            crates+=(rotabase-{benches,fuzz,probe,test-size,unify})
+            packages+=(openssl python3-{asyncpg,psycopg})
             ;;
         sql)
-            crates=(rotabase-{calendar,executor,queries,sql,values})
-            packages=()
+            crates+=(rotabase-{calendar,executor,queries,sql,values})
             ;;
         transactions)
-            crates=(rotabase-{database,model,simulation})
-            packages=()
+            crates+=(rotabase-{database,model,simulation})
             ;;
         *)
             echo "unknown area \"$1\"" >&2
@@ -55,7 +52,9 @@ JAVA_PACKAGES=(default-jdk-headless libpostgresql-jdbc-java)
 
 # Prints the filter that omits the black-box tests of other areas. The tests of their harness belong to `project`.
 area_filter() {
-    local others='package(=rotabase-tests)'
-    [ "$1" != project ] || others='binary_id(=rotabase-tests::main)'
-    echo "test(/^suite::$1::/) or not $others"
+    local others='package(=rotabase-tests)' names=${areas[*]}
+    if has_area project; then others='binary_id(=rotabase-tests::main)'; fi
+    echo "test(/^suite::(${names// /|})::/) or not $others"
 }
+
+has_area() { [[ " ${areas[*]} " = *" $1 "* ]]; }

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Installs missing packages, builds the server and runs the tests, except the slow ones.
 #
-#   scripts/test.sh [--area NAME] [--slow] [ARGUMENT…]
+#   scripts/test.sh [--area NAME]… [--slow] [ARGUMENT…]
 #
-#   --area NAME  Runs only the tests of one area, including its slow ones at their quick sizes.
+#   --area NAME  Runs only the tests of the named areas, including their slow ones at their quick sizes.
 #   --slow       Includes the slow tests, and gives all tests their full sizes.
 #
 # Other arguments go to `cargo nextest run`. ROTABASE selects another server binary for the black-box tests.
@@ -71,25 +71,29 @@ test_python_package() (
         pytest --quiet -p no:cacheprovider python/tests
 )
 
-area='' is_full_size=false arguments=()
+areas=() crates=() packages=() is_full_size=false filter='' arguments=()
 while [ $# -gt 0 ]; do
     case $1 in
-        --area) area=${2:-}; select_area "$area"; shift ;;
-        --area=*) area=${1#*=}; select_area "$area" ;;
+        -h | --help) sed -n '2,/^set /s/^# \?//p' scripts/test.sh; exit ;;
+        --area) select_area "${2:-}"; shift ;;
+        --area=*) select_area "${1#*=}" ;;
+        # cargo-nextest would unite these filters with that of the areas, instead of narrowing it.
+        -E | --filterset) filter+="${filter:+ or }(${2:?$1 needs a filter})"; shift ;;
+        --filterset=*) filter+="${filter:+ or }(${1#*=})" ;;
         --slow) is_full_size=true ;;
         *) arguments+=("$1") ;;
     esac
     shift
 done
 
-if [ -n "$area" ]; then
+if [ "${#areas[@]}" -gt 0 ]; then
     includes_slow=true
     selected_crates=("${crates[@]/#/--package=}" --package=rotabase-tests)
-    selection=("${selected_crates[@]}" --filterset "$(area_filter "$area")")
+    selection=("${selected_crates[@]}" --filterset "($(area_filter))${filter:+ and ($filter)}")
 else
     includes_slow=$is_full_size
     selected_crates=(--workspace)
-    selection=()
+    selection=(${filter:+--filterset "$filter"})
     packages=(openssl pgbouncer python3-{asyncpg,psycopg,sqlalchemy,venv} xz-utils
         "${BROWSER_PACKAGES[@]}" "${JAVA_PACKAGES[@]}")
     if $includes_slow; then packages+=(haproxy nginx); fi
@@ -97,9 +101,9 @@ fi
 
 # cargo-nextest runs neither the examples nor the Python tests, so its arguments and sizes cannot apply to them.
 steps=3 runs_examples=false runs_python=false
-if [ "${#arguments[@]}" = 0 ] && ! $is_full_size; then
+if [ -z "${arguments[*]}$filter" ] && ! $is_full_size; then
     steps=4 runs_examples=true
-    case $area in '' | clients) steps=5 runs_python=true ;; esac
+    if [ "${#areas[@]}" = 0 ] || has_area clients; then steps=5 runs_python=true; fi
 fi
 
 require_cargo

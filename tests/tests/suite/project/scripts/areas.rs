@@ -43,7 +43,7 @@ fn every_module_of_the_suite_is_a_documented_area_and_every_crate_has_one() {
     for area in suite.lines().filter_map(|line| line.strip_prefix("mod ")?.strip_suffix(';')) {
         let (printed, calls) = run("test", &format!("--area {area}"), &[]);
         printed.expect_success();
-        assert!(calls.contains(&format!("suite::{area}::")) && !calls.contains("--workspace"));
+        assert!(calls.contains(&format!("suite::({area})::")) && !calls.contains("--workspace"));
         assert_eq!(calls.contains("pytest"), area == "clients", "{calls}");
         assert!(manual.contains(&format!("\n| `{area}` |")), "the manual omits {area}");
 
@@ -68,6 +68,15 @@ fn only_the_packages_of_the_selected_tests_are_installed() {
         let installed = calls.lines().find_map(|call| call.strip_prefix(INSTALL));
         assert_eq!(installed.map(str::trim), expected, "{arguments}");
     }
+}
+
+#[test]
+fn several_areas_are_united_and_a_filter_narrows_them() {
+    let (_, calls) = run("test", "--area console --area cluster -E 'test(a) or test(b)'", &[]);
+    let expected = "--package=rotabase-console --package=rotabase-raft --package=rotabase-tests \
+        --filterset (test(/^suite::(console|cluster)::/) or not package(=rotabase-tests)) \
+        and ((test(a) or test(b))) -- ";
+    assert!(calls.contains(expected), "{calls}");
 }
 
 #[test]
