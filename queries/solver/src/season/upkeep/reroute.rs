@@ -100,7 +100,7 @@ impl<'l> Labels<'l> {
         let mut labels =
             Self { line, flights, rules, all, anywhere, by_airport, by_onward, last_own: 0 };
         let leg = line.slot.airplane.before;
-        labels.push(Label {
+        labels.push(&Label {
             cost: Cost::ZERO,
             airport: leg.map(|leg| leg.to),
             leg,
@@ -111,9 +111,9 @@ impl<'l> Labels<'l> {
         labels
     }
 
-    fn push(&mut self, label: Label) {
+    fn push(&mut self, label: &Label) {
         let index = self.all.len();
-        self.all.push(label);
+        self.all.push(*label);
         self.by_onward.extend(label.leg.and_then(|leg| Some((leg.onward?, index))));
 
         let Some(airport) = label.airport else { return };
@@ -132,7 +132,7 @@ impl<'l> Labels<'l> {
 
         let previous = self.all[way.from];
         let ready = way.ferry.map_or(previous.ready, |leg| self.line.slot.airplane.ready(&leg));
-        self.push(Label {
+        self.push(&Label {
             cost: way.cost + Cost { missed_checks: -1, ..Cost::ZERO },
             airport: Some(airport),
             leg: way.ferry.or(previous.leg),
@@ -155,7 +155,7 @@ impl<'l> Labels<'l> {
         }
         let at_stops = slot.periods_during(first.departure, last.arrival);
         let met = count(at_stops.filter(|it| it.airport.is_some()).count());
-        self.push(Label {
+        self.push(&Label {
             cost: way.cost + Cost { missed_checks: -met, ..Cost::of_flight(flight, slot.owner) },
             airport: Some(last.to),
             leg: Some(*last),

@@ -166,7 +166,7 @@ impl Plan {
 
     /// Returns a period in the coming week: in turn a remote check, a breakdown, and a check within the network.
     fn disruption(&self, random: &SplitMix, week: i64, now: i64) -> Period {
-        let registration = (*random.pick(&Vec::from_iter(self.routes.keys()))).clone();
+        let registration = (*random.pick(&self.routes.keys().collect::<Vec<_>>())).clone();
         let served = random.pick(&self.route(&registration)).airports[0].clone();
         let (airport, times) = match week % 3 {
             1 => (Some(REMOTE_BASE.to_owned()), [2 * DAY, 4 * DAY]),
