@@ -35,4 +35,4 @@ pub(crate) use modes::{
     check_writable, follow_defaults, set_characteristics, set_mode, set_transaction,
 };
 pub(crate) use snapshot::{exists, newest_snapshot};
-pub(crate) use submit::{Commands, Pipeline, submit};
+pub(crate) use submit::{Commands, Pipeline, is_confirmed, submit};

@@ -7,7 +7,7 @@
 //! ```
 
 use rotabase_engine::entry::Metadata;
-use rotabase_engine::schedule::{Command, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
@@ -15,6 +15,7 @@ use rotabase_raft::{Decided, Feature, Outcome, Request, WriteError, offload};
 
 use super::locked_writes::note_written;
 use super::open_write::{self, Attempt, AttemptResult};
+use crate::state::node::COMMAND_DEADLINE;
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::node::time_zones;
 use crate::state::session::running;
@@ -117,6 +118,20 @@ pub(super) async fn dispatch(
     note_stored(context, &outcome);
     context.visibility.note_commands(count);
     Ok(Decided { versions: outcome.versions, emitted: outcome.emitted })
+}
+
+/// Returns whether an aggregate's leader confirms its version in `source`. The other shards need no leader. After a
+/// failure, the recomputation waits for a leader or reports the error.
+pub(crate) async fn is_confirmed(
+    context: &StatementContext,
+    id: AggregateId,
+    source: &Snapshot,
+    statement: &running::StatementGuard,
+) -> bool {
+    let Ok(version) = source.version(&id) else { return false };
+    let check = vec![Request::check(id, version)];
+    let checking = context.database.node().execute(check, Metadata::default(), COMMAND_DEADLINE);
+    matches!(statement.wait(checking).await, Ok(Ok(_)))
 }
 
 /// The commands of statements that [`submit`] would each store in one step. They are in flight together instead.

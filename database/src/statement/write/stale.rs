@@ -1,15 +1,12 @@
 //! Distinguishes a violated constraint from a refusal that only an outdated snapshot has caused.
 
-use rotabase_engine::entry::Metadata;
-use rotabase_engine::schedule::{AggregateId, Refusal};
-use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Request, WriteError};
+use rotabase_engine::schedule::Refusal;
+use rotabase_raft::WriteError;
 
 use super::rows::StatementCommands;
-use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
-use crate::transaction::StatementContext;
+use crate::transaction::{StatementContext, is_confirmed};
 
 /// Returns whether a concurrent write may have made the shards reject `changes`, so that recomputing them can succeed.
 pub(super) async fn is_stale(
@@ -35,18 +32,4 @@ pub(super) async fn is_stale(
         },
         _ => false,
     }
-}
-
-/// Returns whether an aggregate's leader confirms its version in `source`. The other shards need no leader. After a
-/// failure, the recomputation waits for a leader or reports the error.
-async fn is_confirmed(
-    context: &StatementContext,
-    id: AggregateId,
-    source: &Snapshot,
-    statement: &running::StatementGuard,
-) -> bool {
-    let Ok(version) = source.version(&id) else { return false };
-    let check = vec![Request::check(id, version)];
-    let checking = context.database.node().execute(check, Metadata::default(), COMMAND_DEADLINE);
-    matches!(statement.wait(checking).await, Ok(Ok(_)))
 }
