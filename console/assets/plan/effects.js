@@ -24,7 +24,7 @@ import { counted } from './words.js';
  *    pattern: Record<'leg'|'other'|'ground', string[]> }} Violation
  */
 /**
- * A rotation as it was before a change, with the numbers of its legs by what happens to them.
+ * A rotation as it was before a change, with the numbers of its legs for each kind of change.
  * @typedef {{ name: string, aircraft: Aircraft[], legs: Record<'cancelled'|'unassigned'|'reassigned'|'moved'|'added', number> }} ChangedRotation
  */
 /**

@@ -38,7 +38,7 @@ struct Rotation {
     aircraft: Vec<Aircraft>,
 }
 
-/// The numbers of a rotation's legs by what happens to them.
+/// The numbers of a rotation's legs for each kind of change.
 #[derive(Clone, Copy, Default, Serialize)]
 pub(super) struct RotationChanges {
     pub(super) cancelled: usize,
