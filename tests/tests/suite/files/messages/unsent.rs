@@ -49,9 +49,11 @@ fn records_without(file: &str, fields: &[&str]) -> Vec<String> {
     let ranges = FIELDS.iter().filter(|it| fields.contains(&it.0)).flat_map(|it| it.1);
     let values: Vec<(usize, &str)> = ranges.map(|it| (*it.start(), &blanks[it.clone()])).collect();
 
-    let segment_field =
-        |record: &str| if &record[30..33] == "106" { CLASSES } else { SEGMENT_DATA };
-    let is_kept = |it: &&str| !(it.starts_with('4') && fields.contains(&segment_field(it)));
+    // Element 106 is segment data, and holds the booking classes that exceed their field.
+    let omits = |element: &str| {
+        fields.contains(&SEGMENT_DATA) || (element == "106" && fields.contains(&CLASSES))
+    };
+    let is_kept = |record: &&str| !(record.starts_with('4') && omits(&record[30..33]));
     let records: Vec<&str> = file.lines().filter(is_kept).collect();
     dated_records(&with_fields(&records.join("\n"), &values))
 }
