@@ -3,7 +3,6 @@
 
 use std::collections::BTreeSet;
 
-use rotabase_test_size::sized;
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
 
@@ -75,12 +74,12 @@ fn nine_in_ten_typing_errors_become_a_finding_that_names_the_flight() {
     let server = Server::start();
     let seed = std::env::var("TYPING_SEED").unwrap_or_else(|_| "1".to_owned());
     let random = SplitMix::new(seed.parse().expect("TYPING_SEED is a whole number"));
-    let (rounds, mut missed) = (sized(1, 5), Vec::new());
+    let mut missed = Vec::new();
     for season in [REGIONAL, LONG_HAUL].map(season) {
         let records: Vec<&str> = season.lines().filter(|it| it.starts_with('3')).collect();
         let (published, known) = queried(&server, &season).unwrap();
 
-        for (field, positions, keys) in FIELDS.repeat(rounds) {
+        for (field, positions, keys) in FIELDS.repeat(5) {
             // An error that COPY refuses, or that changes no leg, needs no finding.
             let (wrong, text, findings) = loop {
                 let record = records[random.index(records.len())];
@@ -104,6 +103,6 @@ fn nine_in_ten_typing_errors_become_a_finding_that_names_the_flight() {
         }
     }
 
-    println!("seed {seed}: {} of {} missed: {missed:#?}", missed.len(), 20 * rounds);
-    assert!(missed.len() <= 2 * rounds);
+    println!("seed {seed}: {} of 100 missed: {missed:#?}", missed.len());
+    assert!(missed.len() <= 10);
 }
