@@ -64,9 +64,8 @@ impl FerrySchedule {
                 to,
                 leg.block.arrival().0.saturating_sub(leg.block.departure().0),
             );
-            if leg.operating_carrier.is_none() {
-                *self.carriers.entry((leg.aircraft_type, leg.carrier())).or_default() += 1;
-            }
+            let own_legs = self.carriers.entry((leg.aircraft_type, leg.carrier())).or_default();
+            *own_legs += usize::from(leg.operating_carrier.is_none());
         }
         Ok(())
     }
@@ -88,8 +87,9 @@ impl FerrySchedule {
     /// Returns the most frequent carrier of a fleet. One without legs takes that of another fleet.
     fn carrier(&self, fleet: Option<AircraftType>) -> Option<Carrier> {
         let counts = self.carriers.iter();
-        let most =
-            counts.max_by_key(|((ty, carrier), legs)| (*ty == fleet, **legs, Reverse(*carrier)));
+        let most = counts.max_by_key(|((ty, carrier), legs)| {
+            (**legs > 0, *ty == fleet, **legs, Reverse(*carrier))
+        });
         most.map(|((_, carrier), _)| *carrier)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use rotabase_engine::schedule::{AircraftType, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{AircraftType, BlockTime, Leg, LegId, RotationId};
 use rotabase_projection::key::table;
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::{AirplaneRow, AssignedRotation, LegRow, Snapshot};
@@ -18,7 +18,7 @@ use super::ferries::FerrySchedule;
 use crate::chain::{ScheduledLinks, scheduled_links};
 use crate::filed_links::Filings;
 use crate::ground::{GroundMinimums, all_rows, try_scan};
-use crate::open_legs::{needs_airplane, needs_planning};
+use crate::open_legs::{is_flown, needs_airplane, needs_planning};
 use crate::proposals::ChainInput;
 use crate::routing::RoutingWindow;
 use crate::undo::Limits;
@@ -49,6 +49,9 @@ pub struct SeasonLegs {
     pub(super) assigned: FxHashMap<LegId, usize>,
     /// The time from the first departure to the last arrival of the whole schedule, without automatic flights.
     pub(super) schedule: Range<i64>,
+    /// The times of the window's legs that have both an operating carrier and an airplane. No call moves them, but ferry
+    /// flights may have to connect them.
+    leased: Vec<BlockTime>,
     /// The facts that new ferry flights need. They are empty unless the options allow such flights.
     pub(super) ferries: FerrySchedule,
     _memory: Reservation,
@@ -72,16 +75,25 @@ impl SeasonLegs {
         let mut size = Size::of(&all_rows(snapshot, table::AIRPLANES, AirplaneRow::decode)?);
         let (mut rows, mut memory) = (Vec::new(), limits.reservation());
         let mut schedule = Range { start: i64::MAX, end: i64::MIN };
-        let mut ferries = FerrySchedule::default();
+        let (mut leased, mut ferries) = (Vec::new(), FerrySchedule::default());
         try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {
             let row = LegRow::decode(key, value)?;
             if options.ferry_cost.is_some() {
                 ferries.add(&row.leg, &near, &mut memory)?;
             }
-            if needs_planning(&row.leg) && !is_automatic(&row.leg) {
+
+            let is_leased = row.leg.operating_carrier.is_some()
+                && is_flown(&row.leg)
+                && has_airplane(row.rotation());
+            if is_leased && window.includes_departure(&row.leg) {
+                memory.grow(size_of::<BlockTime>())?;
+                leased.push(row.leg.block);
+            }
+            if is_leased || (needs_planning(&row.leg) && !is_automatic(&row.leg)) {
                 schedule.start = schedule.start.min(row.leg.block.departure().0);
                 schedule.end = schedule.end.max(row.leg.block.arrival().0);
             }
+
             if !needs_airplane(&row.leg) || !near.contains(&row.leg.block.departure().0) {
                 return Ok(());
             }
@@ -105,6 +117,7 @@ impl SeasonLegs {
             rotations,
             assigned,
             schedule,
+            leased,
             ferries,
             _memory: memory,
         })
@@ -232,7 +245,8 @@ impl<'s> Selection<'s> {
         } else {
             flights.concat()
         };
-        let blocks = || spanned.iter().map(|leg| legs[*leg].block);
+        let leased: &[_] = if season.options.has_any() { &season.leased } else { &[] };
+        let blocks = || spanned.iter().map(|leg| &legs[*leg].block).chain(leased);
         let start = blocks().map(|block| block.departure().0).min().unwrap_or(season.window.from.0);
         let end = blocks().map(|block| block.arrival().0).max().unwrap_or(start);
         Ok(Self { legs: season, links, flights, time: start..end })
