@@ -165,7 +165,7 @@ impl ExportOptions {
 
     /// Returns the WHERE clause for the table `name`. Rotations are selected by their legs, and airports and airplanes
     /// are always complete.
-    fn where_clause(&self, name: &str) -> Result<String> {
+    pub(crate) fn where_clause(&self, name: &str) -> Result<String> {
         let terms: Vec<FilterTerm> =
             serde_json::from_str(self.filter.as_deref().unwrap_or("[]"))
                 .map_err(|error| HttpError::malformed(format!("invalid filter: {error}")))?;

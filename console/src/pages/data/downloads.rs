@@ -9,8 +9,8 @@ use rotabase_database::session::outcome::{ChangedFlight, Listed};
 use serde::Deserialize;
 
 use super::export_cookies::{options_cookie, remembered_options};
-use super::export_form;
 use super::marks::{Mark, Marks};
+use super::{export_breaches, export_form};
 use crate::error::Result;
 use crate::exchange::export::{
     ExportOptions, ExportSummary, PublishingOptions, download, try_schedule, verified,
@@ -120,10 +120,12 @@ async fn check(
 
     let cookie = options_cookie(request, &options.publishing);
     let is_forgotten = form.remember && cookie.is_none();
-    let needs_review = match form.reviewed {
-        Some(fingerprint) => fingerprint != tried.value.fingerprint,
-        None => is_forgotten || !tried.notices.is_empty(),
-    };
+    let is_reviewed = form.reviewed == Some(tried.value.fingerprint);
+    let breaches =
+        if is_reviewed { Vec::new() } else { export_breaches::warnings(request, &options).await? };
+    let has_warnings = is_forgotten || !tried.notices.is_empty() || !breaches.is_empty();
+    let needs_review = !is_reviewed && (form.reviewed.is_some() || has_warnings);
+
     let mut response = if is_messages || needs_review {
         let skipped =
             marks.sent_until(&mark).filter(|it| is_messages && *it < options.since.as_str());
@@ -135,6 +137,7 @@ async fn check(
             @if is_messages { (mark_warnings(request, marks, &mark)) }
             @if is_forgotten { p.notice { "The options apply to this download, but are too long for the browser to remember." } }
             @for it in &tried.notices { (layout::notice(it)) }
+            @for it in &breaches { (it) }
         };
         let body = confirmation(request, (&options, &mark), &tried.value, &warnings, query);
         layout::page(request, "/data", TITLE, html! {}, body).await

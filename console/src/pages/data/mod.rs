@@ -3,6 +3,7 @@
 mod assign;
 mod delete;
 mod downloads;
+mod export_breaches;
 mod export_cookies;
 mod export_form;
 mod files;

@@ -342,6 +342,31 @@ fn an_ssim_file_that_changes_after_its_review_is_reviewed_again() {
 }
 
 #[test]
+fn the_review_of_an_export_counts_the_breaches_of_its_legs() {
+    let (server, client) = shuttle();
+    asked(
+        &server,
+        "UPDATE legs SET aircraft_type = '320';
+        CREATE VIEW house_rule_early AS
+            SELECT id AS leg_id, 'is early' AS message FROM legs WHERE day_of_origin < '2026-11-04'",
+    );
+    let review = |query: &str| {
+        export(&client, &format!("schedule.{query}&check=true&configurations=320%3DY180")).body
+    };
+
+    let page = review("ssim?from=");
+    assert!(page.contains("4 breaches of house rule early"), "{page}");
+    let query = between(&page, "main\" href=\"?", "\"").replace("&amp;", "&");
+    assert!(export(&client, &format!("schedule.ssim?{query}")).body.starts_with("1AIRLINE"));
+    assert!(review("ssim?from=2026-11-03").contains("2 breaches of house rule early"));
+    assert!(review("ssm?since=2000-01-01").contains("4 breaches of house rule early"));
+    assert!(!review("ssim?from=2026-11-04").contains("house rule"));
+
+    asked(&server, "CREATE VIEW house_rule_bad AS SELECT 1");
+    assert!(review("ssim?from=2026-11-04").contains("House rule bad not checked"));
+}
+
+#[test]
 fn marks_and_options_fit_the_default_header_buffers_of_nginx() {
     let (_server, mut client) = shuttle();
     let login = client.cookie.clone();
