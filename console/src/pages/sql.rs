@@ -9,7 +9,7 @@ use axum::http::header;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::{Reply, Session, SessionApi as _, TypedNotice};
-use rotabase_database::unstable::pin_read_only;
+use rotabase_database::unstable::{ScriptResult, pin_read_only, run_script};
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::Datum;
@@ -76,6 +76,7 @@ pub(super) struct PageParams {
 }
 
 /// The results of running SQL text.
+#[derive(Default)]
 struct Given {
     /// The rows of each statement as text, and its reply.
     results: Vec<(Vec<TextRow>, Reply)>,
@@ -85,6 +86,16 @@ struct Given {
     is_open: bool,
     /// Whether the result is the estimated plan of a write, which was not executed.
     is_estimate: bool,
+    /// The number of results up to the last successful COMMIT.
+    committed: usize,
+    /// The error that followed the results, and ended the run.
+    error: Option<SqlError>,
+}
+
+impl Given {
+    fn has_committed(&self) -> bool {
+        self.committed > 0 || (self.error.is_none() && !self.is_open)
+    }
 }
 
 /// Shows the page with a prefilled statement. It does not run the statement, because following a link must have no
@@ -98,7 +109,9 @@ pub(super) async fn run(Reader(request): Reader, Form(asked): Form<PageParams>) 
     if asked.give == "csv" {
         return match csv(&request, &asked).await {
             Ok(response) => response,
-            Err(refusal) => show(&request, &asked, failed(&asked.sql, &refusal.error, 0)).await,
+            Err(refusal) => {
+                show(&request, &asked, failed(&asked.sql, &refusal.error, 0, None)).await
+            }
         };
     }
     let (given, prefix) = if asked.give == "plan" {
@@ -106,13 +119,20 @@ pub(super) async fn run(Reader(request): Reader, Form(asked): Form<PageParams>) 
     } else {
         (run_text(&request, &asked).await, 0)
     };
-    if asked.write.is_some() && asked.give != "plan" && given.as_ref().is_ok_and(|it| !it.is_open) {
+    if asked.write.is_some()
+        && asked.give != "plan"
+        && given.as_ref().is_ok_and(Given::has_committed)
+    {
         request.mark_saved();
     }
 
-    let answer = match given {
-        Ok(given) => self::given(&request, &given),
-        Err(refusal) => failed(&asked.sql, &refusal.error, prefix),
+    let answer = match &given {
+        Ok(given @ Given { error: Some(error), .. }) => {
+            request.record_error(error);
+            failed(&asked.sql, error, prefix, Some(before_error(&request, given, error)))
+        }
+        Ok(given) => self::given(&request, given),
+        Err(refusal) => failed(&asked.sql, &refusal.error, prefix, None),
     };
     show(&request, &asked, answer).await
 }
@@ -134,19 +154,21 @@ async fn run_text(request: &AuthenticatedRequest, asked: &PageParams) -> Result<
                 pin_read_only(session, is_read_only);
 
                 let begun = Instant::now();
-                let replies = session.run_text(&sql, &[], ROWS_MAX).await?;
+                let ScriptResult { replies, committed, error } =
+                    run_script(session, &sql, ROWS_MAX).await;
                 let took = begun.elapsed();
 
-                Ok((with_rows(replies, session), took, session.transaction_status() != b'I'))
+                let results = with_rows(replies, session);
+                let is_open = session.transaction_status() != b'I';
+                Ok(Given { results, committed, took, is_open, error, ..Given::default() })
             })
         })
         .await?;
-    let (results, took, is_open) = outcome.value;
 
     // The page has set the key, so a warning that it has no effect would only confuse.
     let mut notices = outcome.notices;
     notices.retain(|it| it.notice.error.column.as_deref() != Some("idempotency_key"));
-    Ok(Given { results, notices, took, is_open, is_estimate: false })
+    Ok(Given { notices, ..outcome.value })
 }
 
 fn with_rows(replies: Vec<Reply>, session: &Session) -> Vec<(Vec<TextRow>, Reply)> {
@@ -176,7 +198,7 @@ async fn plan(request: &AuthenticatedRequest, sql: String) -> Result<Given> {
 
             let (results, took) = (with_rows(replies, session), begun.elapsed());
             session.run_text("ROLLBACK", &[], 0).await?;
-            Ok(Given { results, notices: Vec::new(), took, is_open: false, is_estimate })
+            Ok(Given { results, took, is_estimate, ..Given::default() })
         })
     });
     let result = result.await?;
@@ -278,6 +300,23 @@ fn given(request: &AuthenticatedRequest, given: &Given) -> Markup {
     }
 }
 
+/// Renders the results that preceded an error, and states which of them were committed.
+fn before_error(request: &AuthenticatedRequest, given: &Given, error: &SqlError) -> Markup {
+    let (committed, rest) = given.results.split_at(given.committed);
+    let is_in_doubt = error.state == SqlState::TRANSACTION_RESOLUTION_UNKNOWN;
+    html! {
+        @if !committed.is_empty() {
+            p.notice { b { "A transaction was committed before the error." } " Remove these statements before you run the text again:" }
+            @for (rows, reply) in committed { (result(request, reply, rows)) }
+        }
+        @if !rest.is_empty() {
+            p.notice { @if is_in_doubt { "These statements may have been committed:" } @else { "These statements were rolled back:" } }
+            @for (rows, reply) in rest { (result(request, reply, rows)) }
+        }
+        @for notice in &given.notices { (layout::notice(notice)) }
+    }
+}
+
 fn took(took: Duration) -> String {
     let milliseconds = took.as_secs_f64() * 1000.0;
     if milliseconds < 10.0 {
@@ -352,8 +391,8 @@ fn table(request: &AuthenticatedRequest, columns: &[OutputColumn], rows: &[TextR
 }
 
 /// Renders an error and highlights its position in `sql`. `before` is the length of the prefix that was added to the
-/// statement.
-fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
+/// statement. `earlier` has the results of the preceding statements.
+fn failed(sql: &str, error: &SqlError, before: usize, earlier: Option<Markup>) -> Markup {
     let place = error.position.and_then(|position| position.checked_sub(before + 1));
     let marked = place.and_then(|place| Marked::new(sql, place));
     html! {
@@ -363,6 +402,7 @@ fn failed(sql: &str, error: &SqlError, before: usize) -> Markup {
                 pre.plan tabindex="0" { span.quiet { "Line " (line) ": " } (before) mark { (at) } (after) }
             }
             p.quiet { "SQLSTATE " (error.state.0) }
+            @if let Some(earlier) = earlier { (earlier) }
         }
     }
 }

@@ -6,6 +6,7 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderName, header};
 use rotabase_database::session::Backend as _;
+use rotabase_queries::error::SqlError;
 
 use super::logins::Login;
 use super::network::Peer;
@@ -57,6 +58,14 @@ impl AuthenticatedRequest {
     pub(crate) fn mark_saved(&self) {
         if let Some(submission) = &self.submission {
             submission.advance(SubmissionState::Saved);
+        }
+    }
+
+    /// Records the outcome that an error implies for the request's submission. [`Self::work`] does so for the errors
+    /// that it returns.
+    pub(crate) fn record_error(&self, error: &SqlError) {
+        if let Some(submission) = &self.submission {
+            submission.record_error(error);
         }
     }
 

@@ -19,6 +19,7 @@ pub(crate) mod listing;
 pub(crate) mod log;
 mod observation;
 pub(crate) mod prepare;
+pub(crate) mod script;
 mod server_defaults;
 pub mod texts;
 pub(crate) mod transaction_control;

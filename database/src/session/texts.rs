@@ -33,23 +33,24 @@ impl Session {
         rows_max: usize,
     ) -> BoxFuture<'s, Result<Vec<Reply>>> {
         Box::pin(async move {
-            let replies = self.run_each(sql, parameters, rows_max).await;
-            self.end_request(replies).await
+            let mut replies = Vec::new();
+            let result = self.run_each(sql, parameters, rows_max, &mut replies).await;
+            self.end_request(result).await.map(|()| replies)
         })
     }
 
-    async fn run_each(
+    pub(super) async fn run_each(
         &mut self,
         sql: &str,
         parameters: &[Option<String>],
         rows_max: usize,
-    ) -> Result<Vec<Reply>> {
+        replies: &mut Vec<Reply>,
+    ) -> Result<()> {
         let statements = if parameters.is_empty() {
             self.parse_cancellable(sql).await?
         } else {
             vec![self.prepare(sql, &[]).await?]
         };
-        let mut replies = Vec::with_capacity(statements.len());
         for (index, statement) in statements.iter().enumerate() {
             let values = self.values(&statement.parameters, parameters);
             let values = values.inspect_err(|error| self.log_rejected(statement, error))?;
@@ -61,7 +62,7 @@ impl Session {
                 .then(|| PoolShare::new(&self.context.database.shared().memory));
             replies.push(self.reply(execution, rows_max, memory).await?);
         }
-        Ok(replies)
+        Ok(())
     }
 
     fn values(&self, types: &[PgType], parameters: &[Option<String>]) -> Result<Vec<Datum>> {

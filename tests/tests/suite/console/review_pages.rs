@@ -414,6 +414,23 @@ fn only_the_switch_allows_changes_on_the_sql_page() {
 }
 
 #[test]
+fn the_sql_page_shows_the_results_before_an_error() {
+    let (server, client) = shuttle();
+    let run = |key: &str, sql: &str| {
+        client.submit_form("/sql", &format!("write=on&submission={key}&sql={sql}; SELECT typo"))
+    };
+
+    let page = run("first", "DELETE FROM legs");
+    page.shows(&["42703", "were rolled back", "DELETE 28"]).lacks("was committed");
+
+    let sql = "BEGIN; DELETE FROM legs WHERE flight_number = 100; COMMIT; SELECT 6 * 7";
+    let page = run("second", sql);
+    page.shows(&["42703", "was committed before the error", "DELETE 14", "were rolled back"]);
+    run("second", sql).shows(&["already saved"]);
+    assert_eq!(asked(&server, "SELECT count(*) FROM legs"), "14");
+}
+
+#[test]
 fn changes_page_fits_a_narrow_window_and_sorts() {
     let (server, _) = shuttle();
     asked(&server, &format!("SET rotabase.note = '{}'; {LONG_TURN}", "terminal".repeat(20)));
