@@ -8,6 +8,7 @@ use super::days::PlannedLeg;
 use super::instruction::{Cabin, Element, Equipment, Kind, Route, SegmentLine};
 use super::syntax;
 use crate::attributes::SsimAttributes;
+use crate::export_defaults::ExportDefaults;
 use crate::record::{
     CLASSES, CONFIGURATION, DEFAULT_CLASSES, Field, Line, MODIFIERS, OVERFLOW, TERMINAL_FIELDS,
 };
@@ -105,11 +106,18 @@ impl Cabin {
 }
 
 impl PlannedLeg {
-    /// Sets the service type, the aircraft type and the cabin.
+    /// Sets the service type, the aircraft type and the cabin. Another type without a cabin has no seats.
     pub(super) fn set_equipment(&mut self, equipment: &Equipment) {
+        let filed = self.leg;
         self.leg.service_type = equipment.service_type;
         self.leg.aircraft_type = equipment.aircraft_type;
-        self.set_cabin(equipment.cabin.as_ref());
+
+        if equipment.cabin.is_some() {
+            self.set_cabin(equipment.cabin.as_ref());
+        } else {
+            self.attributes =
+                ExportDefaults::default().resolve(&self.leg, Some((&filed, &self.attributes)));
+        }
     }
 
     pub(super) fn set_cabin(&mut self, cabin: Option<&Cabin>) {
