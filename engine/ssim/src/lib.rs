@@ -99,8 +99,8 @@ pub use message::{
     MESSAGE_LEGS_MAX, MessageError, MessageErrorKind, MessageFindings, MessageOptions,
     MessageOutcome, MessageReport, MessageSchedule, MessageWriter, Messages, MessagesRefused,
     PlannerEdit, RETIMING_MICROSECONDS_MAX, SKIPPED_MESSAGES_MAX, SourceLeg, SuppressedChange,
-    UnsentField, UnusedInput, UtcOffsets, WrittenMessages, is_retimed_across_midnight,
-    is_schedule_message, parse_messages, parse_valid_messages,
+    UnsentField, UnusedInput, UtcOffsets, WrittenMessages, displaced_legs, is_far_apart,
+    is_retimed_across_midnight, is_schedule_message, parse_messages, parse_valid_messages,
 };
 pub use reader::{LEGS_MAX, SsimOptions, SsimReader, SsimSummary};
 pub use writer::{CarrierOptions, SsimExportError, SsimLeftOut, SsimWriter, SsimWritten};

@@ -393,6 +393,7 @@ impl<'a> Editor<'a> {
         if it.withdraws_ad_hoc {
             flight_day.withdraw_ad_hoc();
         }
+        flight_day.has_utc_addition |= is_utc && it.kind == Kind::Asm;
         // When clocks change, two UTC dates can have the same local date. Both departures then operate.
         let existing = departures(flight_day.visible(it.kind));
         let scheduled = if is_utc && it.kind == Kind::Asm { date } else { utc_date(&first) };

@@ -69,6 +69,8 @@ pub(super) struct FlightDay {
     pub(super) original_date: Option<i32>,
     /// The basic legs before the SSMs that name this day, until those are [settled](super::retiming::settle).
     pub(super) former_basic: Option<Vec<PlannedLeg>>,
+    /// Whether an ASM in UTC has applied NEW to this day.
+    pub(super) has_utc_addition: bool,
     /// The findings are part of the day, so that skipping a message discards them too.
     pub(super) findings: Option<Box<MessageFindings>>,
 }
@@ -194,6 +196,7 @@ impl FlightDay {
             inherit_sources(former, &ad_hoc.operating);
         }
         self.findings().suppressed.clear();
+        self.findings().displaced.clear();
     }
 
     /// Returns the legs that a message of this kind can refer to, including the cancelled ones.

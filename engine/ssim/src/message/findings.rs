@@ -12,6 +12,10 @@ pub struct MessageFindings {
     pub suppressed: Vec<SuppressedChange>,
     /// The ad hoc legs that have followed their retimed flight, each with its new day of origin.
     pub redated: Vec<(Leg, DayOfOrigin)>,
+    /// The old and the new values of the basic legs that have moved by over 12 hours beneath an ASM.
+    pub displaced: Vec<(Leg, Leg)>,
+    /// The first legs that ASMs in UTC have added, each with a leg of its flight on the other side of local midnight.
+    pub doubled: Vec<(Leg, Leg)>,
     /// The first legs of the flights that may have been retimed into or out of the dates of the SSMs.
     pub straddling: Vec<Leg>,
     /// A description of each UTC date of an ASM that is one flight's scheduled date and another's current date.
@@ -25,6 +29,8 @@ impl MessageFindings {
     pub(super) fn add(&mut self, other: Self) {
         self.suppressed.extend(other.suppressed);
         self.redated.extend(other.redated);
+        self.displaced.extend(other.displaced);
+        self.doubled.extend(other.doubled);
         self.straddling.extend(other.straddling);
         self.ambiguous_dates.extend(other.ambiguous_dates);
         self.agreed.extend(other.agreed);

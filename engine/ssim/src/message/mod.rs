@@ -52,7 +52,9 @@ pub use findings::MessageFindings;
 pub use instruction::Instruction;
 pub use moves::{DistantMove, DistantMoves};
 pub use parse::{Messages, SKIPPED_MESSAGES_MAX, parse_messages, parse_valid_messages};
-pub use retiming::{RETIMING_MICROSECONDS_MAX, is_retimed_across_midnight};
+pub use retiming::{
+    RETIMING_MICROSECONDS_MAX, displaced_legs, is_far_apart, is_retimed_across_midnight,
+};
 pub use routing::MessageReport;
 pub use schedule::{LayeredLeg, MESSAGE_LEGS_MAX, MessageOutcome, MessageSchedule, SourceLeg};
 pub use suppressed::SuppressedChange;

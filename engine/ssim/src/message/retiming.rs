@@ -15,6 +15,7 @@ use super::days::{
     inherit_sources,
 };
 use super::suppressed::SuppressedChange;
+use crate::attributes::SsimAttributes;
 
 /// Half a day. After a smaller retiming, a daily flight is still closest to its own filed departure.
 pub const RETIMING_MICROSECONDS_MAX: u64 = 12 * 3_600_000_000;
@@ -30,6 +31,51 @@ pub fn is_retimed_across_midnight(old: &Leg, new: &Leg) -> bool {
         && day_of(old).abs_diff(day_of(new)) == 1
         && utc_date(old) == utc_date(new)
         && old.block.departure().0.abs_diff(new.block.departure().0) < RETIMING_MICROSECONDS_MAX
+}
+
+/// Returns whether two legs depart over 12 hours apart.
+pub fn is_far_apart(one: &Leg, other: &Leg) -> bool {
+    one.block.departure().0.abs_diff(other.block.departure().0) > RETIMING_MICROSECONDS_MAX
+}
+
+/// Returns the old and the new values of the basic legs of an ad hoc day that move by over 12 hours, unless they move to
+/// the times of an `operating` leg.
+pub fn displaced_legs(
+    before: &[(Leg, SsimAttributes)],
+    after: &[(Leg, SsimAttributes)],
+    operating: &[(Leg, SsimAttributes)],
+) -> Vec<(Leg, Leg)> {
+    let displaced = |old: &Leg| {
+        let airport = old.designator.departure_airport;
+        let same =
+            after.iter().map(|it| it.0).filter(|it| it.designator.departure_airport == airport);
+        let new = same.min_by_key(|it| it.block.departure().0.abs_diff(old.block.departure().0))?;
+
+        let is_agreed = operating.iter().any(|it| it.0.block == new.block);
+        (is_far_apart(old, &new) && !is_agreed).then_some((*old, new))
+    };
+    before.iter().filter_map(|it| displaced(&it.0)).collect()
+}
+
+/// Pairs the first leg of each departure that an ASM in UTC has added with a departure from before the messages, if only
+/// local midnight separates them. `exists` returns whether such an earlier leg is stored under its flight.
+pub(super) fn doubled(days: &FlightDays, exists: &dyn Fn(&PlannedLeg) -> bool) -> Vec<(Leg, Leg)> {
+    let mut pairs = Vec::new();
+    for (day, own) in days.iter().filter(|(_, it)| it.has_utc_addition) {
+        let Some(added) = first_leg(own.effective().iter().filter(|it| it.is_stated)) else {
+            continue;
+        };
+        let is_same_flight = |it: &&PlannedLeg| {
+            it.leg.designator.departure_airport == added.designator.departure_airport
+                && !is_far_apart(&it.leg, added)
+                && exists(it)
+        };
+
+        let mut others =
+            neighbours(days, *day).flat_map(|it| it.effective().iter().chain(&it.manual));
+        pairs.extend(others.find(is_same_flight).map(|it| (*added, it.leg)));
+    }
+    pairs
 }
 
 fn day_of(leg: &Leg) -> i32 {
@@ -214,6 +260,7 @@ impl FlightDay {
 
         let [before, after, operating] = [&former, &self.basic, &ad_hoc.operating]
             .map(|legs| legs.iter().map(|it| (it.leg, it.attributes.clone())).collect::<Vec<_>>());
+        self.findings().displaced.extend(displaced_legs(&before, &after, &operating));
         self.findings().suppressed.extend(SuppressedChange::find(&before, &after, &operating));
     }
 }

@@ -16,7 +16,7 @@ use super::error::{Cause, MessageError, MessageErrorKind};
 use super::findings::MessageFindings;
 use super::instruction::{Action, Instruction, Kind};
 use super::moves::DistantMoves;
-use super::retiming::settle;
+use super::retiming::{doubled, settle};
 use super::routing::{MessageReport, Router};
 use crate::attributes::SsimAttributes;
 
@@ -278,7 +278,11 @@ impl MessageSchedule {
 
         let mut findings = MessageFindings::default();
         let mut filings = BTreeMap::new();
+        let edits = EditFinder::new(&self.edits);
+        let exists = |it: &PlannedLeg| it.source.is_some() && !edits.is_removed(it);
         for (flight, days) in self.flights {
+            findings.doubled.extend(doubled(&days, &exists));
+
             let mut legs = Vec::new();
             for mut day in days.into_values() {
                 if let Some(found) = day.findings.take() {
