@@ -2,6 +2,7 @@
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, FiledLegs, Leg, OnwardFlight};
 use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::FiledAttributes;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::sql::ScheduleExport;
@@ -39,8 +40,12 @@ pub(super) struct PublishedAttributes {
 }
 
 impl PublishedAttributes {
-    pub(super) fn new(snapshot: &Snapshot, defaults: ExportDefaults) -> Self {
-        Self { filed: FiledAttributes::new(snapshot), defaults, cache: FxHashMap::default() }
+    pub(super) fn new(snapshot: &Snapshot, cancel: &Cancel, defaults: ExportDefaults) -> Self {
+        Self {
+            filed: FiledAttributes::new(snapshot, cancel),
+            defaults,
+            cache: FxHashMap::default(),
+        }
     }
 
     pub(super) fn of(&mut self, leg: &Leg) -> Result<&Published> {

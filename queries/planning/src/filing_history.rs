@@ -1,6 +1,6 @@
 //! Searches the earlier filings of a flight.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Event, FiledLegs, Filing, FlightId, Leg, LegId};
@@ -46,28 +46,6 @@ pub fn never_filed(
     Ok(ids)
 }
 
-/// Returns the values that `flight` had most recently filed for each of `ids` when that leg last changed in the plan.
-pub fn filed_at_last_edit(
-    snapshot: &Snapshot,
-    cancel: &Cancel,
-    flight: FlightId,
-    ids: impl Iterator<Item = LegId>,
-) -> Result<BTreeMap<LegId, Leg>> {
-    let mut edited = BTreeMap::new();
-    for id in ids {
-        let rows = history_rows(snapshot, cancel, Subject::Leg(id))?;
-        edited.extend(rows.last().map(|row| (id, row.first.timestamp)));
-    }
-
-    let mut filed = BTreeMap::new();
-    let Some(latest) = edited.values().max() else { return Ok(filed) };
-    visit_filings(snapshot, cancel, flight, *latest, &mut |at, legs| {
-        let precedes_edit = |leg: &&Leg| edited.get(&leg.id).is_some_and(|edit| at <= *edit);
-        filed.extend(legs.iter().filter(precedes_edit).map(|leg| (leg.id, *leg)));
-    })?;
-    Ok(filed)
-}
-
 /// Returns the history of `subject` in the plan.
 pub(crate) fn history_rows(
     snapshot: &Snapshot,
@@ -91,20 +69,6 @@ pub(crate) fn visit_filings(
     latest: Timestamp,
     visit: &mut dyn FnMut(Timestamp, &[Leg]),
 ) -> Result<()> {
-    visit_runs(snapshot, cancel, flight, latest, &mut |at, runs| {
-        let legs: Vec<Leg> = runs.iter().flat_map(FiledLegs::dated).collect();
-        visit(at, &legs);
-    })
-}
-
-/// Like [`visit_filings`], with the runs of each filing instead of their legs.
-pub(crate) fn visit_runs(
-    snapshot: &Snapshot,
-    cancel: &Cancel,
-    flight: FlightId,
-    latest: Timestamp,
-    visit: &mut dyn FnMut(Timestamp, Vec<FiledLegs>),
-) -> Result<()> {
     let plan = snapshot.plan();
     let Some(feed) = plan.feed() else { return Ok(()) };
 
@@ -115,7 +79,8 @@ pub(crate) fn visit_runs(
         for (row, record) in records(&**feed, &rows)? {
             let Event::FlightFiled(filing) = record.event else { continue };
             let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
-            visit(rows[row].first.timestamp, runs);
+            let legs: Vec<Leg> = runs.iter().flat_map(FiledLegs::dated).collect();
+            visit(rows[row].first.timestamp, &legs);
         }
     }
     Ok(())

@@ -88,7 +88,11 @@ impl Relation for FlightSeriesRelation {
     ) -> Result<Box<dyn RowScan>> {
         let mut scan = SeriesScan {
             snapshot: exec.snapshot.clone(),
-            published: PublishedAttributes::new(&exec.snapshot, ExportDefaults::default()),
+            published: PublishedAttributes::new(
+                &exec.snapshot,
+                &exec.eval.cancel,
+                ExportDefaults::default(),
+            ),
             cancel: exec.eval.cancel.clone(),
             columns: columns.to_vec(),
             flights: FlightCursor::new(&[], &Bound::Open, &Bound::Open, false)?,

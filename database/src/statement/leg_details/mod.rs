@@ -59,7 +59,7 @@ impl Relation for LegDetailsRelation {
             Some(other) => return Err(SqlError::internal(format!("{other:?} is not a leg id"))),
         };
         Ok(Box::new(DetailsScan {
-            filed: FiledAttributes::new(&snapshot),
+            filed: FiledAttributes::new(&snapshot, &exec.eval.cancel),
             snapshot,
             columns: columns.to_vec(),
             flights,
@@ -67,7 +67,7 @@ impl Relation for LegDetailsRelation {
         }))
     }
 
-    /// The lookup of a renumbered leg can search all filings.
+    /// The lookup of a moved or renumbered leg reads the log.
     fn is_expensive(&self) -> bool {
         true
     }

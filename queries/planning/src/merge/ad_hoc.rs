@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{DayOfOrigin, FilingLayer, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::LegRow;
-use rotabase_ssim::{RETIMING_MICROSECONDS_MAX, SuppressedChange};
+use rotabase_ssim::{RETIMING_MICROSECONDS_MAX, SuppressedChange, displaced_legs};
 use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::boundary::{cut_retimings, is_at_boundary};
@@ -257,6 +257,9 @@ impl AdHocDays {
         });
         let operating: Vec<_> = operating.filter_map(|it| decoded(&it.filed)).collect();
 
+        for (leg, new) in displaced_legs(&before, &after, &operating) {
+            self.warnings.push(&LegWarning::Displaced { leg, new, carried: Carried::Asm });
+        }
         for change in SuppressedChange::find(&before, &after, &operating) {
             self.warnings.push(&LegWarning::Suppressed(change));
         }

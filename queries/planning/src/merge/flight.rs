@@ -218,6 +218,9 @@ impl Merger<'_> {
             if known.is_retimed && differs(&leg, &file.leg) {
                 self.result.warn_redated(known.leg(), &file.leg, Carried::Edit);
             }
+            if let Some(filed) = known.filed.filter(|_| !self.options.overwrite) {
+                self.result.warn_displaced(&filed.leg, Some(&now.leg), &leg);
+            }
             if leg != now.leg {
                 self.result.changes.push((file.record, LegChange::Rescheduled(*now, leg)));
             } else if self.options.overwrite {
@@ -230,6 +233,7 @@ impl Merger<'_> {
             if known.is_retimed {
                 self.result.warn_redated(known.leg(), &file.leg, Carried::Deletion);
             }
+            self.result.warn_displaced(known.leg(), None, &file.leg);
             self.result.tally.kept_cancelled();
             self.result.kept_deleted.push(file.leg);
         }
@@ -304,6 +308,15 @@ impl FlightMerge {
         let day = new.designator.day_of_origin;
         if day != old.designator.day_of_origin {
             self.tally.warnings.push(&LegWarning::Redated { leg: *old, day, carried });
+        }
+    }
+
+    /// Adds a warning if a `filed` leg that a planner has deleted, or edited to `now`, moves by over 12 hours to `new`.
+    pub(super) fn warn_displaced(&mut self, filed: &Leg, now: Option<&Leg>, new: &Leg) {
+        let leg = now.unwrap_or(filed);
+        if ssim::is_far_apart(leg, new) && now.is_none_or(|it| differs(it, filed)) {
+            let carried = if now.is_some() { Carried::Edit } else { Carried::Deletion };
+            self.tally.warnings.push(&LegWarning::Displaced { leg: *leg, new: *new, carried });
         }
     }
 

@@ -21,7 +21,7 @@ use super::flight::{FlightMerge, LegChange, compare, free_id};
 use super::known::{StoredFlight, movement};
 use super::moves::{self, Move};
 use super::options::{FileOptions, MergeOptions};
-use crate::filing_history::{filed_at_last_edit, never_filed};
+use crate::filing_history::never_filed;
 use crate::missed_changes::{ReturnedLeg, returned_legs};
 
 /// The inputs of one import.
@@ -99,7 +99,7 @@ impl<'a> Import<'a> {
             records,
             is_empty: snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?,
             may_be_named: snapshot.count(Count::NamedLegs)? > 0,
-            origins: Mutex::new(FiledAttributes::new(snapshot)),
+            origins: Mutex::new(FiledAttributes::new(snapshot, cancel)),
         })
     }
 
@@ -178,7 +178,7 @@ impl<'a> Import<'a> {
     ) -> Result<FlightInputs<'o>> {
         let mut file = self.file_legs(flight);
         let mut stored = self.stored(options, flight, filed, &file)?;
-        stored.bases = self.bases(flight, &stored, &file)?;
+        stored.bases = self.bases(&stored, &file)?;
         let refiled = (!stored.refiled.is_empty()).then(|| stored.filed.clone());
         let ad_hoc = AdHocDays::set_apart(options, &mut stored, &mut file);
         stored.returned = self.returned(flight, &stored, &file)?;
@@ -269,42 +269,15 @@ impl<'a> Import<'a> {
 
     /// Returns the merge bases of the legs that have come to the days of `file` from another flight or day. They come
     /// from the log, because another file can have changed or cancelled the former flight since.
-    fn bases(
-        &self,
-        flight: FlightId,
-        stored: &StoredFlight,
-        file: &[FileLeg],
-    ) -> Result<BTreeMap<LegId, Leg>> {
-        let edited = stored.legs.iter().map(|row| &row.leg).filter(|it| it.revision > 1);
-        let mut by_flight: BTreeMap<FlightId, BTreeMap<LegId, &Leg>> = BTreeMap::new();
-        for leg in edited {
-            let day = leg.designator.day_of_origin;
-            let origin = stored.origins.get(&leg.id);
-            if on_day(&stored.filed, day.0).iter().any(|it| it.leg.id == leg.id)
-                || (day.0 - 1..=day.0 + 1).all(|it| on_day(file, it).is_empty())
-            {
-                continue;
-            }
-            // The log lacks a scenario's edits and imports.
-            if origin.is_some() && self.snapshot.plan().leg(leg.id)?.is_none_or(|it| it.leg != *leg)
-            {
-                continue;
-            }
-
-            let former = origin.map(|it| it.designator.flight).or_else(|| flight_of_leg_id(leg.id));
-            for flight in former.into_iter().chain([flight]) {
-                by_flight.entry(flight).or_default().insert(leg.id, leg);
-            }
-        }
-
+    fn bases(&self, stored: &StoredFlight, file: &[FileLeg]) -> Result<BTreeMap<LegId, Leg>> {
         let mut bases = BTreeMap::new();
-        for (former, legs) in by_flight {
-            let ids = legs.keys().copied();
-            for (id, filed) in filed_at_last_edit(self.snapshot, self.cancel, former, ids)? {
-                let is_preferred = former == flight || !bases.contains_key(&id);
-                if is_preferred && !filed.has_flight_and_day_of(legs[&id]) {
-                    bases.insert(id, filed);
-                }
+        for leg in stored.legs.iter().map(|row| &row.leg) {
+            let day = leg.designator.day_of_origin.0;
+            if (leg.revision > 1 || !has_id_of_its_day(leg))
+                && on_day(&stored.filed, day).iter().all(|it| it.leg.id != leg.id)
+                && (day - 1..=day + 1).any(|it| !on_day(file, it).is_empty())
+            {
+                bases.extend(self.origins.lock().base_of(leg)?.map(|base| (leg.id, base)));
             }
         }
         Ok(bases)

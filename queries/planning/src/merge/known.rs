@@ -31,7 +31,7 @@ pub(super) struct StoredFlight {
     pub(super) origins: BTreeMap<LegId, Leg>,
     /// The stored filing's values for the moved legs that have taken over those of another leg in `filed`.
     pub(super) refiled: BTreeMap<LegId, Leg>,
-    /// The filed values of the `legs` that come from another flight or day, as of their last edit.
+    /// The filed values of the `legs` that come from another flight or day, from before they left.
     pub(super) bases: BTreeMap<LegId, Leg>,
     /// The merge bases of the `legs` that have returned to a flight and day on which they were filed.
     pub(super) returned: BTreeMap<LegId, ReturnedLeg>,

@@ -5,13 +5,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AirportCode, Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{
+    AirportCode, Carrier, DayOfOrigin, Filing, FilingLayer, FlightId, Leg, LegId,
+};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_ssim::{
-    DistantMoves, Instruction, LayeredLeg, MessageError, MessageErrorKind, MessageFindings,
-    MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused, PlannerEdit,
-    SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, UtcOffsets, leg_id, leg_id_bounds,
+    DistantMoves, ExportDefaults, Instruction, LayeredLeg, MessageError, MessageErrorKind,
+    MessageFindings, MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused,
+    PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, UtcOffsets, leg_id,
+    leg_id_bounds,
 };
 use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
@@ -25,7 +28,6 @@ use super::import::MergedFlight;
 use super::offsets::with_offsets;
 use super::report::MergeReport;
 use super::warnings::{Carried, Input, LegWarning, LegWarnings};
-use crate::filing_history::filed_at_last_edit;
 
 /// The results of merged messages. Each can reveal stored legs.
 pub struct MergedMessages {
@@ -67,7 +69,7 @@ pub fn merge_messages(
         filings: BTreeMap::new(),
         stored: FxHashMap::default(),
         unfiled: FxHashSet::default(),
-        renumbered: FiledAttributes::new(snapshot),
+        renumbered: FiledAttributes::new(snapshot, cancel),
     };
     let with_zones = snapshot.time_zone_names()?.into_iter().map(|(airport, _)| airport);
     let mut schedule = MessageSchedule::with_stored_zones(with_zones.collect());
@@ -90,7 +92,7 @@ pub fn merge_messages(
         return Ok(Err(MessageRejection::Refused(refused)));
     }
 
-    merge.set_agreed_bases(&findings.agreed, &mut sources, cancel)?;
+    merge.set_agreed_bases(&findings.agreed, &mut sources)?;
     let mut flights: BTreeMap<FlightId, FlightMerge> = BTreeMap::new();
     for source in sources.iter().filter(|it| !it.is_continued) {
         merge.cancel(source, flights.entry(source.leg.designator.flight).or_default());
@@ -138,6 +140,12 @@ fn warn_about(findings: MessageFindings, warnings: &mut LegWarnings) {
     }
     for (leg, day) in findings.redated {
         warnings.push(&LegWarning::Redated { leg, day, carried: Carried::Asm });
+    }
+    for (leg, new) in findings.displaced {
+        warnings.push(&LegWarning::Displaced { leg, new, carried: Carried::Asm });
+    }
+    for (added, other) in findings.doubled {
+        warnings.push(&LegWarning::DoubledByAsm { added, other });
     }
     for leg in findings.straddling {
         warnings.push(&LegWarning::Straddling(leg));
@@ -262,8 +270,10 @@ impl MessageMerge<'_> {
         }
         for row in stored {
             if !filed_ids.contains(&row.leg.id) {
-                let attributes =
-                    self.renumbered.of(&row.leg)?.cloned().unwrap_or_else(SsimAttributes::blank);
+                // A message files the leg with its current type and airports, so the values for others must not remain.
+                let run = self.renumbered.run_of(&row.leg)?;
+                let filed = run.map(|it| (it.first_leg(), &it.attributes));
+                let attributes = ExportDefaults::default().resolve(&row.leg, filed);
                 schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
                 self.unfiled.insert(row.leg.id);
             }
@@ -273,36 +283,23 @@ impl MessageMerge<'_> {
         Ok(())
     }
 
-    /// Sets the merge base of each leg whose renumbering an FLT agrees with. As in a file import, it is the filed leg as of
-    /// the last edit, so the leg keeps its other edits and gets the changes that it has missed.
+    /// Sets the merge base of each leg whose renumbering an FLT agrees with. As in a file import, it is the filed leg from
+    /// before the renumbering, so the leg keeps its other edits and gets the changes that it has missed.
     fn set_agreed_bases(
-        &self,
+        &mut self,
         agreed: &[(usize, usize)],
         sources: &mut [SourceLeg],
-        cancel: &Cancel,
     ) -> Result<()> {
-        let mut by_flight: BTreeMap<FlightId, BTreeMap<LegId, usize>> = BTreeMap::new();
-        let set_base = |source: &mut SourceLeg, mut base: Leg| {
-            base.designator.flight = source.leg.designator.flight;
-            source.leg = base;
-        };
-
         for &(former, new) in agreed {
             let filed = sources[former].leg;
-            set_base(&mut sources[new], filed);
+            let logged = match self.stored.get(&filed.id) {
+                Some(row) => self.renumbered.base_of(&row.leg)?,
+                None => None,
+            };
 
-            // The log lacks a scenario's edits.
-            let planned = self.snapshot.plan().leg(filed.id)?.map(|row| row.leg);
-            if planned == self.stored.get(&filed.id).map(|row| row.leg) {
-                by_flight.entry(filed.designator.flight).or_default().insert(filed.id, new);
-            }
-        }
-
-        for (flight, indexes) in by_flight {
-            let ids = indexes.keys().copied();
-            for (id, filed) in filed_at_last_edit(self.snapshot, cancel, flight, ids)? {
-                set_base(&mut sources[indexes[&id]], filed);
-            }
+            let mut base = logged.unwrap_or(filed);
+            base.designator.flight = sources[new].leg.designator.flight;
+            sources[new].leg = base;
         }
         Ok(())
     }
@@ -346,11 +343,26 @@ impl MessageMerge<'_> {
             taken.extend(self.snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
             taken.extend(legs.iter().filter_map(|it| it.source).map(|it| sources[it].leg.id));
         }
+        let vacated = self.vacated_days(&legs, sources);
         for LayeredLeg { mut leg, attributes, layer, source, is_named, .. } in legs {
             if let Some(source) = source.map(|it| &sources[it]) {
                 leg.id = source.leg.id;
                 if is_named || leg != source.leg {
-                    self.continue_leg(source, &leg, attributes != source.attributes, merge);
+                    let has_new_attributes = attributes != source.attributes;
+                    let result = self.continue_leg(source, &leg, has_new_attributes, merge);
+                    if layer == FilingLayer::Basic && leg.flight() == source.leg.flight() {
+                        let now = self.stored(source).map(|row| row.leg);
+                        merge.warn_displaced(&source.leg, now.as_ref(), &result);
+
+                        let is_away = !result.has_flight_and_day_of(&leg)
+                            && !vacated.contains(&result.designator.day_of_origin);
+                        if has_new_attributes && is_away && now == Some(result) {
+                            merge
+                                .tally
+                                .warnings
+                                .push(&LegWarning::DetailsSkipped { now: result, filed: leg });
+                        }
+                    }
                 }
             } else if layer.is_effective() {
                 if !(first..=last).contains(&leg.id) {
@@ -369,20 +381,31 @@ impl MessageMerge<'_> {
         Ok(restored)
     }
 
-    /// Merges the new filed values `leg` of a leg that was in effect before the messages.
+    /// Returns the days from which a planner has moved one of a flight's `legs` to another day.
+    fn vacated_days(&self, legs: &[LayeredLeg], sources: &[SourceLeg]) -> FxHashSet<DayOfOrigin> {
+        let continued = legs.iter().filter_map(|it| it.source).map(|it| &sources[it]);
+        continued
+            .filter(|it| self.stored(it).is_some_and(|now| !now.leg.has_flight_and_day_of(&it.leg)))
+            .map(|it| it.leg.designator.day_of_origin)
+            .collect()
+    }
+
+    /// Merges the new filed values `leg` of a leg that was in effect before the messages. Returns the merged leg, or `leg` if
+    /// it stays deleted.
     fn continue_leg(
         &self,
         source: &SourceLeg,
         leg: &Leg,
         has_new_attributes: bool,
         merge: &mut FlightMerge,
-    ) {
+    ) -> Leg {
         let is_retimed = source.leg.block != leg.block && source.leg.flight() == leg.flight();
         let Some(now) = self.stored(source) else {
             if is_retimed {
                 merge.warn_redated(&source.leg, leg, Carried::Deletion);
             }
-            return merge.tally.kept_cancelled();
+            merge.tally.kept_cancelled();
+            return *leg;
         };
 
         // Another flight number or day of origin alone does not overrule a planner's times.
@@ -405,5 +428,6 @@ impl MessageMerge<'_> {
             merge.tally.count_overruled(self.filed(source), &now.leg, Some(&result));
             merge.changes.push((0, LegChange::Rescheduled(*now, result)));
         }
+        result
     }
 }

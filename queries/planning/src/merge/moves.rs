@@ -157,9 +157,9 @@ pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegW
     if stored.moved.is_empty() && stored.refiled.is_empty() {
         return;
     }
-    let mut by_id: BTreeMap<LegId, Vec<&Leg>> = BTreeMap::new();
-    for FileLeg { leg, .. } in filed.iter().filter(|it| it.layer().is_effective()) {
-        by_id.entry(leg.id).or_default().push(leg);
+    let mut by_id: BTreeMap<LegId, Vec<&FileLeg>> = BTreeMap::new();
+    for it in filed.iter().filter(|it| it.layer().is_effective()) {
+        by_id.entry(it.leg.id).or_default().push(it);
     }
 
     for (id, &now) in &stored.moved {
@@ -171,9 +171,7 @@ pub(super) fn warn(stored: &StoredFlight, filed: &[FileLeg], warnings: &mut LegW
         };
         match *filings {
             [] => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
-            [&filed] if is_former(&filed) && differs(&filed, &before) => {
-                warnings.push(&LegWarning::ChangeSkipped { now, filed });
-            }
+            [filed] if is_former(&filed.leg) => warn_skipped(stored, now, &before, filed, warnings),
             [_] => {}
             _ => warnings.push(&LegWarning::DayVacant { now, filed: before }),
         }
@@ -199,7 +197,7 @@ pub(super) fn warn_renumbered(
         return;
     }
     let effective = filed.iter().filter(|it| it.layer().is_effective());
-    let by_id: BTreeMap<LegId, Leg> = effective.map(|it| (it.leg.id, it.leg)).collect();
+    let by_id: BTreeMap<LegId, &FileLeg> = effective.map(|it| (it.leg.id, it)).collect();
 
     for before in stored.filed.iter().map(|it| it.leg) {
         let Some(&now) = stored.moved.get(&before.id) else { continue };
@@ -209,10 +207,23 @@ pub(super) fn warn_renumbered(
         }
         match by_id.get(&now.id) {
             None => warnings.push(&LegWarning::CancellationSkipped { now, filed: before }),
-            Some(&filed) if differs(&filed, &before) => {
-                warnings.push(&LegWarning::ChangeSkipped { now, filed });
-            }
-            Some(_) => {}
+            Some(filed) => warn_skipped(stored, now, &before, filed, warnings),
         }
+    }
+}
+
+/// Adds a warning if a file changes the place that the leg `now` has left from `before` to `filed`.
+fn warn_skipped(
+    stored: &StoredFlight,
+    now: Leg,
+    before: &Leg,
+    filed: &FileLeg,
+    warnings: &mut LegWarnings,
+) {
+    let mut former = on_day(&stored.filed, day(before)).iter();
+    if differs(&filed.leg, before) {
+        warnings.push(&LegWarning::ChangeSkipped { now, filed: filed.leg });
+    } else if former.any(|it| it.leg.id == now.id && !it.has_attributes_of(filed)) {
+        warnings.push(&LegWarning::DetailsSkipped { now, filed: filed.leg });
     }
 }

@@ -15,6 +15,8 @@ const LINES_MAX: usize = 20;
 /// The maximum number of listed changes that ASMs suppress. No relation shows them, and each needs a decision.
 const SUPPRESSED_LINES_MAX: usize = 1000;
 
+const NOT_LOADED: &str = "the new flight was not loaded";
+
 /// The kind of input, which decides the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Input {
@@ -37,6 +39,8 @@ pub(super) enum LegWarning {
     CancellationSkipped { now: Leg, filed: Leg },
     /// The file has the new values `filed` for the flight and day that a leg has left.
     ChangeSkipped { now: Leg, filed: Leg },
+    /// The input changes only the seats, terminals or other attributes of the flight and day that a leg has left.
+    DetailsSkipped { now: Leg, filed: Leg },
     /// The file agrees with a leg's new day, but the former day is still filed.
     DayVacant { now: Leg, filed: Leg },
     /// The file cancels the day to which a leg has moved.
@@ -53,6 +57,10 @@ pub(super) enum LegWarning {
     Incomplete { changed: Leg, deleted: Leg },
     /// A retiming across local midnight gives a leg the day of origin `day`.
     Redated { leg: Leg, day: DayOfOrigin, carried: Carried },
+    /// A leg matches a `new` one that departs over 12 hours away, and so is probably the flight of another night.
+    Displaced { leg: Leg, new: Leg, carried: Carried },
+    /// An ASM adds a flight that already departs on the other side of local midnight.
+    DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
     SharesAdHocDay(Leg),
     /// An ASM takes precedence over a change.
@@ -65,6 +73,8 @@ enum Topic {
     Boundary,
     Deletion,
     Midnight,
+    Displacement,
+    Doubling,
     Precedence,
 }
 
@@ -73,6 +83,7 @@ impl LegWarning {
         match self {
             Self::CancellationSkipped { .. }
             | Self::ChangeSkipped { .. }
+            | Self::DetailsSkipped { .. }
             | Self::DayVacant { .. }
             | Self::CancelledOnNewDay { .. } => Topic::Move,
             Self::KeptOutside(_)
@@ -81,6 +92,8 @@ impl LegWarning {
             | Self::CancelledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
+            Self::Displaced { .. } => Topic::Displacement,
+            Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
         }
     }
@@ -99,7 +112,13 @@ impl LegWarning {
                 (now, format!("stays, although the file cancels {}", former(now, filed)))
             }
             Self::ChangeSkipped { now, filed } => {
-                (now, format!("stays, although the file changes {}", former(now, filed)))
+                let former = former(now, filed);
+                (now, format!("stays, although the file changes {former}; {NOT_LOADED}"))
+            }
+            Self::DetailsSkipped { now, filed } => {
+                let change =
+                    format!("the terminals, seats or other details of {}", former(now, filed));
+                (now, format!("stays, although the file changes {change}; {NOT_LOADED}"))
             }
             Self::DayVacant { now, filed } => {
                 (now, format!("matches the file, so the filed flight of {} has no leg", day(filed)))
@@ -130,6 +149,23 @@ impl LegWarning {
                 };
                 (leg, format!("{result} as the flight of {}", date(day.0)))
             }
+            Self::Displaced { leg, new, carried } => {
+                let deviation = match carried {
+                    Carried::Edit => "has an edit",
+                    Carried::Deletion => "is deleted",
+                    Carried::Asm => "has an ASM",
+                };
+                (
+                    leg,
+                    format!(
+                        "{deviation}, and matches the departure at {}",
+                        utc(new.block.departure().0)
+                    ),
+                )
+            }
+            Self::DoubledByAsm { added, other } => {
+                (added, format!("is new, and {} operates too", without_id(other)))
+            }
             Self::SharesAdHocDay(leg) => {
                 (leg, "shares its day with an ASM, which suppresses later changes".to_owned())
             }
@@ -137,12 +173,23 @@ impl LegWarning {
         };
 
         // A leg of the input has a provisional id, which can belong to another stored leg.
-        if matches!(self, Self::Straddling(_) | Self::Doubled { .. } | Self::Incomplete { .. }) {
-            let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
-            return format!("{} ({departure} to {arrival}) {result}.", leg.label());
+        if matches!(
+            self,
+            Self::Straddling(_)
+                | Self::Doubled { .. }
+                | Self::Incomplete { .. }
+                | Self::DoubledByAsm { .. }
+                | Self::Displaced { carried: Carried::Asm, .. }
+        ) {
+            return format!("{} {result}.", without_id(leg));
         }
         format!("{} {result}.", describe(leg))
     }
+}
+
+fn without_id(leg: &Leg) -> String {
+    let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
+    format!("{} ({departure} to {arrival})", leg.label())
 }
 
 impl Topic {
@@ -176,6 +223,16 @@ impl Topic {
                 "a retiming across midnight takes edits or ASMs to another day of origin",
                 "They stay with the flight of the same night. \
                  Edit the legs if they were meant for the calendar day.",
+            ),
+            Self::Displacement => (
+                "flights with an edit, a deletion or an ASM move by over 12 hours",
+                "These stay with the day of origin, which can now be the flight of another night. \
+                 Check these days and the adjacent ones.",
+            ),
+            Self::Doubling => (
+                "an ASM adds a flight that already departs on the other side of local midnight",
+                "If the ASM was meant as a retiming, delete one of the legs, \
+                 or undo the import and apply a TIM or an RPL instead.",
             ),
             Self::Precedence if input == Input::Messages => (
                 "ASMs take precedence over changes in the SSMs",

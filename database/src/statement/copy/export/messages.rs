@@ -1,7 +1,7 @@
 //! `COPY schedule_messages TO STDOUT`: writes the difference between the schedule at two points in time as SSM and ASM.
 //!
 //! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule. Only a
-//! cancellation reads all legs of its carrier, because onward flights have no index.
+//! cancellation or a retiming reads the other legs of its dates, because onward flights have no index.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -15,14 +15,13 @@ use rotabase_queries::exec::{AggregateKind, Evaluator, ExecContext};
 use rotabase_queries::plan::Expr;
 use rotabase_queries::planning::merge::with_offsets;
 use rotabase_queries::projection::{LegRow, Snapshot};
-use rotabase_queries::relation::Bound;
 use rotabase_queries::sql::CopyOptions;
-use rotabase_queries::tables::{FlightCursor, legs};
+use rotabase_queries::tables::legs;
 use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
 use super::message_receiver::{add_former_legs, unsent_warning};
-use super::onward::CancelledLegs;
+use super::onward::FormerDepartures;
 use super::review::Review;
 use super::ssim::{Pieces, Written, stream, warning};
 use crate::state::node::copy_progress::Entry;
@@ -158,13 +157,14 @@ impl MessageExport {
         cancel.check()?;
 
         // The receiver's legs are taken to come from an export with the same options.
-        let mut published_then = PublishedAttributes::new(&self.past, self.defaults.clone());
-        let mut published_now = PublishedAttributes::new(now, self.defaults.clone());
+        let mut published_then =
+            PublishedAttributes::new(&self.past, cancel, self.defaults.clone());
+        let mut published_now = PublishedAttributes::new(now, cancel, self.defaults.clone());
         let mut review = Review::new(now, cancel)?;
         let mut changed_flights = Listed::default();
         let (written, unsent) = with_offsets(&self.exec.snapshot, |offsets| {
             let mut writer = MessageWriter::new(self.utc, offsets);
-            let mut cancelled = CancelledLegs::default();
+            let mut former = FormerDepartures::default();
             for flight in flights {
                 cancel.check()?;
                 let before = self.legs(&self.past, flight, &mut published_then)?;
@@ -180,17 +180,16 @@ impl MessageExport {
                     }
                 }
 
-                let departure =
-                    |leg: &Leg| (leg.designator.day_of_origin, leg.designator.departure_airport);
+                let departure = |leg: &Leg| (leg.designator, leg.block.departure());
                 let kept: BTreeSet<_> = after.iter().map(|(row, _)| departure(&row.leg)).collect();
                 for (row, _) in &before {
                     if !kept.contains(&departure(&row.leg)) {
-                        cancelled.add(&row.leg);
+                        former.add(&row.leg);
                     }
                 }
             }
 
-            self.review_inbound_legs(&cancelled, &writer, &mut review)?;
+            self.review_inbound_legs(&former, &writer, &mut review)?;
             add_former_legs(&mut writer, &self.exec, &self.past, self.asm_until)?;
             Ok(writer.finish_with_unsent())
         })?;
@@ -213,28 +212,25 @@ impl MessageExport {
         Ok(Written { legs: written.legs, notices, changed_flights })
     }
 
-    /// Reviews the legs that get no message, but name a cancelled leg as their onward flight.
+    /// Reviews the legs that get no message, but name a cancelled or retimed leg as their onward flight.
     fn review_inbound_legs(
         &self,
-        cancelled: &CancelledLegs,
+        former: &FormerDepartures,
         writer: &MessageWriter<'_>,
         review: &mut Review<'_>,
     ) -> Result<()> {
-        let mut published = PublishedAttributes::new(&self.end, self.defaults.clone());
-        for carrier in cancelled.carriers() {
-            let prefix = [Datum::text(carrier)];
-            let mut flights = FlightCursor::new(&prefix, &Bound::Open, &Bound::Open, false)?;
-            while let Some(flight) = flights.advance(&self.end)? {
-                self.exec.eval.cancel.check()?;
-                let reviewed_days = writer.changed_days(flight);
-                for row in self.end.legs_of_flight(flight)? {
-                    let Some(onward) = published.of(&row.leg)?.onward else { continue };
-                    if !reviewed_days.contains(&row.leg.designator.day_of_origin)
-                        && cancelled.has_onward(&row.leg, onward)
-                        && self.is_selected(&self.end, &row)?
-                    {
-                        review.add_onward(&row.leg, row.rotation(), onward)?;
-                    }
+        let cancel = &self.exec.eval.cancel;
+        let mut published = PublishedAttributes::new(&self.end, cancel, self.defaults.clone());
+        for (flight, ids) in former.inbound_legs(&self.end, cancel)? {
+            cancel.check()?;
+            let reviewed_days = writer.changed_days(flight);
+            for row in self.end.legs(&ids)?.into_iter().flatten() {
+                let Some(onward) = published.of(&row.leg)?.onward else { continue };
+                if !reviewed_days.contains(&row.leg.designator.day_of_origin)
+                    && former.has_onward(&row.leg, onward)
+                    && self.is_selected(&self.end, &row)?
+                {
+                    review.add_onward(&row.leg, row.rotation(), onward)?;
                 }
             }
         }

@@ -7,6 +7,7 @@ use rotabase_engine::schedule::{
     DayOfOrigin, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId, Suffix, UtcTime,
 };
 use rotabase_queries::error::Result;
+use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::filed_legs;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::relation::Bound;
@@ -15,6 +16,9 @@ use rotabase_queries::types::Datum;
 
 const MINUTE: i64 = 60_000_000;
 const DAY: i64 = 1440 * MINUTE;
+
+/// The longest time from a leg's departure to that of its onward flight: two days in the air, and a layover below ten.
+const ONWARD_DISTANCE_MAX: i64 = 12 * DAY;
 
 /// The maximum number of cached timetables.
 const TIMETABLES_MAX: usize = 32;
@@ -137,18 +141,41 @@ impl<'s> OnwardCheck<'s> {
     }
 }
 
-/// The legs that a set of messages cancels, by flight without its operational suffix.
+/// The legs before a set of messages cancels or retimes them, by flight without its operational suffix.
 #[derive(Default)]
-pub(super) struct CancelledLegs(BTreeMap<FlightId, Vec<Leg>>);
+pub(super) struct FormerDepartures(BTreeMap<FlightId, Vec<Leg>>);
 
-impl CancelledLegs {
+impl FormerDepartures {
     pub(super) fn add(&mut self, leg: &Leg) {
         let flight = FlightId { suffix: Suffix::NONE, ..leg.designator.flight };
         self.0.entry(flight).or_default().push(*leg);
     }
 
-    pub(super) fn carriers(&self) -> BTreeSet<&str> {
-        self.0.keys().map(|it| it.carrier.as_str()).collect()
+    /// Returns the legs of the same carriers that can have one of these legs as their onward flight.
+    pub(super) fn inbound_legs(
+        &self,
+        snapshot: &Snapshot,
+        cancel: &Cancel,
+    ) -> Result<BTreeMap<FlightId, Vec<LegId>>> {
+        let legs = || self.0.values().flatten();
+        let times = || legs().map(|it| it.block.departure().0);
+        let Some((first, last)) = times().min().zip(times().max()) else {
+            return Ok(BTreeMap::new());
+        };
+        let period = (UtcTime(first.saturating_sub(ONWARD_DISTANCE_MAX)), UtcTime(last));
+        let stations: BTreeSet<_> =
+            legs().map(|it| (it.carrier(), it.designator.departure_airport)).collect();
+
+        let mut inbound: BTreeMap<FlightId, Vec<LegId>> = BTreeMap::new();
+        snapshot.visit_departures(period, &mut |ids| {
+            for row in snapshot.legs(ids)?.into_iter().flatten() {
+                if stations.contains(&(row.leg.carrier(), row.leg.arrival_airport)) {
+                    inbound.entry(row.leg.designator.flight).or_default().push(row.leg.id);
+                }
+            }
+            cancel.check()
+        })?;
+        Ok(inbound)
     }
 
     /// Returns whether the onward flight of `leg` denotes one of these legs.

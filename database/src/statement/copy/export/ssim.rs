@@ -161,7 +161,7 @@ fn write(
     pieces: &Pieces,
     entry: &Entry,
 ) -> Result<Written> {
-    let mut published = PublishedAttributes::new(&exec.snapshot, defaults);
+    let mut published = PublishedAttributes::new(&exec.snapshot, &exec.eval.cancel, defaults);
     let mut review = Review::new(&exec.snapshot, &exec.eval.cancel)?;
     let mut strict =
         SsimReader::new(SsimOptions { horizon: None, legs_max: u64::MAX, strict: true });

@@ -161,7 +161,7 @@ fn an_owner_or_disclosure_that_messages_overwrite_causes_a_warning() {
 }
 
 #[test]
-fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
+fn change_of_a_former_flight_leaves_its_renumbered_legs_unchanged() {
     let (sender, partner) = (with_airports(), with_airports());
     let period = "02NOV26 03NOV26 12";
     let send = |message: &str| apply(&sender, message).to_string();
@@ -175,14 +175,14 @@ fn change_of_a_former_flight_is_sent_for_its_renumbered_legs() {
     load_file(&partner, &copy_out(&sender, EXPORT), "");
 
     let changes = [
-        (format!("SSM|CON|RB100 6/RB007|{period}|J 320 CY.C12Y150|FRAMUC 99/1"), "684"),
-        (format!("SSM|CON|RB300|{period}|J 320 Y.Y100"), "524"),
-        (format!("SSM|CNL|RB100|{period}"), "200"),
+        format!("SSM|CON|RB100 6/RB007|{period}|J 320 CY.C12Y150|FRAMUC 99/1"),
+        format!("SSM|CON|RB300|{period}|J 320 Y.Y100"),
+        format!("SSM|CNL|RB100|{period}"),
     ];
-    for (message, seats) in changes {
+    for message in changes {
         publish(&sender, &partner, || send(&message));
         assert_agree(&sender, &partner);
-        assert_eq!(partner.rows("SELECT sum(seats) FROM leg_details"), seats, "{message}");
+        assert_eq!(partner.rows("SELECT sum(seats) FROM leg_details"), "720", "{message}");
     }
 }
 
@@ -215,7 +215,7 @@ fn renumbered_legs_do_not_take_the_details_of_another_route() {
 }
 
 #[test]
-fn renumbered_legs_keep_their_details_unless_both_airports_change() {
+fn renumbered_and_rerouted_legs_keep_their_details() {
     let (sender, partner) = (with_airports(), with_airports());
     apply(&sender, "SSM|NEW|RB100|02NOV26 03NOV26 12|J 320 Y.Y180|FRA0800 MUC0900");
     let seats = "SELECT count(seats) FROM leg_details";
@@ -229,8 +229,8 @@ fn renumbered_legs_keep_their_details_unless_both_airports_change() {
 
     let notices =
         publish(&sender, &partner, || sender.rows("UPDATE legs SET departure_airport = 'MUC'"));
-    assert_eq!(sender.rows(seats), "0");
-    assert!(notices.contains("has another route"), "{notices}");
+    assert_eq!(partner.rows(seats), "2");
+    assert!(!notices.contains("WARNING"), "{notices}");
 }
 
 #[test]

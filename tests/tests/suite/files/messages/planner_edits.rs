@@ -37,6 +37,11 @@ fn renumbered_legs_keep_their_cabin_and_segment_data() {
     assert!(legs.all(|record| record.contains("C12Y150")), "{file}");
     assert!(file.contains("010FRAFCOZZ  900"), "{file}");
     apply(&server, "SSM|CNL|RB100|29NOV26 29NOV26 7");
+    assert_eq!(server.rows("SELECT count(seats) FROM leg_details"), "56");
+
+    // Legs that are inserted again have no history.
+    let dump = copy_out(&server, "COPY legs TO STDOUT");
+    server.run(&format!("DELETE FROM legs;\nCOPY legs FROM STDIN;\n{dump}\\.\n"));
     for export in ["COPY ssim TO STDOUT", &changes] {
         let printed = server.psql(&format!("{export};"));
         assert!(printed.err.contains("WARNING:  renumbered legs"), "{}", printed.err);

@@ -4,6 +4,7 @@ mod absences;
 mod cases;
 mod database;
 mod edit;
+mod former_places;
 mod laws;
 mod moves;
 mod nights;
@@ -74,6 +75,7 @@ async fn check_seed(server: &Server, seed: u64, flights: Flights) {
     } else {
         airline.check_renumbering().await;
     }
+    airline.check_former_places().await;
     assert!(airline.violations.is_empty(), "seed {seed}: {}", airline.violations.join("\n"));
 }
 

@@ -1,0 +1,139 @@
+//! Decodes a filing for lookups of single legs, without expanding its runs into days.
+
+use std::sync::{Arc, OnceLock};
+
+use rotabase_engine::schedule::{
+    AircraftType, AirportCode, DayOfOrigin, FiledLegs, Filing, FilingLayer, Leg, LegId,
+};
+use rotabase_ssim::{SsimAttributes, SsimDetails};
+use rotabase_values::error::Result;
+use rustc_hash::FxHashMap;
+
+use super::filing::malformed;
+
+/// The number of lookups in one filing up to which searching its runs is faster than indexing the legs of all its days.
+const SEARCHES_MAX: usize = 16;
+
+/// The filed values that a run of legs shares.
+pub struct FiledRun {
+    /// The filed aircraft type, which a planner may have changed since.
+    pub aircraft_type: Option<AircraftType>,
+    /// The filed fields that a leg does not store.
+    pub attributes: SsimAttributes,
+    pub(super) is_ad_hoc: bool,
+    pub(super) legs: FiledLegs,
+    details: OnceLock<SsimDetails>,
+}
+
+impl FiledRun {
+    /// Returns the filed leg of the run's first day.
+    pub fn first_leg(&self) -> &Leg {
+        &self.legs.leg
+    }
+
+    /// Returns the decoded attributes.
+    pub fn details(&self) -> &SsimDetails {
+        self.details.get_or_init(|| SsimDetails::of(&self.attributes))
+    }
+
+    fn leg_on(&self, day: DayOfOrigin) -> Option<Leg> {
+        self.legs.days.binary_search(&day).ok()?;
+        self.legs.leg.days_later(day.0 - self.legs.leg.designator.day_of_origin.0)
+    }
+}
+
+/// One day of a run.
+#[derive(Clone)]
+pub(super) struct FiledLeg {
+    pub(super) leg: Leg,
+    pub(super) run: Arc<FiledRun>,
+}
+
+impl FiledLeg {
+    fn of(run: &Arc<FiledRun>, day: DayOfOrigin) -> Option<Self> {
+        Some(Self { leg: run.leg_on(day)?, run: Arc::clone(run) })
+    }
+}
+
+/// The runs of a filing that are in effect.
+#[derive(Default)]
+pub(super) struct FiledRuns {
+    pub(super) runs: Vec<Arc<FiledRun>>,
+    /// The run and the day of each filed leg. It is built when a search by day fails, or after [`SEARCHES_MAX`] of them.
+    by_id: Option<FxHashMap<LegId, (usize, DayOfOrigin)>>,
+    searches: usize,
+}
+
+impl FiledRuns {
+    pub(super) fn of(filing: &Filing) -> Result<Self> {
+        let mut runs = Vec::new();
+        for mut legs in filing.legs().map_err(malformed)? {
+            let (layer, stored) = FilingLayer::split(&legs.attributes);
+            if !layer.is_effective() {
+                continue;
+            }
+
+            let attributes = SsimAttributes::from_stored(stored).map_err(malformed)?;
+            let is_ad_hoc = layer == FilingLayer::AdHoc;
+            if is_ad_hoc {
+                legs.attributes = stored.into();
+            }
+            runs.push(Arc::new(FiledRun {
+                aircraft_type: legs.leg.aircraft_type,
+                attributes,
+                is_ad_hoc,
+                legs,
+                details: OnceLock::new(),
+            }));
+        }
+        Ok(Self { runs, by_id: None, searches: 0 })
+    }
+
+    pub(super) fn on_day(&self, day: DayOfOrigin) -> impl Iterator<Item = FiledLeg> {
+        self.runs.iter().filter_map(move |run| FiledLeg::of(run, day))
+    }
+
+    /// Returns the filed leg that has the id and the day of `leg`.
+    pub(super) fn in_place_of(&self, leg: &Leg) -> Option<FiledLeg> {
+        self.on_day(leg.designator.day_of_origin).find(|it| it.leg.id == leg.id)
+    }
+
+    /// Returns the filed leg that has the id of `leg`, on any day.
+    pub(super) fn with_id_of(&mut self, leg: &Leg) -> Option<FiledLeg> {
+        let (index, day) = self.locate(leg)?;
+        FiledLeg::of(&self.runs[index], day)
+    }
+
+    /// Returns the index of the run that has a leg's id, and the filed day.
+    pub(super) fn locate(&mut self, leg: &Leg) -> Option<(usize, DayOfOrigin)> {
+        let day = leg.designator.day_of_origin;
+        let has_leg = |run: &Arc<FiledRun>| run.leg_on(day).is_some_and(|it| it.id == leg.id);
+
+        self.searches += 1;
+        if self.searches <= SEARCHES_MAX
+            && let Some(index) = self.runs.iter().rposition(has_leg)
+        {
+            return Some((index, day));
+        }
+
+        let by_id = self.by_id.get_or_insert_with(|| {
+            let mut by_id = FxHashMap::default();
+            by_id.reserve(self.runs.iter().map(|run| run.legs.days.len()).sum());
+            for (index, run) in self.runs.iter().enumerate() {
+                let legs = run.legs.dated();
+                by_id.extend(legs.map(|it| (it.id, (index, it.designator.day_of_origin))));
+            }
+            by_id
+        });
+        by_id.get(&leg.id).copied()
+    }
+}
+
+/// Returns whether two legs have the same departure and arrival airport.
+pub(super) fn has_same_route(one: &Leg, other: &Leg) -> bool {
+    route(one) == route(other)
+}
+
+fn route(leg: &Leg) -> [AirportCode; 2] {
+    [leg.designator.departure_airport, leg.arrival_airport]
+}
