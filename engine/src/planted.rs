@@ -130,11 +130,23 @@ pub enum Bug {
     PipelineIgnoresIsolation,
     /// A commit takes no read guard, so one with an overflowed read set can miss it after a leader change.
     ReadGuardSkipped,
+    /// A statement of a locking transaction takes no locks on the rows that it writes.
+    WrittenRowsUnlocked,
+    /// A statement keeps its result although its rows changed before it had locked them.
+    LockedWriteNotRepeated,
+    /// `ON CONFLICT` in a locking transaction takes no locks on the keys that it inserts.
+    NewKeysUnlocked,
+    /// A locking transaction continues on an old snapshot after another commit has invalidated one of its writes.
+    LockingSnapshotStalls,
+    /// A query of a locking session does not wait for the writes that other members have acknowledged.
+    LockingQueriesLag,
+    /// A locking transaction gets a serialization failure if another commit makes one of its writes violate a constraint.
+    ConstraintReportedAsConflict,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 60] = [
+    pub const ALL: [Self; 66] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -195,6 +207,12 @@ impl Bug {
         Self::SerializableWritersUnordered,
         Self::PipelineIgnoresIsolation,
         Self::ReadGuardSkipped,
+        Self::WrittenRowsUnlocked,
+        Self::LockedWriteNotRepeated,
+        Self::NewKeysUnlocked,
+        Self::LockingSnapshotStalls,
+        Self::LockingQueriesLag,
+        Self::ConstraintReportedAsConflict,
     ];
 }
 

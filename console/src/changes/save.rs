@@ -77,6 +77,9 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
     let key = request.key().filter(|_| request.scenario.is_some());
     let correlation = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
     settings.insert(CORRELATION.to_owned(), correlation.clone());
+    // A preview must not block other writers, and a form relies on the validation of its reads.
+    settings.insert("rotabase.concurrency".to_owned(), "optimistic".to_owned());
+
     let settings = if is_preview { settings } else { request.keyed(settings) };
     let own = request.clone();
     let result = request.work(settings, move |session| {

@@ -41,7 +41,8 @@ use crate::statement::copy::{
 use crate::statement::ignored::report_remarks;
 use crate::statement::procedures::call;
 use crate::statement::read::{
-    begin_at_latest, declare_cursor, query, query_locking, run_locking_queries,
+    begin_at_latest, declare_cursor, query, query_locking, require_latest_if_locking,
+    run_locking_queries,
 };
 use crate::statement::utility::create_view;
 use crate::statement::utility::settings::apply_set_config;
@@ -52,6 +53,7 @@ use crate::statement::write::{
 use crate::statement::{scope, temporary};
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
+use crate::transaction::concurrency::adopt_concurrency;
 use crate::transaction::idempotency::statements as idempotency;
 use crate::transaction::modes::may_bypass_transaction;
 
@@ -70,6 +72,8 @@ pub struct Session {
     pub(crate) portals: Portals<SessionStatement>,
     /// The channels that it listens on.
     pub(crate) listening: SessionChannels,
+    /// Whether it has run LISTEN on a channel that clients notify.
+    pub(crate) has_listened: bool,
     /// The cancellation state, shared with cancel handles.
     pub(crate) running: Arc<CancelState>,
     /// The session's entry in the node's session registry.
@@ -265,6 +269,9 @@ impl Session {
         // COPY FROM takes its snapshot after the input has arrived.
         if accesses_data(&bound.bound) && !matches!(bound.bound, Bound::CopyFrom(_)) {
             begin_at_latest(context, continues, &statement).await?;
+        }
+        if queries_schedule(bound) {
+            require_latest_if_locking(context, &statement).await?;
         }
 
         let resolved;
@@ -602,10 +609,21 @@ impl Session {
         let mut attempts = 1..COPY_ATTEMPTS_MAX;
         loop {
             self.begin_implicit_transaction();
+            adopt_concurrency(&mut self.context);
             idempotency::begin_write(&mut self.context)?;
             let statement = self.running.begin(self.context.settings.statement_timeout());
-            let tag = finish_copy(&mut self.context, copy, &statement).await?;
+            let tag = match finish_copy(&mut self.context, copy, &statement).await {
+                Err(error)
+                    if error.state == SqlState::DEADLOCK_DETECTED && attempts.next().is_some() =>
+                {
+                    self.context.transaction.discard();
+                    self.context.transaction.unlock_rows();
+                    continue;
+                }
+                stored => stored?,
+            };
             drop(statement);
+
             match self.commit_implicit().await {
                 Err(error)
                     if error.state == SqlState::SERIALIZATION_FAILURE
@@ -639,6 +657,14 @@ impl Session {
 fn is_plain_query(bound: &BoundStatement) -> bool {
     matches!(bound.bound, Bound::Query(BoundQuery { locks: None, .. }))
         && !bound.has_locking_queries
+}
+
+/// Returns whether a statement reads the schedule without the read barrier of a write or a locking clause.
+fn queries_schedule(bound: &BoundStatement) -> bool {
+    scope::uses_tables(bound)
+        && accesses_data(&bound.bound)
+        && !bound.bound.writes()
+        && !matches!(bound.bound, Bound::Query(BoundQuery { locking: Some(_), .. }))
 }
 
 /// Returns whether a session may run a statement after its role was dropped, in order to leave that role.

@@ -202,6 +202,7 @@ impl Session {
             context,
             statements: Statements::default(),
             listening,
+            has_listened: false,
             entry,
             followed,
             running,

@@ -268,6 +268,7 @@ impl SessionApi for Session {
     }
 
     fn take_notices(&mut self) -> Vec<Notice> {
+        self.warn_of_local_advisory_locks();
         let mut notices = self.context.notices.take_admitted();
         if let Some(error) = self.context.settings.take_reverted_scenario()
             && self.context.settings.message_level().admits(Severity::Warning)

@@ -16,7 +16,7 @@ use crate::state::session::api::{Execution, ResultRows, RowsTag};
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::notices::Notices;
 use crate::statement::bind::plan_part;
-use crate::statement::read::reading;
+use crate::statement::read::{reading, require_latest_if_locking};
 use crate::statement::scope;
 use crate::transaction::context::Measuring;
 
@@ -98,6 +98,9 @@ impl Session {
             if scope::uses_tables(bound) {
                 self.begin_in_scenario(bound);
                 scope::enter(&mut self.context, bound, in_sequence, &statement).await?;
+                if options.analyze {
+                    require_latest_if_locking(&mut self.context, &statement).await?;
+                }
             }
             let exec = reading(&mut self.context, rows.into(), &statement, parameters).await?;
             let plan = Arc::clone(&rows.plan);

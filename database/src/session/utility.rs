@@ -79,6 +79,9 @@ impl Session {
                     context.names.check_privilege(Privilege::Select, PUBLIC, VIOLATIONS_CHANNEL)?;
                 }
                 self.listening.listen(channel)?;
+                if channel != VIOLATIONS_CHANNEL {
+                    self.warn_of_local_notifications();
+                }
             }
             Utility::Unlisten(channel) => self.listening.unlisten(channel.as_deref())?,
             Utility::Notify { channel, payload } => notify(context, channel, payload)?,

@@ -276,7 +276,8 @@ fn overlap(added: &Leg, existing: &Leg) -> SqlError {
     } else {
         (
             format!("leg {label} overlaps leg {other} in its rotation"),
-            "Reschedule one of the legs, or remove the other leg from the rotation first.",
+            "Reschedule one of the legs, or remove the other leg from the rotation first. \
+             One UPDATE can move several legs together.",
         )
     };
     let detail = format!("Leg {} and leg {} overlap in time.", describe(added), describe(existing));

@@ -20,6 +20,7 @@ use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::state::write_node::refusal::refusal;
 use crate::transaction::StatementContext;
+use crate::transaction::concurrency::adopt_concurrency;
 use crate::transaction::open::{OpenTransaction, Scope};
 use crate::transaction::row_locks::{lock_rows, read_newest};
 
@@ -96,6 +97,7 @@ pub(crate) async fn enter(
     match (txn.scope(), wanted) {
         (Some(Scope::Plan) | None, None) => {
             txn.enter_plan();
+            adopt_concurrency(context);
             return Ok(());
         }
         (Some(Scope::Scenario(it)), Some(name)) if it.scenario.attributes.name == name => {}

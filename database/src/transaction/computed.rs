@@ -1,7 +1,7 @@
 //! Stores the commands that a procedure computes from a snapshot, by themselves or in the open transaction.
 //!
-//! The snapshot may be stale by the time the aggregates decide. Like an UPDATE, the procedure is then recomputed. In a
-//! transaction, COMMIT fails instead.
+//! The snapshot may be stale by the time the aggregates decide. Like an UPDATE, the procedure is then recomputed. In an
+//! optimistic transaction, COMMIT fails instead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,6 +16,8 @@ use rotabase_raft::{AttemptError, PIECE_REQUESTS_MAX, Request, WriteError, offlo
 use uuid::Uuid;
 
 use super::cascade::missing_cascade;
+use super::concurrency::is_locking;
+use super::locked_writes::{Repeatable, lock_and_repeat, note_upserted, note_written};
 use super::open_write::{Attempt, AttemptResult, classify, failed, has_changed, in_one_write};
 use super::stalled::StalledSnapshot;
 use super::{Commands, newest_snapshot, submit};
@@ -77,15 +79,19 @@ impl ComputedChange {
 
     /// Computes the commands and stores them, or adds them to the open transaction. Then queues the notices.
     pub(crate) async fn store(
-        self,
+        mut self,
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> Result<()> {
-        let stored = match context.transaction.open().map(OpenTransaction::events) {
-            Some(events) => self.add_to_transaction(events, context, statement).await,
-            None => in_one_write(context, statement, self).await,
+        let stored = if is_locking(context) {
+            lock_and_repeat(context, statement, self).await
+        } else if context.transaction.open().is_some() {
+            self.run_in_transaction(context, statement).await
+        } else {
+            in_one_write(context, statement, self).await.map_err(|it| it.into_sql_error(statement))
         };
-        for notice in stored.map_err(|error| statement.explain(error.into_sql_error(statement)))? {
+
+        for notice in stored.map_err(|error| statement.explain(error))? {
             context.notices.push(notice);
         }
         Ok(())
@@ -107,6 +113,14 @@ impl ComputedChange {
         for request in requests.iter_mut().filter(|it| !matches!(it.id, AggregateId::Scenario(_))) {
             request.expected_version = None;
         }
+
+        match self.origin {
+            Origin::Restored => note_upserted(context, &requests),
+            Origin::Planned { .. } => {
+                note_written(context, || requests.iter().map(Request::subject).collect());
+            }
+        }
+
         for piece in self.pieces(requests) {
             statement.cancel().check()?;
             let Err(error) = submit(context, piece, statement).await else { continue };
@@ -190,6 +204,20 @@ impl ComputedChange {
             ) => context.cause.refused_row(refusal, table).into(),
             _ => error,
         }
+    }
+}
+
+impl Repeatable for ComputedChange {
+    type Done = Vec<TypedNotice>;
+
+    async fn run_in_transaction(
+        &mut self,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
+    ) -> Result<Self::Done> {
+        let events = context.transaction.open().map_or(0, OpenTransaction::events);
+        let added = self.add_to_transaction(events, context, statement).await;
+        added.map_err(|error| error.into_sql_error(statement))
     }
 }
 

@@ -1,11 +1,12 @@
 //! A session's current transaction: its status, its uncommitted state and its locks.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::exec::AggregateKind;
-use rotabase_raft::{HeldRows, Node, offload};
+use rotabase_raft::{HeldRows, Node, Row, offload};
 use uuid::Uuid;
 
 use super::open::{Modes, OpenTransaction};
@@ -36,6 +37,9 @@ pub(crate) struct Transaction {
     pub(crate) has_stored: bool,
     /// The row locks that the transaction holds.
     row_locks: Option<HeldRows<Schedule>>,
+    /// The rows that the transaction has locked exclusively, and whose latest state its session then saw. The leaders'
+    /// lock tables limit their number.
+    pub(crate) settled_rows: BTreeSet<Row<Schedule>>,
     advisory_locks: SessionLocks,
     /// The transaction id during a commit whose outcome may have to be looked up in the log.
     stored_as: Option<Uuid>,
@@ -54,6 +58,7 @@ impl Transaction {
             is_pinned_read_only: false,
             has_stored: false,
             row_locks: None,
+            settled_rows: BTreeSet::new(),
             advisory_locks,
             stored_as: None,
             has_output_failed: None,
@@ -176,6 +181,12 @@ impl Transaction {
     /// Releases the transaction's row locks.
     pub(crate) fn unlock_rows(&mut self) {
         self.row_locks = None;
+        self.settled_rows.clear();
+    }
+
+    /// Returns true once, after the session has first requested an advisory lock.
+    pub(crate) fn take_first_advisory_lock(&self) -> bool {
+        self.advisory_locks.take_first_use()
     }
 
     /// Releases the transaction-level advisory locks.

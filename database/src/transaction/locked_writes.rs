@@ -12,14 +12,17 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::domain::OWN_PART;
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{LegId, Schedule};
+use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{Row, RowLock, Subject};
+use rotabase_raft::{Request, Row, RowLock, Subject, offload};
 use uuid::Uuid;
 
 use super::StatementContext;
+use super::concurrency::is_locking;
 use super::open::OpenTransaction;
 use super::row_locks::{lock_rows, read_after_locking, wait_for_writers};
 use super::side_effects::SideEffects;
@@ -40,10 +43,23 @@ pub(crate) trait Repeatable: Send {
     ) -> impl Future<Output = Result<Self::Done>> + Send;
 }
 
-/// Returns whether statements lock the rows that they change. This applies in an implicit transaction, which cannot be
-/// recomputed if its commit finds a conflict.
+/// Returns whether statements lock the rows that they change. This also applies in an optimistic implicit transaction,
+/// which cannot be recomputed if its commit finds a conflict.
 pub(crate) fn locks_written(context: &StatementContext) -> bool {
-    context.transaction.open().is_some_and(|txn| txn.implicit && !txn.in_scenario())
+    context
+        .transaction
+        .open()
+        .is_some_and(|txn| txn.is_locking() || (txn.implicit && !txn.in_scenario()))
+}
+
+/// Makes the transaction's snapshot the one that the run is compared with, unless the run already has one.
+pub(crate) fn note_base(context: &mut StatementContext) {
+    if let (Some(written), Some(txn)) = (&mut context.parts.to_lock, context.transaction.open_mut())
+        && written.base.is_none()
+    {
+        written.base = txn.base().cloned();
+        txn.has_unlocked_writes = txn.is_locking();
+    }
 }
 
 /// Records the aggregates and rows of commands, if the statement runs in [`lock_and_repeat`].
@@ -51,15 +67,65 @@ pub(crate) fn note_written(
     context: &mut StatementContext,
     subjects: impl FnOnce() -> Vec<Subject<Schedule>>,
 ) {
+    note_base(context);
     let Some(written) = &mut context.parts.to_lock else { return };
-    if written.base.is_none() {
-        written.base = context.transaction.open().and_then(OpenTransaction::base).cloned();
-    }
-
     for (id, part) in subjects() {
         written.aggregates.insert(id);
         written.rows.extend(part.map(|part| (id, part)));
     }
+}
+
+/// Like [`note_written`], for the keys that a statement inserts because it found them free.
+pub(crate) fn note_new_keys(
+    context: &mut StatementContext,
+    keys: impl FnOnce() -> Vec<Row<Schedule>>,
+) {
+    let is_locking = is_locking(context);
+    let Some(written) = &mut context.parts.to_lock else { return };
+    written.upserts = is_locking;
+    if is_locking && planted::has(Bug::NewKeysUnlocked) {
+        return;
+    }
+
+    let keys = keys();
+    written.new_legs.extend(keys.iter().filter_map(leg_of));
+    note_written(context, || keys.into_iter().map(|(id, part)| (id, Some(part))).collect());
+}
+
+/// Like [`note_written`], for the legs and assignments that a statement writes without a command.
+pub(crate) fn note_kept(context: &mut StatementContext, rows: &[(AggregateId, Part)]) {
+    let subject = |&(id, part): &(AggregateId, Part)| match (id, part) {
+        (AggregateId::Rotation(_) | AggregateId::Flight(_), Part::Leg(leg)) => {
+            (id, Some(leg.0.as_u128()))
+        }
+        _ => (id, Some(OWN_PART)),
+    };
+    note_written(context, || rows.iter().map(subject).collect());
+}
+
+/// Records the rows of a change that may bring deleted keys back, or that inserts only free keys.
+pub(crate) fn note_upserted(context: &mut StatementContext, requests: &[Request<Schedule>]) {
+    note_written(context, || requests.iter().map(Request::subject).collect());
+    note_new_keys(context, || {
+        requests.iter().filter_map(|it| new_key(it.id, it.command.as_ref()?)).collect()
+    });
+}
+
+/// Returns the lock of the row that a command inserts.
+pub(crate) fn new_key(id: AggregateId, command: &Command) -> Option<Row<Schedule>> {
+    match command {
+        Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => Some((id, leg.id.0.as_u128())),
+        Command::RegisterAirport(_)
+        | Command::RegisterAirplane { .. }
+        | Command::CreateRotation(_)
+        | Command::AddRotation(_)
+        | Command::AddChild(_) => Some((id, OWN_PART)),
+        _ => None,
+    }
+}
+
+fn leg_of((_, part): &Row<Schedule>) -> Option<LegId> {
+    (*part != OWN_PART).then(|| LegId(Uuid::from_u128(*part)))
 }
 
 /// Runs a statement in the open transaction until all rows that it writes are locked and were current when it read them.
@@ -70,16 +136,24 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
 ) -> Result<R::Done> {
     let mark = open_transaction(context)?.mark();
     let before = SideEffects::save(context)?;
-    let mut locked = BTreeSet::new();
 
+    let mut is_repeated = false;
     loop {
         context.parts.to_lock = Some(RowsToLock::default());
         let result = write.run_in_transaction(context, statement).await;
         let mut written = context.parts.to_lock.take().unwrap_or_default();
 
-        let is_repeated = !locked.is_empty();
-        written.rows.retain(|row| locked.insert(*row));
-        if written.rows.is_empty() {
+        let txn = open_transaction(context)?;
+        txn.has_unlocked_writes = false;
+        if written.upserts {
+            txn.note_upserted(mark);
+        }
+
+        // Held rows are current, but their neighbours, with which they must not overlap, may not be.
+        let needs_barrier = written.may_lag && !is_repeated && !written.rows.is_empty();
+        offload::rest_if_large(written.rows.len()).await;
+        written.rows = missing_locks(context, &written.rows)?;
+        if written.rows.is_empty() && !needs_barrier {
             return result;
         }
         if let Err(error) = lock(context, &written.rows, statement).await {
@@ -93,14 +167,37 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         if txn.is_fixed()
             || !have_changed(&written, &newest)?
             || (is_repeated && are_new(&written, &newest)?)
+            || planted::has(Bug::LockedWriteNotRepeated)
         {
-            txn.advance_since(mark, &newest)?;
+            if !txn.is_locking() {
+                // This statement may have made the transaction too large to advance later.
+                txn.advance_since(mark, &newest)?;
+            }
             return result;
         }
 
         txn.rewind(mark);
         before.restore(context)?;
+        is_repeated = true;
     }
+}
+
+/// Returns the locks that the transaction lacks for `rows`. Other sessions find a leg that it has moved where it is stored.
+fn missing_locks(
+    context: &mut StatementContext,
+    rows: &[Row<Schedule>],
+) -> Result<Vec<Row<Schedule>>> {
+    let txn = open_transaction(context)?;
+    if txn.is_locking() && planted::has(Bug::WrittenRowsUnlocked) {
+        return Ok(Vec::new());
+    }
+
+    let mut wanted = BTreeSet::new();
+    for row in rows {
+        let holder = leg_of(row).map(|leg| txn.stored_holder(leg)).transpose()?.flatten();
+        wanted.insert((holder.unwrap_or(row.0), row.1));
+    }
+    Ok(wanted.difference(&context.transaction.settled_rows).copied().collect())
 }
 
 fn open_transaction(context: &mut StatementContext) -> Result<&mut OpenTransaction> {
@@ -119,13 +216,20 @@ async fn lock(
 
     // Even a free lock needs both waits, because a single statement changes its row without a lock.
     wait_for_writers(context, rows, statement).await?;
-    read_after_locking(context, rows, statement).await
+    read_after_locking(context, rows, statement).await?;
+    context.transaction.settled_rows.extend(rows);
+    Ok(())
 }
 
 fn have_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
     let Some(base) = &written.base else { return Ok(true) };
     for id in &written.aggregates {
         if newest.version(id)? != base.version(id)? {
+            return Ok(true);
+        }
+    }
+    for leg in &written.new_legs {
+        if newest.leg(*leg)?.is_some() != base.leg(*leg)?.is_some() {
             return Ok(true);
         }
     }

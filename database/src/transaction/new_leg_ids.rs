@@ -71,6 +71,7 @@ impl OpenTransaction {
     /// Records that a statement is about to read or write data, and whether it can show the client a generated leg id.
     pub(crate) fn note_data_statement(&mut self, statement: &BoundStatement) {
         self.queried = true;
+        self.has_copy_or_call |= matches!(statement.bound, Bound::CopyFrom(_) | Bound::Call(_));
 
         // Even a statement without result rows can pass a row that it reads to `set_config` or to a notice.
         let may_read_new_legs = self.has_written();
@@ -150,7 +151,8 @@ fn inserts_absent_legs(finished: &CommitRequest) -> bool {
 /// Returns whether a retry would insert the same ids. As in PostgreSQL, a transaction that has searched for rows gets a
 /// serialization failure instead of a unique violation, because its retry might find the leg.
 fn inserts_unconditionally(finished: &CommitRequest) -> bool {
-    finished.leg_ids == LegIdSource::Client && !finished.reads.has_ranges()
+    // The commit of a locking transaction determines that for each id.
+    finished.leg_ids == LegIdSource::Client && !finished.reads.has_ranges() && !finished.is_locking
 }
 
 /// Returns the additions and removals of leg ids. The id of a leg that the transaction has inserted and deleted again

@@ -7,7 +7,7 @@ use rotabase_queries::exec::notifications::Requested;
 use super::StatementContext;
 
 /// The pending notices, calls of `set_config` and notifications before a run.
-pub(super) struct SideEffects {
+pub(crate) struct SideEffects {
     pub(super) notices: usize,
     has_written_seconds: bool,
     settings: Vec<RequestedSetting>,
@@ -15,7 +15,7 @@ pub(super) struct SideEffects {
 }
 
 impl SideEffects {
-    pub(super) fn save(context: &StatementContext) -> Result<Self> {
+    pub(crate) fn save(context: &StatementContext) -> Result<Self> {
         let shared = context.settings.shared();
         let saved = Self {
             notices: context.notices.count(),
@@ -28,7 +28,7 @@ impl SideEffects {
     }
 
     /// Discards the effects since [`Self::save`].
-    pub(super) fn restore(&self, context: &mut StatementContext) -> Result<()> {
+    pub(crate) fn restore(&self, context: &mut StatementContext) -> Result<()> {
         context.notices.discard_since(self.notices);
         context.has_written_seconds = self.has_written_seconds;
 

@@ -7,17 +7,27 @@ use rotabase_engine::schedule::Refusal;
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 
-use super::open::OpenTransaction;
+use super::concurrency::ConflictAdvice;
 use super::{StatementContext, exists};
 use crate::state::sqlstate;
 
-/// The transaction's base and the node's snapshot, if the base is older than the isolation level promises.
-pub(crate) struct StalledSnapshot(Option<(Snapshot, Snapshot)>);
+/// The state of a transaction whose base is older than its isolation level promises, or nothing for any other.
+pub(crate) struct StalledSnapshot(Option<Stall>);
+
+struct Stall {
+    base: Snapshot,
+    /// The node's snapshot.
+    newest: Snapshot,
+    advice: ConflictAdvice,
+}
 
 impl StalledSnapshot {
     pub(crate) fn of(context: &StatementContext) -> Self {
-        let base = context.transaction.open().and_then(OpenTransaction::stalled_base);
-        Self(base.map(|base| (base.clone(), context.database.projections().snapshot())))
+        Self(context.transaction.open().and_then(|txn| {
+            let base = txn.stalled_base()?.clone();
+            let newest = context.database.projections().snapshot();
+            Some(Stall { base, newest, advice: txn.conflict_advice() })
+        }))
     }
 
     /// Like [`Self::check_lookup`], for the row that has caused `refusal`.
@@ -41,16 +51,17 @@ impl StalledSnapshot {
         &self,
         find: impl Fn(&Snapshot) -> Result<T>,
     ) -> Result<()> {
-        let Some((base, newest)) = &self.0 else { return Ok(()) };
+        let Some(Stall { base, newest, advice }) = &self.0 else { return Ok(()) };
         if find(base)? == find(newest)? {
             return Ok(());
         }
 
-        Err(sqlstate::conflict()
+        let error = sqlstate::conflict()
             .with_detail(
                 "The statement depends on a row that has changed since the transaction's snapshot. \
                  That snapshot stopped advancing after a conflict or a large write.",
             )
-            .with_hint("The transaction might succeed if retried."))
+            .with_hint("The transaction might succeed if retried.");
+        Err(advice.add_to(error))
     }
 }

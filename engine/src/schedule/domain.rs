@@ -201,7 +201,6 @@ impl Domain for Schedule {
             | Command::RequireRotation
             | Command::AddLeg(_)
             | Command::ScheduleOpenLeg(_)
-            | Command::FileFlight { .. }
             | Command::RecordKey => None,
             _ => Some(OWN_PART),
         }

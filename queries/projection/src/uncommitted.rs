@@ -98,6 +98,13 @@ impl Snapshot {
         self
     }
 
+    /// Replaces an aggregate's version, for reading rows that its uncommitted events leave otherwise unchanged.
+    #[must_use]
+    pub fn with_version(mut self, id: &AggregateId, version: Version) -> Self {
+        self.pending_mut().put(version_key(id), &version.0.to_be_bytes());
+        self
+    }
+
     /// Like [`Self::commits_until`], but accepts only the events of legs.
     pub fn leg_commits_until(
         &self,

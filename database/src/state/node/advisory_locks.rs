@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
@@ -34,6 +34,8 @@ struct Locks {
     held: BTreeMap<AdvisoryKey, Vec<Hold>>,
     waiting: BTreeMap<i32, (AdvisoryKey, bool)>,
     count: usize,
+    /// The sessions that have never requested a lock, each with the flag that its first request sets.
+    unused: BTreeMap<i32, Arc<AtomicBool>>,
 }
 
 /// One session's hold on a lock: its mode, its scope and the number of times it was acquired.
@@ -50,6 +52,7 @@ struct Hold {
 pub(crate) struct SessionLocks {
     locks: Arc<AdvisoryLocks>,
     pid: i32,
+    first_use: Arc<AtomicBool>,
 }
 
 impl Locks {
@@ -60,6 +63,10 @@ impl Locks {
     }
 
     fn take(&mut self, pid: i32, lock: AdvisoryLock) -> Result<bool> {
+        if let Some(first_use) = self.unused.remove(&pid) {
+            first_use.store(true, Ordering::Relaxed);
+        }
+
         if self.blockers(pid, lock.key, lock.shared).next().is_some() {
             return Ok(false);
         }
@@ -117,7 +124,9 @@ impl Locks {
 impl AdvisoryLocks {
     /// Returns the guard for the locks of session `pid`.
     pub(crate) fn of_session(self: &Arc<Self>, pid: i32) -> SessionLocks {
-        SessionLocks { locks: Arc::clone(self), pid }
+        let first_use = Arc::default();
+        self.state.lock().unused.insert(pid, Arc::clone(&first_use));
+        SessionLocks { locks: Arc::clone(self), pid, first_use }
     }
 
     /// Acquires a lock without waiting. Returns `false` if another session holds a conflicting lock.
@@ -212,6 +221,11 @@ impl AdvisoryLocks {
 }
 
 impl SessionLocks {
+    /// Returns true once, after the session's first request for a lock.
+    pub(crate) fn take_first_use(&self) -> bool {
+        self.first_use.swap(false, Ordering::Relaxed)
+    }
+
     /// Releases all session-level locks.
     pub(crate) fn unlock_all(&self) {
         self.locks.unlock_all(self.pid);
@@ -237,6 +251,7 @@ impl Drop for SessionLocks {
     fn drop(&mut self) {
         self.end_transaction();
         self.unlock_all();
+        self.locks.state.lock().unused.remove(&self.pid);
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{AggregateId, Schedule};
+use rotabase_engine::schedule::{AggregateId, LegId, Schedule};
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::projection::{LegIdChanges, Snapshot};
 use rotabase_queries::tables::Target;
@@ -51,6 +51,12 @@ pub(crate) struct RowsToLock {
     pub(crate) aggregates: BTreeSet<AggregateId>,
     /// The transaction's snapshot at the run's first write, without its own events.
     pub(crate) base: Option<Snapshot>,
+    /// The legs that it inserts because their ids were free. Another aggregate can gain one of those ids.
+    pub(crate) new_legs: Vec<LegId>,
+    /// Whether it inserts keys only if they are free.
+    pub(crate) upserts: bool,
+    /// Whether it has read its rows without a read barrier.
+    pub(crate) may_lag: bool,
 }
 
 /// A request to recompute a statement that lost a race with a concurrent write.

@@ -6,7 +6,7 @@ use rotabase_queries::catalog::PUBLIC;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::planning::check::ImportTrace;
 use rotabase_queries::sql::{CopyConflict, CopyFormat, CopyFrom, CopyTarget, TemporaryCopy, dump};
-use rotabase_sheets::in_sheet;
+use rotabase_sheets::{Report, in_sheet};
 
 use super::conversion::converter::ReadRows;
 use super::formats::spool::Spool;
@@ -21,7 +21,10 @@ use crate::state::session::api::{CopyInFormat, Notice, Severity};
 use crate::state::session::notices::TypedNotice;
 use crate::state::session::running;
 use crate::state::sqlstate;
-use crate::transaction::StatementContext;
+use crate::statement::read::wait_until_latest;
+use crate::transaction::concurrency::is_locking;
+use crate::transaction::locked_writes::{Repeatable, lock_and_repeat, note_base};
+use crate::transaction::{StatementContext, newest_snapshot};
 
 /// A COPY FROM STDIN that is receiving input.
 #[derive(Debug)]
@@ -116,6 +119,47 @@ pub(crate) async fn complete_copy(
 
 /// Stores the input of a COPY, and returns the command tag.
 pub(crate) async fn finish_copy(
+    context: &mut StatementContext,
+    copy: &CompleteCopy,
+    statement: &running::StatementGuard,
+) -> Result<String> {
+    if !is_locking(context) {
+        return store_parts(context, copy, statement).await;
+    }
+
+    wait_until_latest(context, statement).await?;
+    let report = context.import_report.clone();
+    Box::pin(lock_and_repeat(context, statement, LockingCopy { copy, report })).await
+}
+
+/// A COPY in a locking transaction.
+struct LockingCopy<'c> {
+    copy: &'c CompleteCopy,
+    /// The import's report before any run has added its counts.
+    report: Option<Report>,
+}
+
+impl Repeatable for LockingCopy<'_> {
+    type Done = String;
+
+    async fn run_in_transaction(
+        &mut self,
+        context: &mut StatementContext,
+        statement: &running::StatementGuard,
+    ) -> Result<String> {
+        context.import_report.clone_from(&self.report);
+        if let Some(traces) = &mut context.import_traces {
+            traces.clear();
+        }
+
+        // A conversion takes several snapshots before its first command. None may be older than the run's base.
+        newest_snapshot(context)?;
+        note_base(context);
+        store_parts(context, self.copy, statement).await
+    }
+}
+
+async fn store_parts(
     context: &mut StatementContext,
     copy: &CompleteCopy,
     statement: &running::StatementGuard,

@@ -19,5 +19,5 @@ pub(crate) use snapshot::{
 };
 pub(crate) use write_input::{
     WriteInput, advance_after_refusal, advance_before_limit, begin_at_latest, may_write_later,
-    require_latest, wait_for_time_zones_if_eventual, wait_until_latest,
+    require_latest, require_latest_if_locking, wait_for_time_zones_if_eventual, wait_until_latest,
 };

@@ -28,6 +28,7 @@ use crate::state::session::running;
 use crate::statement::bind::plan_part;
 use crate::transaction::StatementContext;
 use crate::transaction::check_writable;
+use crate::transaction::concurrency::is_locking;
 use crate::transaction::row_locks::{lock_rows, note_locked, read_after_locking, wait_for_writers};
 
 /// The rows that a query has locked, each with whether the lock is shared.
@@ -154,6 +155,10 @@ async fn lock_and_read(
             locked.extend(wanted.iter().map(|wanted| (wanted.lock.row, wanted.lock.shared)));
             let new: Vec<_> = wanted.iter().map(|wanted| wanted.lock.row).collect();
             read_after_locking(context, &new, statement).await?;
+            if is_locking(context) {
+                let exclusive = wanted.iter().filter(|it| !it.lock.shared);
+                context.transaction.settled_rows.extend(exclusive.map(|it| it.lock.row));
+            }
 
             let beside = unlocked_reads.as_deref().map(Reads::get).unwrap_or_default();
             let of_locks = locked.iter().map(|((id, _), _)| id);
@@ -188,7 +193,9 @@ async fn take_locks<'w>(
     statement: &running::StatementGuard,
 ) -> Result<Vec<&'w WantedLock>> {
     for wait in [LockWait::Skip, LockWait::Fail, LockWait::Wait] {
-        let group: Vec<_> = wanted.iter().filter(|it| tables[it.table].wait == wait).collect();
+        let missing =
+            wanted.iter().filter(|it| !context.transaction.settled_rows.contains(&it.lock.row));
+        let group: Vec<_> = missing.filter(|it| tables[it.table].wait == wait).collect();
         if group.is_empty() {
             continue;
         }
@@ -200,7 +207,8 @@ async fn take_locks<'w>(
                 bail!(LOCK_NOT_AVAILABLE, "could not obtain lock on row in relation \"{table}\"");
             }
             (Some(_), _) => return Ok(busy.iter().map(|number| group[*number]).collect()),
-            (None, LockWait::Wait) => {
+            // A locking transaction must not fail at COMMIT because of a write that was already in flight.
+            (None, _) if wait == LockWait::Wait || is_locking(context) => {
                 let rows: Vec<_> = group.iter().map(|wanted| wanted.lock.row).collect();
                 wait_for_writers(context, &rows, statement).await?;
             }

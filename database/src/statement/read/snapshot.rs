@@ -79,13 +79,11 @@ pub(crate) fn leg_lookup_context(
     let Some(base) = base else { return exec_context(context, statement, parameters) };
     let mut exec = exec_context_on(context, base, statement, parameters);
     // The plan itself reports a key that cannot be evaluated.
-    let is_stored = match (keys.only_key(&exec), context.transaction.open()) {
-        (Ok(Some(Datum::Uuid(id))), Some(txn)) => txn.shows_stored_leg(LegId(id))?,
-        _ => false,
+    let stored = match (keys.only_key(&exec), context.transaction.open_mut()) {
+        (Ok(Some(Datum::Uuid(id))), Some(txn)) => txn.base_for_stored_leg(LegId(id))?,
+        _ => None,
     };
-    if !is_stored {
-        exec.snapshot = newest_snapshot(context)?;
-    }
+    exec.snapshot = stored.map_or_else(|| newest_snapshot(context), Ok)?;
     Ok(exec)
 }
 

@@ -5,6 +5,7 @@
 //!
 //! A transaction that keeps one snapshot cannot catch up when it writes. It asks the leaders before it fixes the snapshot.
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::ExecContext;
 
@@ -12,7 +13,9 @@ use super::snapshot::wait_until_current;
 use crate::state::node::Consistency;
 use crate::state::session::bound::Planned;
 use crate::state::session::running;
+use crate::state::session::settings::Concurrency;
 use crate::transaction::StatementContext;
+use crate::transaction::concurrency::current_concurrency;
 use crate::transaction::newest_snapshot;
 use crate::transaction::open::OpenTransaction;
 
@@ -24,7 +27,7 @@ fn may_lag(context: &StatementContext) -> bool {
         && !database.shared().is_single_node()
         && !database.is_write_node()
         && context.parts.snapshot().is_none()
-        && !txn.is_some_and(|txn| txn.is_fixed() && txn.has_view())
+        && !txn.is_some_and(|txn| (txn.is_fixed() || txn.has_unlocked_writes) && txn.has_view())
 }
 
 /// Makes the session's next wait for the projections cover the writes that other nodes have acknowledged.
@@ -36,6 +39,19 @@ pub(crate) async fn require_latest(
         context.database.projections().note_reader();
         let latest = statement.wait(Box::pin(context.database.read_barrier())).await??;
         context.visibility.note_seen(&latest);
+    }
+    Ok(())
+}
+
+/// Like [`require_latest`], for a query of the schedule under `rotabase.concurrency = locking`. No COMMIT validates its rows,
+/// and the client may compute its next write from them.
+pub(crate) async fn require_latest_if_locking(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if current_concurrency(context) == Concurrency::Locking && !planted::has(Bug::LockingQueriesLag)
+    {
+        require_latest(context, statement).await?;
     }
     Ok(())
 }

@@ -20,8 +20,11 @@ use crate::state::session::running;
 use crate::state::session::settings::support::{
     applies_within_statement, ignored_setting, is_transaction_mode, value_warning,
 };
-use crate::state::session::settings::{IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised};
+use crate::state::session::settings::{
+    CONCURRENCY, IDEMPOTENCY_KEY, SessionSettings, is_fixed, normalised,
+};
 use crate::transaction::StatementContext;
+use crate::transaction::concurrency::warn_of_late_concurrency;
 use crate::transaction::idempotency::statements::warn_if_unused;
 use crate::transaction::modes::adopt_default;
 use crate::transaction::{follow_defaults, set_mode};
@@ -122,6 +125,9 @@ pub(crate) fn change(
             }
         }
         Some(value) => assign(context, name, value, local)?,
+    }
+    if name == CONCURRENCY {
+        warn_of_late_concurrency(context);
     }
     follow_defaults(context);
     Ok(())

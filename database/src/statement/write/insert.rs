@@ -38,7 +38,8 @@ use crate::statement::read::{
     require_latest, wait_until_current, wait_until_readable,
 };
 use crate::transaction::StatementContext;
-use crate::transaction::locked_writes::note_written;
+use crate::transaction::concurrency::is_locking;
+use crate::transaction::locked_writes::{note_new_keys, note_written};
 use crate::transaction::open::OpenTransaction;
 use crate::transaction::stalled::StalledSnapshot;
 use crate::transaction::{preview_versions, unique_keys};
@@ -79,6 +80,7 @@ pub(crate) async fn insert(
     }
 
     let skips = insert.on_conflict.is_some();
+    let locks_keys = skips && is_locking(context) && supplies_keys(&rows);
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(context, rows, skips, &exec)?
     } else {
@@ -91,8 +93,14 @@ pub(crate) async fn insert(
         changes?
     };
 
-    let mut decided =
-        submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await?;
+    let decided =
+        submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await;
+    if locks_keys {
+        // The submission has dropped the rows with existing keys, which need no lock.
+        note_new_keys(context, || changes.new_keys());
+    }
+
+    let mut decided = decided?;
     if context.transaction.open().is_some_and(|txn| !txn.deferred().is_empty())
         && let (Some(returning), Some(version)) = (&insert.returning, target.version_column())
         && returning.reads_column(version)
@@ -258,9 +266,8 @@ async fn upsert(
     let (mut changes, skipped) = upserted?;
 
     note_written(context, || [changes.written(), skipped.written()].concat());
-    // No other session can ask for a generated id.
-    if rows.iter().all(|row| row[0].is_some()) {
-        note_written(context, || changes.new_keys());
+    if supplies_keys(&rows) {
+        note_new_keys(context, || changes.new_keys());
     }
 
     if names_legs(target, insert) {
@@ -476,6 +483,11 @@ pub(super) async fn submit_inserts(
             }
         }
     }
+}
+
+/// Returns whether another session can insert the key of one of the rows. It cannot know a generated id.
+fn supplies_keys(rows: &[Vec<Option<Datum>>]) -> bool {
+    rows.iter().any(|row| row[0].is_some())
 }
 
 /// Returns whether the statement supplies leg ids, whose uniqueness no single aggregate can check.

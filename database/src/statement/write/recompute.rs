@@ -1,7 +1,7 @@
 //! Runs a write statement again after a concurrent write has changed or reserved its input rows.
 //!
 //! Outside a transaction, it then runs in an [open write](crate::transaction::open_write). It does so from the start if
-//! its result rows must be computed before it commits ([`super::with`]). In an implicit transaction, it
+//! its result rows must be computed before it commits ([`super::with`]). In a locking or implicit transaction, it
 //! [locks its rows](crate::transaction::locked_writes).
 
 use std::sync::Arc;

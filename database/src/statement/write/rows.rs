@@ -6,7 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::domain::{Domain as _, OWN_PART};
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::position::Version;
-use rotabase_engine::schedule::{AggregateId, Command, LegId, RotationId, Schedule};
+use rotabase_engine::schedule::{AggregateId, LegId, RotationId, Schedule};
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::{Batch, Cancel, Evaluator, ExecContext, Part, Reads, evaluate};
 use rotabase_queries::plan::Expr;
@@ -19,12 +19,13 @@ use rotabase_queries::tables::order::{Place, arrange};
 use rotabase_queries::tables::{MissingZone, fill_in_offsets, leaves_out_offsets};
 use rotabase_queries::types::Datum;
 use rotabase_queries::types::size::bytes_of;
-use rotabase_raft::{Decided, Request, Subject};
+use rotabase_raft::{Decided, Request, Row, Subject};
 
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::{Execution, RowsTag};
 use crate::state::session::result_memory::ResultMemory;
 use crate::transaction::StatementContext;
+use crate::transaction::locked_writes::new_key;
 use crate::transaction::open::OpenTransaction;
 
 /// The commands of a statement, grouped by row.
@@ -210,18 +211,9 @@ impl StatementCommands {
     }
 
     /// Returns the key of each row that the commands insert.
-    pub(super) fn new_keys(&self) -> Vec<Subject<Schedule>> {
-        let key = |first: &CommandRequest| {
-            let part = match &first.command {
-                Command::AddLeg(leg) | Command::ScheduleOpenLeg(leg) => leg.id.0.as_u128(),
-                Command::RegisterAirport(_)
-                | Command::RegisterAirplane { .. }
-                | Command::CreateRotation(_) => OWN_PART,
-                _ => return None,
-            };
-            Some((first.id, Some(part)))
-        };
-        self.rows.iter().filter_map(|row| key(row.change.requests.first()?)).collect()
+    pub(super) fn new_keys(&self) -> Vec<Row<Schedule>> {
+        let first_commands = self.rows.iter().filter_map(|row| row.change.requests.first());
+        first_commands.filter_map(|it| new_key(it.id, &it.command)).collect()
     }
 }
 

@@ -24,6 +24,7 @@ use crate::state::session::submit_error::SubmitError;
 use crate::statement::bind::plan_part;
 use crate::statement::read::wait_until_latest;
 use crate::statement::temporary;
+use crate::transaction::locked_writes::note_written;
 use crate::transaction::open_write::{self, Attempt, AttemptResult, classify, failed};
 use crate::transaction::{Commands, StatementContext, newest_snapshot, submit};
 
@@ -77,6 +78,7 @@ impl TruncateLegs<'_> {
         context.parts.end();
         deleted?;
         let requests = clear_filings(snapshot, statement).await?;
+        note_written(context, || requests.iter().map(Request::subject).collect());
         let commands = Commands { requests, computed: true, ..Commands::default() };
         submit(context, commands, statement).await.map(drop)
     }

@@ -190,6 +190,10 @@ pub(crate) async fn update_or_delete(
     };
 
     note_written(context, || changes.written());
+    if let Some(written) = &mut context.parts.to_lock {
+        written.may_lag |= input == WriteInput::Local;
+    }
+
     let decided = submit(context, target, &changes, statement, &exec.parameters).await?;
     if !changes.rows.is_empty() {
         context.parts.note_written_to(target, matches!(work, UpdateOrDelete::Delete(_)));

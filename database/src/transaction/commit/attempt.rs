@@ -3,17 +3,18 @@
 use std::sync::Arc;
 
 use rotabase_engine::schedule::Schedule;
-use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, Request, Write, WriteError};
 
-use super::checks::{CommitFailure, refusal_error, serialization_failure};
+use super::checks::{CommitFailure, serialization_failure};
 use super::invariants::{Coverage, emits_event};
 use super::sentinel::Sentinels;
 use crate::state::blocking::blocking;
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
+use crate::state::session::visibility::reveals_concurrent_write;
 use crate::transaction::open::CommitRequest;
 use crate::transaction::open_write::{CHUNK_DEADLINE, COMMIT_DEADLINE};
 use crate::transaction::pending_catalog::commit_check;
@@ -50,10 +51,13 @@ impl CommitAttempt<'_> {
         let sentinels = request.fast_sentinels(node);
         let requests = request.offload_if_large(move || -> Attempted<_> {
             let checked = request.check_without_reservations(&snapshot, &statement.cancel());
-            checked.map_err(|error| match error.state {
+            checked.map_err(|error| {
                 // A change that this node has not applied yet may have resolved the conflict.
-                SqlState::SERIALIZATION_FAILURE => CommitFailure::Changed(error),
-                _ => CommitFailure::Failed(statement.explain(error)),
+                if reveals_concurrent_write(&error) {
+                    CommitFailure::Changed(error)
+                } else {
+                    CommitFailure::Failed(statement.explain(error))
+                }
             })?;
             Ok(request.fast_requests(node, sentinels, &snapshot)?)
         })?;
@@ -201,7 +205,9 @@ impl CommitAttempt<'_> {
     fn classify(&self, error: WriteError<Schedule>) -> CommitFailure {
         let for_client = |error| SubmitError::Write(error).into_sql_error(self.statement);
         match error {
-            WriteError::Refused { refusal, .. } => CommitFailure::Refused(refusal_error(&refusal)),
+            WriteError::Refused { refusal, .. } => {
+                CommitFailure::Refused(self.request.refused(&refusal))
+            }
             WriteError::VersionMismatch { .. } => CommitFailure::Changed(serialization_failure()),
             WriteError::Conflict => CommitFailure::Busy(serialization_failure()),
             // A commit that may be stored is never retried.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event, Refusal};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Conflict, Footprint};
@@ -100,8 +101,11 @@ impl CommitRequest {
 
     /// Fails with 40001 if the transaction conflicts with a change in `newest`.
     pub(super) fn check_conflicts(&self, newest: &Snapshot, cancel: &Cancel) -> Result<()> {
+        if self.is_locking {
+            return self.check_locked_rows(newest, cancel);
+        }
         if let Some(found) = self.unchanged.conflict(newest)? {
-            return Err(conflict_error(found, newest));
+            return Err(self.advise(conflict_error(found, newest), found, newest));
         }
         let Some(found) = self.footprint().conflict(newest, cancel)? else { return Ok(()) };
 
@@ -111,13 +115,53 @@ impl CommitRequest {
         }
         let reads = &self.recorded.essential(self.unchanged.written_beside(&self.events));
         let remaining = Footprint { reads, ..self.footprint() }.conflict(newest, cancel)?;
-        Err(match remaining {
+        let error = match remaining {
             Some(_) => error,
             None => error.with_hint(
                 "The transaction might succeed if retried. \
                  With rotabase.validate_reads = off, rows that it only queried cause no conflict.",
             ),
+        };
+        Err(self.advise(error, found, newest))
+    }
+
+    /// Recommends locking, unless the conflict is with a required version or with the assignment of a deleted rotation.
+    fn advise(&self, error: SqlError, found: Conflict, newest: &Snapshot) -> SqlError {
+        // An import requires version 0 of the rotations that it creates, and would lock those.
+        let is_pinned = matches!(found, Conflict::Aggregate(id)
+            if self.pinned.contains(&id) && self.bases.get(&id) != Some(&Version(0)));
+        let dangles = self.footprint().references.dangling(newest).is_ok_and(|it| !it.is_empty());
+        if is_pinned || dangles { error } else { self.advice.add_to(error) }
+    }
+
+    /// Returns the error for a refusal by a shard.
+    pub(super) fn refused(&self, refusal: &Refusal) -> SqlError {
+        self.violation_across_aggregates(refusal)
+            .unwrap_or_else(|| self.refused_as_conflict(refusal))
+    }
+
+    fn refused_as_conflict(&self, refusal: &Refusal) -> SqlError {
+        match refusal {
+            Refusal::RotationHasLegs(_) => refusal_error(refusal),
+            _ => self.advice.add_to(refusal_error(refusal)),
+        }
+    }
+
+    /// Returns the error for the event at `index`, whose command is refused or has another effect in `snapshot`.
+    fn invalidated(
+        &self,
+        index: usize,
+        refusal: Option<&Refusal>,
+        snapshot: &Snapshot,
+    ) -> SqlError {
+        self.violation_at(index, refusal).unwrap_or_else(|| match refusal {
+            Some(refusal) => self.refused_as_conflict(refusal),
+            None => self.changed(self.events[index].0, snapshot),
         })
+    }
+
+    fn changed(&self, id: AggregateId, snapshot: &Snapshot) -> SqlError {
+        self.advice.add_to(conflict_error(Conflict::Aggregate(id), snapshot))
     }
 
     /// Decides the commands on `snapshot`, and fails unless they produce the transaction's events. Decisions are
@@ -140,10 +184,9 @@ impl CommitRequest {
                     Ok([event]) if has_same_effect(event, &self.events[index].2) => {
                         aggregate.apply(event);
                     }
-                    Ok(_) if has_changed => {
-                        return Err(conflict_error(Conflict::Aggregate(id), snapshot));
+                    decided if has_changed => {
+                        return Err(self.invalidated(index, decided.err(), snapshot));
                     }
-                    Err(refusal) if has_changed => return Err(refusal_error(refusal)),
                     Ok(_) | Err(_) => {
                         let message = "COMMIT would not store the changes that the transaction saw";
                         let detail = format!(
@@ -157,7 +200,7 @@ impl CommitRequest {
         }
 
         // The refusal's cause is gone, but the statements in between may have missed acknowledged rows.
-        self.stalled_by.map_or(Ok(()), |id| Err(conflict_error(Conflict::Aggregate(id), snapshot)))
+        self.stalled_by.map_or(Ok(()), |id| Err(self.changed(id, snapshot)))
     }
 
     /// Checks the properties on which the conversion of events into commands relies.
@@ -202,7 +245,7 @@ pub(super) fn serialization_failure() -> SqlError {
 }
 
 /// Returns a serialization failure for a command that was valid in the transaction but is refused now.
-pub(super) fn refusal_error(refusal: &Refusal) -> SqlError {
+pub(crate) fn refusal_error(refusal: &Refusal) -> SqlError {
     let refused = sqlstate::refused(refusal);
     let detail = refused.detail.unwrap_or(refused.message);
 

@@ -21,13 +21,14 @@ mod attempt;
 mod checks;
 mod expected_legs;
 mod invariants;
+mod locking;
 mod requests;
 mod sentinel;
 
 use std::sync::Arc;
 
 pub(super) use attempt::pending_check;
-pub(super) use checks::conflict_error;
+pub(super) use checks::{conflict_error, refusal_error};
 use rotabase_queries::error::{Result, SqlState};
 use rotabase_raft::remote::RetryBudget;
 use rotabase_raft::{Outcome, offload};

@@ -12,13 +12,14 @@ use rotabase_engine::schedule::{
     AggregateId, Command, Event, Leg, LegId, Refusal, RotationId, Schedule,
 };
 use rotabase_queries::error::Result;
-use rotabase_queries::exec::is_overtaken;
-use rotabase_queries::projection::{LegCommits, Snapshot};
-use rotabase_raft::{Decided, Request, WriteError};
+use rotabase_queries::exec::{Conflict, is_overtaken};
+use rotabase_queries::projection::Snapshot;
+use rotabase_raft::{Decided, Request, WriteError, offload};
 use rustc_hash::FxHashMap;
 use uuid::Uuid;
 
 use super::aggregate::BareRevisions;
+use super::insertions::of_stored_rows;
 use super::partial::PartialAggregate;
 use crate::state::session::submit_error::SubmitError;
 
@@ -54,11 +55,13 @@ pub(super) struct Draft {
     pinned: BTreeMap<AggregateId, usize>,
     /// The changes that the transaction undoes, each with the number of events before its undo.
     undone: Vec<(usize, Uuid)>,
-    /// The index of each leg's first event among the first `indexed` events. [`Draft::changes_leg`] extends it.
+    /// The index of each leg's first event among the first `indexed` events. [`Draft::first_event_of`] extends it.
     legs: FxHashMap<LegId, usize>,
     indexed: usize,
     held: BTreeMap<AggregateId, PartialAggregate>,
     held_bytes: usize,
+    /// The aggregates that have entered `held` since the base last changed.
+    loaded: BTreeSet<AggregateId>,
     /// The index of the first event that was invalid on a newer snapshot, so that a statement ran on an outdated one.
     first_invalid: Option<usize>,
     bytes: usize,
@@ -81,8 +84,32 @@ pub(super) struct RequirementCounts {
     pinned: usize,
 }
 
+/// The concurrent changes that a transaction's events survive.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RebaseRules {
+    /// Whether an inserted assignment stays valid if the airplane gains or loses other rotations.
+    pub(super) adds_rotations: bool,
+    /// Whether only constraints can invalidate an [inserted row](super::insertions).
+    pub(super) is_locking: bool,
+}
+
+/// The reason why a transaction's events cannot move to a newer snapshot.
+#[derive(Debug)]
+pub(super) enum Obstacle {
+    /// Another transaction has changed one of the same rows. This is permanent, so COMMIT finds it too.
+    Overtaken(Conflict),
+    /// The command of the event at `index` is refused, or has another effect.
+    Invalid { index: usize, refusal: Option<Box<Refusal>> },
+}
+
+/// Each written aggregate whose base version has changed, with its old version.
+pub(super) type MovedAggregates = Vec<(AggregateId, Version)>;
+
 /// An aggregate whose events have been decided again on a newer snapshot.
 struct ReplayedAggregate {
+    id: AggregateId,
+    /// Its version in that snapshot.
+    base: Version,
     held: PartialAggregate,
     /// The assignments as they are decided there, with their indexes. Each records whether the airplane has others.
     assignments: Vec<(usize, Event)>,
@@ -138,59 +165,50 @@ impl Draft {
         self.written.contains_key(id)
     }
 
+    /// Returns the number of aggregates with events.
+    pub(super) fn aggregates(&self) -> usize {
+        self.written.len()
+    }
+
     /// Returns whether an event concerns the leg.
     pub(super) fn changes_leg(&mut self, id: LegId) -> bool {
+        self.first_event_of(id).is_some()
+    }
+
+    /// Returns the first event that concerns the leg.
+    pub(super) fn first_event_of(&mut self, id: LegId) -> Option<&PendingEvent> {
         for (index, (_, _, event)) in self.events.iter().enumerate().skip(self.indexed) {
             if let Some(leg) = event.leg_id() {
                 self.legs.entry(leg).or_insert(index);
             }
         }
         self.indexed = self.events.len();
-        self.legs.contains_key(&id)
+        self.legs.get(&id).map(|index| &self.events[*index])
     }
 
-    /// Rebases the events onto the snapshot `base`, and returns each aggregate whose base version changed, with its old
-    /// version.
-    ///
-    /// Returns `None` and moves nothing if another transaction has changed one of the same rows, or if an event is no
-    /// longer valid. `commits` are the events since the old base, if they are known. With `adds_rotations`, an inserted
-    /// assignment stays valid if the airplane gains or loses other rotations.
+    /// Rebases all events onto the snapshot `base`, or none. `changed` are the aggregates with events since the old base, if
+    /// they are known.
     pub(super) fn move_to(
         &mut self,
         base: &Snapshot,
-        commits: Option<&LegCommits>,
-        adds_rotations: bool,
-    ) -> Result<Option<Vec<(AggregateId, Version)>>> {
-        let candidates: Vec<_> = match commits {
-            Some(it) => it.aggregates().filter_map(|id| self.written.get_key_value(id)).collect(),
+        changed: Option<&BTreeSet<AggregateId>>,
+        rules: RebaseRules,
+    ) -> Result<Result<MovedAggregates, Obstacle>> {
+        let candidates: Vec<_> = match changed {
+            Some(ids) => ids.iter().filter_map(|id| self.written.get_key_value(id)).collect(),
             None => self.written.iter().collect(),
         };
 
         // Replay every aggregate before changing any, so that a conflict leaves the draft as it was.
-        let mut moved = Vec::new();
-        for (id, written) in candidates {
-            let version = base.version(id)?;
-            if version == written.base {
-                continue;
-            }
-            let all = &self.events;
-            let events = || written.indexes.iter().map(move |index| &all[*index].2);
-            let since = base.since(id, written.base, events().filter_map(Event::leg_id))?;
-            if self.pinned.contains_key(id) || is_overtaken(events(), &since, written.base) {
-                // This conflict is permanent, so COMMIT finds it too.
-                return Ok(None);
-            }
-            match self.replay(id, &written.indexes, base, adds_rotations)? {
-                Ok(replayed) => moved.push((*id, version, replayed)),
-                Err(index) => {
-                    self.first_invalid = self.first_invalid.into_iter().chain([index]).min();
-                    return Ok(None);
-                }
-            }
-        }
+        let events = candidates.iter().map(|(_, written)| written.indexes.len()).sum();
+        let moved =
+            match offload::run_if_large(events, || self.replay_all(candidates, base, rules))? {
+                Ok(moved) => moved,
+                Err(obstacle) => return Ok(Err(obstacle)),
+            };
 
         let mut before = Vec::with_capacity(moved.len());
-        for (id, mut version, ReplayedAggregate { held, assignments }) in moved {
+        for ReplayedAggregate { id, base: mut version, held, assignments } in moved {
             let written = self.written.get_mut(&id).expect("the entry was just looked up");
             before.push((id, std::mem::replace(&mut written.base, version)));
             for index in &written.indexes {
@@ -206,19 +224,58 @@ impl Draft {
                 self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
             }
         }
-        Ok(Some(before))
+        Ok(Ok(before))
     }
 
-    /// Replays an aggregate's events on a new base. Fails with the index of the first event whose command is refused or
-    /// has another effect there.
+    /// Records that a statement runs on an outdated snapshot, because the event at `index` is invalid on a newer one.
+    pub(super) fn note_invalid(&mut self, index: usize) {
+        self.first_invalid = self.first_invalid.into_iter().chain([index]).min();
+    }
+
+    /// Replays the events of the `candidates` that have another version in `base`.
+    fn replay_all(
+        &self,
+        candidates: Vec<(&AggregateId, &WrittenAggregate)>,
+        base: &Snapshot,
+        rules: RebaseRules,
+    ) -> Result<Result<Vec<ReplayedAggregate>, Obstacle>> {
+        let mut replayed = Vec::new();
+        for (id, written) in candidates {
+            if base.version(id)? == written.base {
+                continue;
+            }
+            if self.pinned.contains_key(id) {
+                return Ok(Err(Obstacle::Overtaken(Conflict::Aggregate(*id))));
+            }
+
+            let all = written.indexes.iter().map(|index| &self.events[*index]);
+            let events: Vec<_> =
+                if rules.is_locking { of_stored_rows(all).collect() } else { all.collect() };
+            let since =
+                base.since(id, written.base, events.iter().filter_map(|it| it.2.leg_id()))?;
+            for (.., event) in events {
+                if is_overtaken(std::iter::once(event), &since, written.base) {
+                    let row = event.leg_id().map_or(Conflict::Aggregate(*id), Conflict::Leg);
+                    return Ok(Err(Obstacle::Overtaken(row)));
+                }
+            }
+
+            // An overtaken row in a later aggregate takes precedence, because it may be the cause of a refusal.
+            replayed.push(self.replay(id, &written.indexes, base, rules.adds_rotations)?);
+        }
+        Ok(replayed.into_iter().collect())
+    }
+
+    /// Replays an aggregate's events on a new base, up to the first invalid one.
     fn replay(
         &self,
         id: &AggregateId,
         indexes: &[usize],
         base: &Snapshot,
         adds_rotations: bool,
-    ) -> Result<Result<ReplayedAggregate, usize>> {
+    ) -> Result<Result<ReplayedAggregate, Obstacle>> {
         let mut held = PartialAggregate::load(id, base)?;
+        let version = held.version;
         let mut assignments = Vec::new();
         for &index in indexes {
             let own = &self.events[index].2;
@@ -236,21 +293,24 @@ impl Draft {
                     held.apply(event);
                     assignments.push((index, event.clone()));
                 }
-                Ok(_) | Err(_) => return Ok(Err(index)),
+                decided => {
+                    let refusal = decided.err().cloned().map(Box::new);
+                    return Ok(Err(Obstacle::Invalid { index, refusal }));
+                }
             }
         }
-        Ok(Ok(ReplayedAggregate { held, assignments }))
+        Ok(Ok(ReplayedAggregate { id: *id, base: version, held, assignments }))
     }
 
     /// Evicts the cached states of aggregates without own events, which are stale after the base changes.
     pub(super) fn forget_unwritten(&mut self) {
-        let written = &self.written;
-        let dropped = &mut self.held_bytes;
-        self.held.retain(|id, held| {
-            let keep = written.contains_key(id);
-            *dropped -= if keep { 0 } else { held.bytes() };
-            keep
-        });
+        for id in std::mem::take(&mut self.loaded) {
+            if !self.writes(&id)
+                && let Some(held) = self.held.remove(&id)
+            {
+                self.held_bytes = self.held_bytes.saturating_sub(held.bytes());
+            }
+        }
     }
 
     /// Decides the commands of one statement atomically and buffers their events.
@@ -261,6 +321,7 @@ impl Draft {
     ) -> Result<Decided, SubmitError> {
         if self.held_bytes > HELD_BYTES_MAX {
             self.held.clear();
+            self.loaded.clear();
             self.held_bytes = 0;
         }
         let mark = self.events.len();
@@ -381,6 +442,7 @@ impl Draft {
                 held.reapply(&self.events[*index].2, base)?;
             }
             self.held_bytes += held.bytes();
+            self.loaded.insert(*id);
             self.held.insert(*id, held);
         }
         let held = self.held.get_mut(id).expect("the entry exists or was just inserted");

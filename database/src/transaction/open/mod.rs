@@ -15,8 +15,10 @@
 //! version or the legs that they change. Each aggregate that was only read gets a version check. If a version has changed,
 //! [`Footprint::conflict`] determines whether the transaction must fail with 40001.
 
+mod advance;
 mod aggregate;
 mod draft;
+mod insertions;
 mod inspection;
 mod memory;
 #[cfg(test)]
@@ -36,6 +38,7 @@ use std::sync::{Arc, OnceLock};
 
 pub(crate) use aggregate::{command_of, stored_state};
 pub(crate) use draft::PendingEvent;
+pub(crate) use insertions::{UpsertedEvents, inserted_into, of_stored_rows};
 pub use inspection::{Side, WrittenRows};
 pub(crate) use partial::PartialAggregate;
 pub(crate) use references::References;
@@ -59,7 +62,9 @@ use self::savepoints::{Savepoint, WriteMark};
 use self::unchanged_rows::UnchangedRows;
 use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
+use crate::state::session::settings::Concurrency;
 use crate::state::session::submit_error::SubmitError;
+use crate::transaction::concurrency::ConflictAdvice;
 
 /// The maximum number of events that are applied to the view on a runtime worker.
 const EVENTS_FOLDED_INLINE_MAX: usize = 64;
@@ -92,7 +97,15 @@ pub(crate) struct OpenTransaction {
     pub(crate) may_have_shown_ids: bool,
     /// The schedule that its statements read and write, once one has.
     scope: Option<Scope>,
+    /// The value of `rotabase.concurrency` with which it first used a table of the plan.
+    pub(crate) concurrency: Option<Concurrency>,
+    /// Whether the running statement of a locking transaction has yet to lock its rows. The snapshot stays meanwhile,
+    /// because other transactions can still change those rows.
+    pub(crate) has_unlocked_writes: bool,
+    /// Whether it has run a COPY FROM or a CALL.
+    pub(crate) has_copy_or_call: bool,
     draft: Draft,
+    upserted: UpsertedEvents,
     /// The commands that wait for COMMIT to be decided. A write node uses them in place of the draft.
     deferred: Vec<Request<Schedule>>,
     /// The approximate memory use of `deferred` in bytes.
@@ -140,9 +153,13 @@ pub(crate) struct CommitRequest {
     /// Whether it is SERIALIZABLE.
     pub(crate) serializable: bool,
     /// Whether the transaction's rotation assignments may be added to concurrent assignments for the same airplane.
-    /// This requires recorded reads: a transaction that saw an airplane without a rotation expects its own to be the
-    /// only one.
+    /// An optimistic transaction needs recorded reads for that: if it saw an airplane without a rotation, it expects its
+    /// own to be the only one.
     pub(crate) adds_rotations: bool,
+    /// Whether its statements have locked the stored rows that they wrote.
+    pub(crate) is_locking: bool,
+    pub(crate) upserted: UpsertedEvents,
+    pub(crate) advice: ConflictAdvice,
 }
 
 impl CommitRequest {
@@ -217,7 +234,11 @@ impl OpenTransaction {
             leg_ids: LegIdSource::Generated,
             may_have_shown_ids: false,
             scope: None,
+            concurrency: None,
+            has_unlocked_writes: false,
+            has_copy_or_call: false,
             draft: Draft::default(),
+            upserted: UpsertedEvents::default(),
             deferred: Vec::new(),
             deferred_bytes: 0,
             view: View::default(),
@@ -313,38 +334,34 @@ impl OpenTransaction {
             || matches!(self.modes.isolation, Isolation::RepeatableRead | Isolation::Serializable)
     }
 
-    /// Returns whether the events of `commands` more commands could make the transaction too large to advance.
-    pub(crate) fn may_stop_advancing(&self, commands: usize) -> bool {
-        // A command that inserts a row emits at most two events.
-        (self.events()..self.events() + 2 * commands).contains(&view::EVENTS_MOVED_MAX)
+    /// Returns whether `rotabase.concurrency = locking` applies.
+    pub(crate) fn is_locking(&self) -> bool {
+        self.concurrency == Some(Concurrency::Locking) && !self.is_fixed()
     }
 
-    /// Moves the transaction to the snapshot `newest`, if its isolation level and its writes allow that.
-    pub(crate) fn advance(&mut self, newest: &Snapshot) -> Result<()> {
-        self.advance_since(self.mark(), newest)
+    /// Returns the value for [`CommitRequest::adds_rotations`].
+    fn adds_rotations(&self) -> bool {
+        !self.implicit || self.is_locking()
     }
 
-    /// Like [`Self::advance`], but the events after `mark` do not count towards the size at which the snapshot stops.
-    pub(crate) fn advance_since(&mut self, mark: WriteMark, newest: &Snapshot) -> Result<()> {
-        let fixed = self.is_fixed() || self.inspected.is_some();
-        let stays = fixed || mark.events > view::EVENTS_MOVED_MAX;
-        let adds_rotations = !self.implicit && self.cluster_supports_planning;
-        for (id, before) in self.view.advance(newest, stays, &mut self.draft, adds_rotations)? {
-            self.clamp(&id, before);
+    pub(crate) fn conflict_advice(&self) -> ConflictAdvice {
+        if self.concurrency != Some(Concurrency::Optimistic) || self.is_fixed() {
+            ConflictAdvice::None
+        } else if self.has_copy_or_call {
+            ConflictAdvice::LockingOrAutocommit
+        } else {
+            ConflictAdvice::Locking
         }
+    }
 
-        self.is_stalled = !fixed && self.base().is_some_and(|base| !base.is(newest));
-        Ok(())
+    /// Adds the events since `mark` to the [`UpsertedEvents`].
+    pub(crate) fn note_upserted(&mut self, mark: WriteMark) {
+        self.upserted.push(mark.events..self.draft.events().len());
     }
 
     /// Returns the transaction's snapshot without its own events, once it has one.
     pub(crate) fn base(&self) -> Option<&Snapshot> {
         self.view.base()
-    }
-
-    /// Returns the base if it is older than the isolation level promises.
-    pub(crate) fn stalled_base(&self) -> Option<&Snapshot> {
-        self.base().filter(|_| self.is_stalled)
     }
 
     /// Returns an aggregate's version, including the transaction's own events.
@@ -395,17 +412,29 @@ impl OpenTransaction {
         if are_changed { None } else { self.view.base().cloned() }
     }
 
-    /// Returns whether the view has the same row for a leg as the base, including the version of its aggregate.
-    pub(crate) fn shows_stored_leg(&self, id: LegId) -> Result<bool> {
-        let Some(base) = self.view.base() else { return Ok(false) };
-        Ok(base.leg(id)?.is_some_and(|row| !self.draft.writes(&row.owner.aggregate())))
+    /// Returns a snapshot that has the same row for a stored leg as the view, including the version of its aggregate.
+    /// Returns `None` if only the view has that row.
+    pub(crate) fn base_for_stored_leg(&mut self, id: LegId) -> Result<Option<Snapshot>> {
+        let Some(base) = self.view.base() else { return Ok(None) };
+        let Some(owner) = base.leg(id)?.map(|row| row.owner.aggregate()) else { return Ok(None) };
+        if !self.draft.writes(&owner) {
+            return Ok(Some(base.clone()));
+        }
+
+        // Only a locking transaction advances at any size, and might then apply all its events for each statement.
+        if !self.is_locking() || self.draft.changes_leg(id) {
+            return Ok(None);
+        }
+        Ok(Some(base.clone().with_version(&owner, self.version(&owner)?)))
     }
 
     /// Returns the aggregate in which other sessions find a leg that the transaction has changed.
     pub(crate) fn stored_holder(&mut self, leg: LegId) -> Result<Option<AggregateId>> {
-        if !self.draft.changes_leg(leg) {
-            return Ok(None);
+        let Some((id, _, event)) = self.draft.first_event_of(leg) else { return Ok(None) };
+        if inserted_into(event).is_none() {
+            return Ok(Some(*id));
         }
+
         let Some(base) = self.view.base() else { return Ok(None) };
         Ok(base.leg(leg)?.map(|row| row.owner.aggregate()))
     }
@@ -473,6 +502,7 @@ impl OpenTransaction {
             self.clamp(&id, base);
         }
         self.view.truncate(events);
+        self.upserted.truncate(events);
         // Reducing the charge cannot fail.
         let _ = self.charge.set(self.bytes());
     }
@@ -491,7 +521,9 @@ impl OpenTransaction {
         }
 
         let serializable = has_events && self.is_serializable();
-        let adds_rotations = !self.implicit;
+        let adds_rotations = self.adds_rotations();
+        let is_locking = self.is_locking();
+        let advice = self.conflict_advice();
         let first = self.view.first();
         let base = self.view.base().cloned();
         let recorded = self.recorded_reads().clone();
@@ -526,6 +558,9 @@ impl OpenTransaction {
             leg_ids: self.leg_ids,
             serializable,
             adds_rotations,
+            is_locking,
+            upserted: self.upserted,
+            advice,
         })
     }
 }

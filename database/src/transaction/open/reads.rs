@@ -58,12 +58,13 @@ impl RecordedReads {
 }
 
 impl OpenTransaction {
-    /// Returns whether statements record their reads. They do not in a read-only transaction, in a scenario, during an
-    /// inspection, and in an implicit transaction below SERIALIZABLE, whose statements were sent before the client saw
-    /// any result.
+    /// Returns whether statements record their reads. They do not in a read-only or locking transaction, in a scenario,
+    /// during an inspection, and in an implicit transaction below SERIALIZABLE, whose statements were sent before the client
+    /// saw any result.
     fn records_reads(&self) -> bool {
         let may_write = !self.stays_read_only() || self.has_written();
         may_write
+            && !self.is_locking()
             && !self.in_scenario()
             && self.inspected.is_none()
             && (!self.implicit || self.is_serializable())

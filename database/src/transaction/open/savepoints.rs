@@ -78,6 +78,8 @@ impl OpenTransaction {
     pub(crate) fn roll_back_to(&mut self, name: &str) -> Option<SavepointState> {
         let at = self.savepoints.iter().rposition(|it| it.name == name)?;
         self.savepoints.truncate(at + 1);
+        // The failed statement may have been abandoned in the middle of a run.
+        self.has_unlocked_writes = false;
         // An error can name a leg.
         self.may_have_shown_ids = true;
         self.modes.read_only = self.savepoints[at].read_only;

@@ -240,6 +240,9 @@ impl OpenTransaction {
             base,
             leg_ids: LegIdSource::Generated,
             serializable: false,
+            is_locking: false,
+            upserted: super::UpsertedEvents::default(),
+            advice: super::ConflictAdvice::None,
             adds_rotations: false,
         };
         Ok(Some(request))

@@ -156,6 +156,7 @@ fn written_row(command: &Command) -> Option<Part> {
         Command::AddRotation(rotation) | Command::UnassignRotation(Some(rotation)) => {
             Some(Part::Leg(LegId(rotation.0)))
         }
+        Command::FileFlight { .. } => None,
         _ => match command.child_key() {
             Some(key) => Some(Part::Leg(child_part(key))),
             None => Schedule::changed_part(command).map(|_| Part::Itself),

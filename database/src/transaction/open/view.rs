@@ -1,18 +1,18 @@
 //! The snapshot that a transaction's queries read: a snapshot of the projections with the transaction's own events
 //! applied on top.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::ops::Range;
 
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::position::{Positions, Version};
+use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AggregateId, ScenarioEntry};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::{FoldCaches, LegCommits, Reversal, Snapshot, charging_growth};
 
-use super::draft::{Draft, PendingEvent};
+use super::draft::{Draft, MovedAggregates, Obstacle, PendingEvent, RebaseRules};
 
-/// The maximum number of own events with which a transaction still advances to a newer snapshot. Advancing may
+/// The maximum number of own events with which an optimistic transaction still advances to a newer snapshot. Advancing may
 /// reapply all of them, so a larger transaction keeps its current base.
 pub(crate) const EVENTS_MOVED_MAX: usize = 1000;
 
@@ -24,6 +24,9 @@ const CACHE_BYTES_MAX: usize = 16 << 20;
 
 /// The size of the rows that reapplying own events produces in the time that catching up with one concurrent event takes.
 const BYTES_PER_CAUGHT_UP_EVENT: usize = 1536;
+
+/// The number of written aggregates up to which looking up their versions is cheaper than reading the log.
+const VERSIONS_COMPARED_MAX: usize = 32;
 
 /// A transaction's base snapshot and its own events on top.
 #[derive(Debug, Default)]
@@ -143,31 +146,41 @@ impl View {
         self.base = Some(base);
     }
 
-    /// Moves the base to `newest`, unless `fixed` is set or the draft cannot be rebased. Returns each written aggregate
-    /// whose base version changed, with its old version. [`Draft::move_to`] explains `adds_rotations`.
+    /// Moves the base to `newest`, unless `fixed` is set or the draft cannot be rebased.
     pub(super) fn advance(
         &mut self,
         newest: &Snapshot,
         fixed: bool,
         draft: &mut Draft,
-        adds_rotations: bool,
-    ) -> Result<Vec<(AggregateId, Version)>> {
+        rules: RebaseRules,
+    ) -> Result<Result<MovedAggregates, Obstacle>> {
         let Some(base) = &self.base else {
             self.begin(newest.clone(), newest.positions().clone());
-            return Ok(Vec::new());
+            return Ok(Ok(Vec::new()));
         };
         if fixed || base.is(newest) {
-            return Ok(Vec::new());
+            return Ok(Ok(Vec::new()));
         }
+
         // A few concurrent events are cheaper to apply than all own events.
         let own_bytes = self.above.as_ref().map_or(0, |above| above.snapshot.own_bytes());
         let commits = match EVENTS_MOVED_MAX.min(own_bytes / BYTES_PER_CAUGHT_UP_EVENT) {
             0 => None,
             events_max => base.leg_commits_until(newest, events_max)?,
         };
-        let Some(moved) = draft.move_to(newest, commits.as_ref(), adds_rotations)? else {
-            return Ok(Vec::new());
+
+        let changed: Option<BTreeSet<AggregateId>> = match &commits {
+            Some(commits) => Some(commits.aggregates().copied().collect()),
+            None if draft.aggregates() > VERSIONS_COMPARED_MAX => base
+                .commits_until(newest, EVENTS_MOVED_MAX.min(draft.aggregates()), |_, _| true)?
+                .map(|commits| commits.events().map(|(id, _)| id).collect()),
+            None => None,
         };
+        let moved = draft.move_to(newest, changed.as_ref(), rules)?;
+        if moved.is_err() {
+            return Ok(moved);
+        }
+
         draft.forget_unwritten();
         self.base = Some(newest.clone());
         if let Some((above, commits)) = self.above.take().zip(commits) {

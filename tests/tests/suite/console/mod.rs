@@ -14,6 +14,7 @@ mod house_rules;
 mod import_choices;
 mod import_page;
 mod live;
+mod locking_roles;
 mod modules;
 mod nginx;
 mod nodes;

@@ -12,6 +12,8 @@ mod lagging_transactions;
 mod large_writes;
 mod local_time;
 mod lock_conflicts;
+mod locking_imports;
+mod locking_members;
 mod locking_queries;
 mod long_rotations;
 mod model;
@@ -31,7 +33,8 @@ mod transactions_random;
 mod unique_leg_ids;
 
 super::transcripts! {
-    airplane_rotations, commands, earlier_parts, idempotency, idempotent_statements, leg_moves,
+    airplane_rotations, commands, concurrency_setting, earlier_parts, idempotency,
+    idempotent_statements, leg_moves,
     local_time, locking_queries, modes, multi_leg_updates, no_effect, own_deletion,
     serializable_reads, stale_refusals, transaction_blocks, transaction_conflicts, transactions,
     validated_reads, written_rows,

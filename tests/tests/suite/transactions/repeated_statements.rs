@@ -17,7 +17,7 @@ fn raise(code: &str) -> String {
 }
 
 /// Runs `waiting`, and once it waits for a lock of `holder`, runs `releasing` there. Returns the rows of `waiting`.
-async fn run_behind(
+pub(super) async fn run_behind(
     (waiter, waiting): (&TestClient, &str),
     (holder, releasing): (&TestClient, &[&str]),
 ) -> Vec<String> {
@@ -25,7 +25,7 @@ async fn run_behind(
     tokio::join!(waiter.rows(waiting), run_when_blocking(holder, &process, releasing)).0
 }
 
-async fn run_when_blocking(holder: &TestClient, process: &str, statements: &[&str]) {
+pub(super) async fn run_when_blocking(holder: &TestClient, process: &str, statements: &[&str]) {
     let is_blocking = format!("SELECT pg_backend_pid() = ANY (pg_blocking_pids({process}))");
     while holder.one(&is_blocking).await != "t" {
         tokio::time::sleep(std::time::Duration::from_millis(5)).await;

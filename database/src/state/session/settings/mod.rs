@@ -37,6 +37,18 @@ use super::api::{Logged, StatementLog};
 use super::notices::MessageLevel;
 use crate::state::node::Consistency;
 
+/// The name of the setting that selects the [`Concurrency`].
+pub(crate) const CONCURRENCY: &str = "rotabase.concurrency";
+
+/// The way in which READ COMMITTED transactions that write the same row are ordered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Concurrency {
+    /// The second COMMIT fails.
+    Optimistic,
+    /// The second statement waits.
+    Locking,
+}
+
 /// The name of the setting that selects the scenario.
 pub(crate) const SCENARIO: &str = "rotabase.scenario";
 
@@ -67,6 +79,7 @@ pub(crate) struct SessionSettings {
     /// The unsent warning that a rollback has reverted a `SET` of the scenario.
     reverted_scenario: Option<Box<SqlError>>,
     validates_reads: bool,
+    concurrency: Concurrency,
     verdict: bool,
     read_only: bool,
     serializable: bool,
@@ -128,6 +141,7 @@ impl SessionSettings {
             pinned_scenario: None,
             reverted_scenario: None,
             validates_reads: true,
+            concurrency: Concurrency::Optimistic,
             verdict: false,
             read_only: false,
             serializable: false,
@@ -440,6 +454,11 @@ impl SessionSettings {
         self.validates_reads
     }
 
+    /// `rotabase.concurrency`.
+    pub(crate) fn concurrency(&self) -> Concurrency {
+        self.concurrency
+    }
+
     /// `rotabase.verdict`.
     pub(crate) fn wants_verdict(&self) -> bool {
         self.verdict
@@ -538,6 +557,8 @@ impl SessionSettings {
             "default_transaction_read_only" => self.read_only = value == "on",
             "default_transaction_isolation" => self.serializable = value == "serializable",
             "rotabase.validate_reads" => self.validates_reads = value == "on",
+            CONCURRENCY if value == "locking" => self.concurrency = Concurrency::Locking,
+            CONCURRENCY => self.concurrency = Concurrency::Optimistic,
             "rotabase.verdict" => self.verdict = value == "on",
             SCENARIO => self.scenario = if_set(),
             "rotabase.note" => self.note = if_set(),

@@ -423,6 +423,13 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Point in time as of which queries read the schedule. Empty reads the current schedule.",
     ),
     setting(
+        super::CONCURRENCY,
+        "optimistic",
+        SettingKind::Word(&["optimistic", "locking"]),
+        false,
+        "Whether READ COMMITTED transactions that write the same row fail at COMMIT (optimistic) or wait for each other (locking).",
+    ),
+    setting(
         "rotabase.consistency",
         "session",
         SettingKind::Word(&["session", "eventual", "strong"]),

@@ -1,5 +1,6 @@
 //! Runs the conversion of each part of a COPY, and submits its commands.
 
+mod locks;
 pub(super) mod parts;
 pub(super) mod store;
 pub(super) mod stream;

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_raft::{AttemptError, Request, WriteError};
 
+use super::locks::note_locks;
 use super::stream::{CommandSource, CommandStream};
 use crate::state::session::running;
 use crate::state::session::submit_error::SubmitError;
@@ -15,6 +16,7 @@ use crate::state::sqlstate;
 use crate::statement::copy::commands::chunk::{Chunk, with_line};
 use crate::statement::copy::conversion::converter::ReadRows;
 use crate::transaction::StatementContext;
+use crate::transaction::locked_writes::note_kept;
 use crate::transaction::open_write::{
     Attempt, AttemptResult, classify, failed, has_changed, in_one_write,
 };
@@ -31,7 +33,7 @@ pub(crate) async fn store(
         // A second pass would see the chunks that the first has added to the transaction.
         let finds_refusals = source.lists_refusals(context);
         let input = CommandStream::read(context, source, finds_refusals, statement).await?;
-        let decided = decide_in_transaction(context, input, statement).await;
+        let decided = decide_in_transaction(context, source, input, statement).await;
         return decided.map_err(|error| statement.explain(error));
     }
     let error = match in_one_write(context, statement, Load(source)).await {
@@ -140,11 +142,13 @@ async fn decide(
 
 async fn decide_in_transaction(
     context: &mut StatementContext,
+    source: &CommandSource<'_>,
     mut input: CommandStream,
     statement: &running::StatementGuard,
 ) -> Result<ReadRows> {
     let mut refused = None;
     while let Some(chunk) = statement.wait(input.waiting.recv()).await? {
+        note_locks(context, &source.part.copy, &chunk.requests);
         if refused.is_some() {
             continue;
         }
@@ -162,6 +166,7 @@ async fn decide_in_transaction(
         };
     }
     let loaded = input.ended().await?;
+    note_kept(context, &loaded.kept);
     if let Some(txn) = context.transaction.open_mut() {
         rotabase_raft::offload::run_if_large(loaded.kept.len(), || txn.note_kept(&loaded.kept))?;
     }
