@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rotabase_engine::schedule::{AggregateId, Schedule};
-use rotabase_queries::error::Result;
+use rotabase_queries::error::{Result, SqlState};
 use rotabase_queries::exec::Part;
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::CommandRequest;
@@ -148,9 +148,15 @@ impl ComputedChange {
         let reads = context.transaction.open().and_then(OpenTransaction::reads);
         let mut effects = context.names.effects();
         let is_restored = self.origin == Origin::Restored;
+        let stalled = StalledSnapshot::of(context);
 
         let computed = blocking_for(statement, move || {
-            let Computation { commands, depends_on, notices } = compute(&snapshot, &limits)?;
+            let computation = compute(&snapshot, &limits);
+            if lacks_row(&computation) {
+                stalled.check_lookup(|it| Ok(lacks_row(&compute(it, &limits))))?;
+            }
+
+            let Computation { commands, depends_on, notices } = computation?;
             let mut requests = Vec::with_capacity(depends_on.len() + commands.len());
             // The checks precede the commands, which raise the versions.
             for id in depends_on {
@@ -205,6 +211,11 @@ impl ComputedChange {
             _ => error,
         }
     }
+}
+
+/// Returns whether an argument of the procedure names a row that the snapshot lacks.
+fn lacks_row(computation: &Result<Computation>) -> bool {
+    computation.as_ref().is_err_and(|error| error.state == SqlState::NO_DATA_FOUND)
 }
 
 impl Repeatable for ComputedChange {

@@ -1,4 +1,4 @@
-//! Turns a constraint violation into 40001 if only a snapshot that has stopped advancing causes it.
+//! Turns a constraint violation or a missing row into 40001 if only a snapshot that has stopped advancing causes it.
 //!
 //! Each check compares the row that causes the error. If any concurrent write sufficed, a client of a busy server would
 //! retry a real violation for ever.
@@ -28,6 +28,11 @@ impl StalledSnapshot {
             let newest = context.database.projections().snapshot();
             Some(Stall { base, newest, advice: txn.conflict_advice() })
         }))
+    }
+
+    /// Returns the node's snapshot, if the transaction has stopped before it.
+    pub(crate) fn newest(&self) -> Option<&Snapshot> {
+        self.0.as_ref().map(|stall| &stall.newest)
     }
 
     /// Like [`Self::check_lookup`], for the row that has caused `refusal`.
