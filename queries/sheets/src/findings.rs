@@ -6,7 +6,7 @@ use rotabase_values::error::{Remedy, SqlError, SqlState};
 use rotabase_values::wording::{self, and_more, counted_plain};
 
 use crate::layout::Layout;
-use crate::report::{Answer, Choice, Question, Topic};
+use crate::report::{Answer, Choice, Question, Suggestion, Topic};
 
 /// The maximum number of lines in a list.
 const LISTED_MAX: usize = 50;
@@ -61,6 +61,7 @@ pub(crate) struct Findings {
     /// The values that were stored, but may mean something else.
     pub(crate) doubts: List,
     pub(crate) warnings: Vec<SqlError>,
+    pub(crate) suggestions: Vec<Suggestion>,
     pub(crate) questions: Vec<Question>,
     /// The number of bad rows, their errors, and the first one.
     pub(crate) bad_rows: u64,
@@ -145,6 +146,8 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
     let layouts = open.iter().rev().filter_map(|it| {
         if let Answer::Layout(layout) = &it.choices.first()?.answer { Some(layout) } else { None }
     });
+    // The first of several clocks is no likelier than the others, and a wrong one moves every leg.
+    let layouts = layouts.filter(|it| !it.sets_time_mode());
     let (count, merged) = layouts.fold((0, Layout::default()), |(count, mut merged), layout| {
         merged.merge(layout);
         (count + 1, merged)
@@ -155,7 +158,7 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
                 .to_owned()
         }
         _ => format!(
-            "Nothing was stored. One layout holds several answers. This one has the first of each: {}",
+            "Nothing was stored. One layout holds several answers. Except for time zones, this one has the first of each: {}",
             Answer::Layout(Box::new(merged))
         ),
     };

@@ -14,6 +14,12 @@ use serde_json::Value;
 /// The value of `table` or `column` that skips a sheet or a column. JSON can also write it as `null`.
 pub const IGNORED: &str = "";
 
+/// Marks a code that the user must fill into an offered layout. [`Layout::parse`] refuses it.
+pub(crate) const CODE_PLACEHOLDER: &str = "CODE";
+
+/// The same for a time zone.
+pub const ZONE_PLACEHOLDER: &str = "AREA/CITY";
+
 /// The choices for a file. Those outside `sheets` apply to all sheets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, Serialize)]
 #[serde(default, deny_unknown_fields)]
@@ -34,6 +40,9 @@ pub struct Layout {
     /// Whether the rows with struck-through values are loaded.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub struck_rows: Option<bool>,
+    /// Whether a row for several legs of a through flight is loaded, although other rows have those legs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub through_rows: Option<bool>,
     /// The first number for legs without a flight number. Without it, such legs are refused.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub number_flights_from: Option<u16>,
@@ -76,7 +85,36 @@ pub struct ColumnLayout {
 impl Layout {
     /// Parses the value of the option `LAYOUT`.
     pub fn parse(json: &str) -> Result<Self> {
-        serde_json::from_str(json).map_err(|error| invalid(&error.to_string()))
+        let layout: Self =
+            serde_json::from_str(json).map_err(|error| invalid(&error.to_string()))?;
+        layout.refuse_placeholders()?;
+        Ok(layout)
+    }
+
+    fn refuse_placeholders(&self) -> Result<()> {
+        let refusal = |placeholder: &str, key: &str| {
+            invalid(&format!("\"{placeholder}\" for \"{key}\" is a placeholder"))
+        };
+
+        let mut values = self.columns.values().flat_map(|it| &it.values);
+        if let Some((key, code)) = values.find(|(_, it)| *it == CODE_PLACEHOLDER) {
+            return Err(refusal(code, key).with_hint("Replace it with the IATA code."));
+        }
+
+        let modes = self.columns.iter().filter_map(|(key, it)| Some((key, it.time_mode.as_ref()?)));
+        if let Some((key, zone)) = modes.chain(&self.zones).find(|(_, it)| *it == ZONE_PLACEHOLDER)
+        {
+            let hint = "Replace it with the zone's name in the tz database, or with a UTC offset.";
+            return Err(refusal(zone, key).with_hint(hint));
+        }
+        self.sheets.values().try_for_each(Self::refuse_placeholders)
+    }
+
+    /// Returns whether the layout selects the clock of any column.
+    pub(crate) fn sets_time_mode(&self) -> bool {
+        self.time_mode.is_some()
+            || self.columns.values().any(|it| it.time_mode.is_some())
+            || self.sheets.values().any(Self::sets_time_mode)
     }
 
     /// Returns a layout with the choices for one column.
@@ -98,6 +136,7 @@ impl Layout {
         self.hidden_rows = other.hidden_rows.or(self.hidden_rows);
         self.time_mode = other.time_mode.clone().or(self.time_mode.take());
         self.struck_rows = other.struck_rows.or(self.struck_rows);
+        self.through_rows = other.through_rows.or(self.through_rows);
         self.number_flights_from = other.number_flights_from.or(self.number_flights_from);
         self.days = other.days.clone().or(self.days.take());
         self.zones.extend(other.zones.clone());

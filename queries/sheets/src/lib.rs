@@ -8,7 +8,8 @@
 //! 2. **No default for a meaning.** A missing time mode, time zone, date or end of a period is a [`Question`].
 //! 3. **Unused data must agree.** Other times, block times and weekdays are checked against the legs (`legs::checks`), and
 //!    other columns of dates, times or statuses are questions (`unused`). So are rival columns that differ (`rivals`).
-//!    Unused aircraft types, code shares and day offsets are warnings (`lost_columns`, `legs::leg_order`).
+//!    Other doubts are warnings, most with a [`Suggestion`] (`lost_columns`, `stated_zones`, `suspect_codes`,
+//!    `legs::through_rows`, `legs::leg_order`).
 //! 4. **Only the set of rows matters.** No step depends on the order of rows or columns, and the result is sorted.
 //!
 //! # Stages
@@ -48,6 +49,9 @@ mod row_dates;
 mod rows;
 mod sheet;
 pub mod stamps;
+mod stated_zones;
+mod suggestions;
+mod suspect_codes;
 pub mod tables;
 mod time_modes;
 mod unused;
@@ -66,7 +70,9 @@ use grid::Grid;
 pub use layout::{ColumnLayout, Layout};
 pub use options::{DateOrder, Options, Stored, TimeMode};
 use recognise::{Recognised, layout_of, recognise};
-pub use report::{Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Topic};
+pub use report::{
+    Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Suggestion, Topic,
+};
 pub use rotabase_airports as known_airports;
 use rotabase_engine::schedule::{AirportCode, FlightNumber, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
@@ -152,6 +158,8 @@ struct Known {
     fleet: Fleet,
     /// The flight numbers that are taken, which no leg without one gets.
     flight_numbers: BTreeSet<FlightNumber>,
+    /// Whether any leg got its flight number from the layout.
+    has_numbered: bool,
     /// The last day of open-ended periods.
     horizon: Option<i64>,
 }
@@ -252,6 +260,7 @@ pub fn read(
         zones: stored.zones,
         fleet: Fleet::new(&stored.registrations),
         flight_numbers: BTreeSet::new(),
+        has_numbered: false,
         horizon: horizon.map(|(_, last)| last),
     };
     let file = File::load(input, options, u32::MAX, budget)?;
@@ -277,9 +286,14 @@ pub fn read(
     found.sort_shared_by_key(|it| it.table().map(Table::rank));
     let (mut errors, mut names) = (Vec::new(), Vec::new());
     for found in found {
-        let (index, name) = (found.index, found.name);
+        let Recognised { index, name, is_tentative, .. } = found;
         let (sheet, rows) = read_sheet(found, options, file.calendar, &mut known, budget)
             .map_err(|error| in_sheet(name, error))?;
+        if is_tentative && !is_storable(&sheet, &known.fleet) {
+            report.withdraw(index);
+            continue;
+        }
+
         for (earlier, name) in import.sheets.iter().zip(&names) {
             legs::check_versions(&sheet, &rows, (earlier, *name));
         }
@@ -302,9 +316,18 @@ pub fn read(
             .filter(|it| it.index == index)
             .for_each(|it| it.counts.skipped = findings.bad_rows);
         report.questions.extend(findings.questions);
+        report.suggestions.extend(findings.suggestions);
         report.time_modes.extend(findings.time_modes);
     }
     import.messages.extend(skipped);
+
+    let mut given = options.layout.clone();
+    // `rotabase check` sets this key for every file.
+    if !known.has_numbered {
+        given.number_flights_from = None;
+    }
+    import.messages.extend(suggestions::finish(&mut report.suggestions, &given));
+
     findings::combined(findings::asking(&report.questions).into_iter().chain(errors))
         .map_or(Ok(import), Err)
 }
@@ -329,6 +352,7 @@ fn read_sheet<'g>(
     sheet.check_hidden_rows();
     sheet.check_struck_rows();
     sheet.check_unused();
+    sheet.check_codes();
     let mut rows = match sheet.table.has_legs() {
         true => legs::read(&sheet, known, budget)?,
         false if is_complete => plain::read(&sheet, known, budget)?,
@@ -336,6 +360,15 @@ fn read_sheet<'g>(
     };
     (rows.export.lacks_rows, rows.export.is_beside_legs) = (lacks_rows, is_beside_legs);
     Ok((sheet, rows))
+}
+
+/// Returns whether a sheet was read without questions or bad rows, and names only known airplanes.
+fn is_storable(sheet: &Sheet<'_>, fleet: &Fleet) -> bool {
+    let findings = sheet.findings.borrow();
+    let airplanes = sheet.field(tables::ColumnId::Registration);
+    findings.questions.is_empty()
+        && findings.bad_rows == 0
+        && airplanes.is_none_or(|field| field.texts().all(|it| fleet.has(it.text())))
 }
 
 /// Returns the notice that states how a sheet was read.

@@ -9,6 +9,7 @@ use crate::layout::{ColumnLayout, invalid};
 use crate::parsed::Parsed;
 use crate::plain::AIRPORT;
 use crate::sheet::{First, Sheet};
+use crate::stated_zones::StatedZones;
 use crate::tables::ColumnId;
 use crate::time_modes::{UTC, own_base};
 use crate::values::codes;
@@ -68,7 +69,18 @@ impl<'s> Periods<'s> {
             .time_bases([timed(0)?, timed(1)?], &|row| zones.name(*airports.valid(row)?), &|| None)?
             .map(|it| it.unwrap_or(UTC));
         let covers_last_day = covers_last_day(sheet, &dates, &clocks[1])?;
-        Ok(Self { dates, clocks, bases, airports, zones, covers_last_day })
+        let periods = Self { dates, clocks, bases, airports, zones, covers_last_day };
+
+        if periods.bases.contains(&TimeBase::Local) {
+            let start = |row: &usize| {
+                let time = periods.time(*row, 0).ok()?;
+                let is_finite = !matches!(time, TIMESTAMP_MINUS_INFINITY | TIMESTAMP_INFINITY);
+                is_finite.then_some((*periods.airports.valid(*row)?, time))
+            };
+            let starts = sheet.rows.iter().filter_map(start);
+            StatedZones::read(sheet).check(&periods.zones, &known.zones, starts);
+        }
+        Ok(periods)
     }
 
     /// Returns the start and the end of a row in UTC.
@@ -108,7 +120,8 @@ impl<'s> Periods<'s> {
                         "a maintenance period in local time needs an airport with a time zone",
                     );
                     error.with_hint(
-                        "Name the airport, or write UTC times and add \"(UTC)\" to the headings.",
+                        "Name the airport, select its column as \"airport\" with LAYOUT, \
+                         or write UTC times and add \"(UTC)\" to the headings.",
                     )
                 };
                 let airport = self

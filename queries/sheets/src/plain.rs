@@ -17,13 +17,12 @@ use crate::maintenance::Periods;
 use crate::parsed::Parsed;
 use crate::rows::{Order, Rows, Value, flight_values};
 use crate::sheet::{First, Sheet};
+use crate::suggestions::VALUES_MAX;
 use crate::tables::{Column, ColumnId, Kind, TableId, Usage};
+use crate::values::aircraft_types::iata_code;
 use crate::values::durations::GROUND_TIMES;
 use crate::values::{clock_text, codes, whole_number};
 use crate::{Budget, Known};
-
-/// The maximum number of invalid aircraft types that one choice replaces.
-const REPLACED_MAX: usize = 100;
 
 pub(crate) const AIRPORT: &str = "an airport's IATA code, or an ICAO code that has one";
 
@@ -186,16 +185,23 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
     let invalid: Vec<_> =
         field.texts().filter(|it| codes::aircraft_type(it.text()).is_none()).collect();
     if let Some(first) = invalid.first() {
-        let values = invalid
-            .iter()
-            .take(REPLACED_MAX)
-            .map(|it| (it.text().to_owned(), String::new()))
+        // The ICAO codes beside the names must get the same spelling.
+        let translated = field.texts().filter(|it| iata_code(it.text()).is_some());
+        let unknown = invalid.iter().copied().filter(|it| iata_code(it.text()).is_none());
+        let count: usize = unknown.clone().map(|it| it.count).sum();
+        let values = translated
+            .chain(unknown)
+            .take(VALUES_MAX)
+            .map(|it| (it.text().to_owned(), iata_code(it.text()).unwrap_or_default().to_owned()))
             .collect();
-        let count: usize = invalid.iter().map(|it| it.count).sum();
-        let text = format!(
-            "Leave {} without a type, or put the codes between the quotes",
-            counted_plain(count, "row", "rows")
-        );
+
+        let text = match count {
+            0 => "Translate them to IATA codes".to_owned(),
+            _ => format!(
+                "Leave {} without a type, or put the codes between the quotes",
+                counted_plain(count, "row", "rows")
+            ),
+        };
         let choices = vec![
             sheet.choice_for(text, &[field], &ColumnLayout { values, ..ColumnLayout::default() }),
             sheet.choice_to_ignore(field),

@@ -10,11 +10,15 @@ use crate::grid::Grid;
 use crate::headings::{Assignment, Matcher, heading_row};
 use crate::layout::{IGNORED, Layout, column_key, invalid, sheet_key};
 use crate::report::Topic;
-use crate::tables::{ColumnId, TABLES, Table, TableId};
+use crate::tables::{ColumnId, TABLES, Table, TableId, Usage};
 use crate::values::codes;
 use crate::values::dates::Calendar;
+use crate::values::times::TIMES;
 use crate::words::folded;
 use crate::workbook::Worksheet;
+
+/// The reason to skip a sheet that has the required columns of a table, but may serve another purpose.
+pub(crate) const UNCERTAIN: &str = "its table is not certain";
 
 /// A sheet with its fields, before its rows are read.
 pub(crate) struct Recognised<'g> {
@@ -31,7 +35,11 @@ pub(crate) struct Recognised<'g> {
     pub(crate) is_derived: bool,
     /// The only rows to read, if a sheet of legs has the others.
     pub(crate) edited_rows: Option<BTreeSet<usize>>,
-    /// The best match with a table of legs, if the sheet is skipped although it has airports.
+    /// The table as which a warning offers to load the skipped sheet.
+    pub(crate) offered: Option<&'static Table>,
+    /// Whether the sheet is skipped after all if it would refuse the workbook.
+    pub(crate) is_tentative: bool,
+    /// The likeliest table of a sheet without a clear one.
     reserve: Option<Assignment>,
 }
 
@@ -108,16 +116,30 @@ pub(crate) fn recognise<'g>(
     check_keys(layout, sheets, &found).map(|()| found)
 }
 
-/// Reads the sheets with incomplete headings if the file has no others, or if they are its only legs and get numbers.
+/// Reads the sheets without a clear table if the file has no others, or if they are its only legs and get numbers.
+///
+/// Beside other sheets, only a maintenance list is distinct enough. Any statistics by airplane resemble a fleet list.
 fn use_reserves(found: &mut [Recognised<'_>]) {
     let has_no_table = found.iter().all(|it| it.table().is_none());
     let has_no_legs = !found.iter().any(|it| it.table().is_some_and(Table::has_legs));
+    let tables: Vec<TableId> = found.iter().filter_map(|it| Some(it.table()?.id)).collect();
+
     for sheet in found {
         let Some(reserve) = sheet.reserve.take() else { continue };
         let is_numbered =
             sheet.layout.number_flights_from.is_some() && reserve.lacks_only_flights();
         if has_no_table || (has_no_legs && is_numbered) {
             sheet.assignment = Ok(reserve);
+        } else if reserve.fit.is_complete && reserve.fit.known > 1 {
+            let is_first = !tables.contains(&reserve.table.id);
+            let is_maintenance = reserve.table.id == TableId::MaintenancePeriods;
+            sheet.assignment = Err(UNCERTAIN);
+            if is_first && is_maintenance {
+                sheet.is_tentative = true;
+                sheet.assignment = Ok(reserve);
+            } else if is_first || is_maintenance {
+                sheet.offered = Some(reserve.table);
+            }
         }
     }
 }
@@ -219,6 +241,8 @@ impl<'g> Recognised<'g> {
             assignment,
             is_derived,
             edited_rows: None,
+            offered: None,
+            is_tentative: false,
             reserve,
         })
     }
@@ -240,7 +264,7 @@ impl<'g> Recognised<'g> {
     }
 }
 
-/// Returns the table that a sheet's name or its headings select, and else a table of legs that it may be.
+/// Returns the table that a sheet's name or its headings select, and else a table that it may be.
 fn best_table(
     matcher: &Matcher<'_>,
     name: Option<&str>,
@@ -264,6 +288,14 @@ fn best_table(
     if let Some(found) = clear.into_iter().chain(named).max_by_key(|it| it.fit) {
         return (Ok(found), None);
     }
+
+    if let Some(list) = complete_table(matcher)
+        && (name.is_none() || list.fit.known > 1)
+        && !leaves_legs(matcher, &list)
+    {
+        return (Err(UNCERTAIN), Some(list));
+    }
+
     let airports = |field: &Field<'_>| match field.texts().next() {
         Some(_) if field.is_mostly(|it| codes::route(it).is_some()) => 2,
         Some(_) => usize::from(field.is_mostly(|it| codes::airport(it).is_some())),
@@ -281,4 +313,51 @@ fn best_table(
         Err("it has no known headings"),
         legs.or(unclear.filter(|it| name.is_none() || it.fit.is_complete)),
     )
+}
+
+/// Returns the best table whose required columns are present, even if another table knows more of the headings. Legs
+/// know most headings of a fleet list. A sheet with further required columns of such a table is an incomplete one.
+fn complete_table(matcher: &Matcher<'_>) -> Option<Assignment> {
+    let fields = matcher.fields;
+    let fitting = |assignment: &Assignment, at: usize| match assignment.roles[at] {
+        Role::Used(column) if fields[at].fits(column, matcher.calendar) => Some(column),
+        _ => None,
+    };
+    let is_complete = |it: &Assignment| {
+        let has = |id| (0..fields.len()).any(|at| fitting(it, at).is_some_and(|it| it.id == id));
+        it.fit.known > 0 && it.table.missing(has).is_empty()
+    };
+    let (complete, incomplete): (Vec<_>, Vec<_>) =
+        TABLES.iter().rev().map(|table| matcher.assign(table)).partition(is_complete);
+    let best = complete.into_iter().max_by_key(|it| it.fit)?;
+
+    let is_left =
+        |at: &usize| !matches!(best.roles[*at], Role::Used(_)) && !suits_any_list(&fields[*at]);
+    let is_rival = |other: &Assignment| {
+        let mut further = (0..fields.len()).filter(is_left).filter_map(|at| fitting(other, at));
+        other.fit.known > best.fit.known
+            && further.any(|it| it.usage == Usage::Required || it.id == ColumnId::Route)
+    };
+    let has_rival = incomplete.iter().any(is_rival);
+    (!has_rival).then_some(best)
+}
+
+/// Returns whether a heading can mean a leg's flight or time, but also a row's number or an airplane's use.
+fn suits_any_list(field: &Field<'_>) -> bool {
+    field.meaning.words == ["number"]
+        || matches!(folded(field.heading).as_str(), "flights" | "hours" | "flighthours")
+}
+
+/// Returns whether the unused fields could be the airports and times of legs under unknown headings.
+fn leaves_legs(matcher: &Matcher<'_>, assignment: &Assignment) -> bool {
+    let count = |test: &dyn Fn(&str) -> bool| {
+        let fields = matcher.fields.iter().zip(&assignment.roles);
+        let unused = fields.filter(|(it, role)| !matches!(role, Role::Used(_)) && !it.is_empty());
+        unused.filter(|(field, _)| !field.meaning.has("carrier") && field.is_mostly(test)).count()
+    };
+
+    let airports = count(&|it| codes::airport(it).is_some() && !it.eq_ignore_ascii_case("yes"));
+    let routes = count(&|it| codes::route(it).is_some());
+    let times = count(&|it| it.len() > 2 && TIMES.admits(it, matcher.calendar));
+    (airports >= 2 || routes >= 1) && times >= 1
 }

@@ -8,9 +8,10 @@ use rotabase_values::error::{SqlError, SqlState};
 
 use crate::field::Field;
 use crate::format::Format;
-use crate::layout::{ColumnLayout, Layout};
+use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, IGNORED, Layout, ZONE_PLACEHOLDER};
 use crate::options::{DateOrder, TimeMode};
-use crate::recognise::Recognised;
+use crate::recognise::{Recognised, UNCERTAIN};
+use crate::suggestions::VALUES_MAX;
 use crate::tables::{Column, Table};
 
 /// The kinds of messages whose content a [`Report`] also has. A message names its kind in the field `constraint`.
@@ -51,6 +52,8 @@ pub struct Report {
     pub sheets: Vec<SheetReport>,
     /// The open and the assumed questions.
     pub questions: Vec<Question>,
+    /// The warnings that offer another reading.
+    pub suggestions: Vec<Suggestion>,
     /// The layout that reads the same headings in the same way.
     pub layout: Layout,
     /// The clocks in which the sheets' times were read, such as `UTC` or `local time`.
@@ -64,9 +67,21 @@ impl Report {
             format,
             sheets: Vec::new(),
             questions: Vec::new(),
+            suggestions: Vec::new(),
             layout: Layout::default(),
             time_modes: BTreeSet::new(),
         }
+    }
+
+    /// Marks a described sheet as skipped, and offers to load it.
+    pub(crate) fn withdraw(&mut self, index: usize) {
+        let Some(sheet) = self.sheets.iter_mut().find(|it| it.index == index) else { return };
+        let name = sheet.name.as_deref();
+        self.suggestions.extend(sheet.table.ok().map(|table| Suggestion::to_load(name, table)));
+
+        let skipping = Layout { table: Some(IGNORED.to_owned()), ..Layout::default() };
+        self.layout.merge(&skipping.for_sheet(name));
+        sheet.table = Err(UNCERTAIN);
     }
 
     /// Describes the sheets of a file, and completes the user's `layout` with their tables and columns.
@@ -93,6 +108,7 @@ impl Report {
                 };
                 self.layout.merge(&own.for_sheet(sheet.name));
             }
+            self.suggestions.extend(sheet.offered.map(|it| Suggestion::to_load(sheet.name, it)));
             self.sheets.push(SheetReport {
                 index: sheet.index,
                 name: sheet.name.map(str::to_owned),
@@ -175,6 +191,20 @@ pub struct Question {
     pub is_assumed: bool,
 }
 
+/// A warning about a valid file that probably means something else, with the layout for that meaning.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Suggestion {
+    /// The name of the sheet, or `None` for a CSV file.
+    pub sheet: Option<String>,
+    /// The warning, as the statement returns it.
+    pub warning: SqlError,
+    /// The other reading. Its answer is [`Answer::Layout`] or [`Answer::LayoutLike`].
+    pub choice: Choice,
+    /// Whether the layout respells aircraft types, which all sheets must do together.
+    pub(crate) translates_types: bool,
+}
+
 /// One answer to a question.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -217,7 +247,17 @@ pub enum Answer {
     Zones(Vec<AirportCode>),
 }
 
-/// Formats the answer as an option of `COPY schedule`, with an example where the user knows the value.
+impl Answer {
+    pub(crate) fn layout(&self) -> Option<&Layout> {
+        match self {
+            Self::Layout(layout) | Self::LayoutLike(layout) => Some(layout),
+            _ => None,
+        }
+    }
+}
+
+/// Formats the answer as an option of `COPY schedule`. A value that only the user knows is a placeholder, which the
+/// statement refuses.
 impl fmt::Display for Answer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -226,12 +266,14 @@ impl fmt::Display for Answer {
             Self::Layout(layout) | Self::LayoutLike(layout) => {
                 write!(f, "LAYOUT '{}'", layout.to_string().replace('\'', "''"))
             }
-            Self::Carrier => f.write_str("CARRIER 'RB'"),
-            Self::Days => f.write_str("DATE '2027-01-14' or PERIOD '2027-01-11/2027-01-17'"),
-            Self::Horizon => f.write_str("HORIZON '2027-03-27'"),
+            Self::Carrier => write!(f, "CARRIER '{CODE_PLACEHOLDER}'"),
+            Self::Days => f.write_str("DATE 'YYYY-MM-DD' or PERIOD 'YYYY-MM-DD/YYYY-MM-DD'"),
+            Self::Horizon => f.write_str("HORIZON 'YYYY-MM-DD'"),
             Self::Zones(airports) => {
-                let code = airports.first().map_or("*", AirportCode::as_str);
-                write!(f, r#"LAYOUT '{{"zones":{{"{code}":"Europe/Berlin"}}}}'"#)
+                let zones = airports.iter().map(|it| (it.to_string(), ZONE_PLACEHOLDER.to_owned()));
+                let layout =
+                    Layout { zones: zones.take(VALUES_MAX).collect(), ..Layout::default() };
+                write!(f, "LAYOUT '{layout}'")
             }
         }
     }

@@ -6,7 +6,7 @@ use rotabase_values::error::{Result, SqlState};
 
 use crate::field::{Field, Role};
 use crate::findings::quoted;
-use crate::layout::{ColumnLayout, invalid};
+use crate::layout::{ColumnLayout, ZONE_PLACEHOLDER, invalid};
 use crate::options::TimeMode;
 use crate::parsed::{Parsed, names};
 use crate::report::{Answer, Choice};
@@ -226,10 +226,8 @@ impl Sheet<'_> {
         };
         let (text, choices) = if fields.iter().any(|it| it.meaning.names_zone) {
             let one_zone = with_mode(
-                format!(
-                    "In one time zone, whose name or offset replaces this one, {example} UTC+01:00"
-                ),
-                "+01:00",
+                "All times are in one time zone. Fill in its name or offset".to_owned(),
+                ZONE_PLACEHOLDER,
             );
             let choices = texts
                 .into_iter()

@@ -10,7 +10,7 @@ use crate::notation::MIXED;
 use crate::report::Choice;
 use crate::row_dates::RowDates;
 use crate::sheet::{First, Sheet};
-use crate::tables::{Column, ColumnId, Kind, Usage, WEEKDAY_COLUMNS};
+use crate::tables::{Column, ColumnId, Kind, TableId, Usage, WEEKDAY_COLUMNS};
 use crate::time_modes::ends_in_half_day;
 use crate::values::days::DAYS;
 use crate::values::times::TIMES;
@@ -25,6 +25,9 @@ const QUESTIONS_MAX: usize = 40;
 
 /// The fewest rows that show a column to be of another kind than its heading specifies.
 const JUDGED_ROWS_MIN: usize = 10;
+
+/// The fewest missing columns of legs with which a sheet of registrations may be a fleet list.
+const FLEET_LACKS_MIN: usize = 3;
 
 /// Returns whether a value marks its row as not operating.
 fn is_cancelled(text: &str) -> bool {
@@ -61,6 +64,11 @@ impl Sheet<'_> {
             if column.id == ColumnId::FlightNumber && self.table.has_legs() {
                 let layout = Layout { number_flights_from: Some(1), ..Layout::default() };
                 choices.push(self.choice("The legs have no flight numbers. Number them", layout));
+            }
+            if missing.len() >= FLEET_LACKS_MIN && self.has(ColumnId::Registration) {
+                let table = Some(TableId::Airplanes.name().to_owned());
+                let layout = Layout { table, ..Layout::default() };
+                choices.push(self.choice("The rows are a fleet list", layout));
             }
             choices.extend(self.choice_to_skip());
             let text = format!("{} needs the column {}", self.table.title, column.title());

@@ -12,6 +12,7 @@ use crate::known_airports;
 use crate::layout::invalid;
 use crate::report::{Answer, Choice};
 use crate::sheet::{First, Sheet};
+use crate::stated_zones::StatedZones;
 use crate::values::times::TimeBase;
 
 pub(crate) struct AirportZone {
@@ -23,7 +24,8 @@ pub(crate) struct AirportZone {
 /// The time zones of the airports in one sheet.
 pub(crate) struct Zones(FxHashMap<AirportCode, AirportZone>);
 
-fn chosen(name: &str) -> Result<TimeZone> {
+/// Parses the name or the offset of a zone.
+pub(crate) fn chosen(name: &str) -> Result<TimeZone> {
     let zone = match TimeBase::find(name) {
         Some(TimeBase::Zone(zone)) => Some(zone),
         Some(TimeBase::Offset(offset)) => i32::try_from(offset / SECOND)
@@ -92,10 +94,11 @@ impl Sheet<'_> {
         };
         let text = format!("{subject} no time zone: {}", crate::findings::listed(airports.iter()));
         let choice = "For local times and dates, store the time zones in the table of airports, or give them here";
-        let choices = vec![Choice {
+        let mut choices = Vec::from_iter(StatedZones::read(self).choice(&airports));
+        choices.push(Choice {
             text: choice.to_owned(),
             answer: Answer::Zones(airports.into_iter().collect()),
-        }];
+        });
         self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::IsNotCustomary);
     }
 }

@@ -150,7 +150,7 @@ fn refusal(refused: &SsimRefused, head: &[u8]) -> SqlError {
     if refused.errors.iter().any(|error| error.code == "E326") {
         error = error.with_remedy(Remedy::SetHorizon).with_hint(
             "Specify the last day of operation, as in COPY ssim \
-             FROM STDIN WITH (HORIZON '2027-03-27').",
+             FROM STDIN WITH (HORIZON 'YYYY-MM-DD').",
         );
     }
     if refused.errors.len() < 2 {

@@ -53,11 +53,11 @@ pub(super) fn refusal(refused: &MessagesRefused) -> SqlError {
         ),
         MessageErrorKind::NeedsSentOn => (
             SqlState::BAD_COPY_FILE_FORMAT,
-            "Specify the day of sending, as in COPY schedule_messages FROM STDIN WITH (SENT_ON '2026-10-01').",
+            "Specify the day of sending, as in COPY schedule_messages FROM STDIN WITH (SENT_ON 'YYYY-MM-DD').",
         ),
         MessageErrorKind::NeedsHorizon => (
             SqlState::BAD_COPY_FILE_FORMAT,
-            "Specify the last day of operation, as in COPY schedule_messages FROM STDIN WITH (HORIZON '2027-03-27').",
+            "Specify the last day of operation, as in COPY schedule_messages FROM STDIN WITH (HORIZON 'YYYY-MM-DD').",
         ),
         MessageErrorKind::Unconfirmed => (
             SqlState::FEATURE_NOT_SUPPORTED,

@@ -5,9 +5,8 @@
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::error;
 
-use super::{PRECEDING_LEGS_MAX, STOP_MAX};
+use super::{PRECEDING_LEGS_MAX, STOP_MAX, grid_row};
 use crate::field::{Field, Role};
-use crate::grid::index;
 use crate::rows::{DatedLeg, Rows};
 use crate::sheet::Sheet;
 use crate::tables::ColumnId;
@@ -35,10 +34,7 @@ pub(super) fn check(sheet: &Sheet<'_>, legs: &[DatedLeg], rows: &Rows) {
         return;
     }
 
-    let row_of = |leg: &DatedLeg| {
-        let line = rows.lines[index(leg.row)];
-        sheet.grid.lines.partition_point(|it| *it < line)
-    };
+    let row_of = |leg: &DatedLeg| grid_row(sheet, rows, leg);
     let stops: Vec<[usize; 2]> = reversed_stops(legs).iter().map(|it| it.map(row_of)).collect();
     for field in fields {
         let value = |row: usize| count(field.value(row).text()).unwrap_or(0);

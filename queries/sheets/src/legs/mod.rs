@@ -5,6 +5,7 @@ mod checks;
 mod dates;
 mod fitting_mode;
 mod leg_order;
+mod through_rows;
 mod timing;
 mod unnumbered;
 mod weekdays;
@@ -26,6 +27,7 @@ use crate::flights::Flights;
 use crate::plain::{PlainColumns, compare_values};
 use crate::rows::{DatedLeg, LEG_COLUMNS, Order, Rows, Value};
 use crate::sheet::{First, Sheet};
+use crate::stated_zones::StatedZones;
 use crate::tables::{Column, ColumnId, Kind};
 use crate::values::whole_number;
 use crate::{Budget, Known, stamps};
@@ -112,12 +114,25 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     checks.finish();
     warn_of_missing_zones(sheet, &without_zone);
     known.flight_numbers.extend(flights.numbers());
+    known.has_numbered |= sheet.rows.iter().any(|row| flights.is_unnumbered(*row));
     unnumbered::number(sheet, &flights, &mut legs, &rows, &mut known.flight_numbers)?;
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
+
+    sort_by_flight(&mut legs, &rows);
+    through_rows::check(sheet, &mut legs, &rows);
+    let movements = legs.iter().flat_map(|leg| leg.airports.into_iter().zip(leg.times));
+    StatedZones::read(sheet).check(&times.zones, &known.zones, movements);
+
     arrange(&mut legs, &rows, numbering(sheet));
     leg_order::check(sheet, &legs, &rows);
     Ok(Rows { order: Order::Legs(legs), ..rows })
+}
+
+/// Returns the row of the grid from which a leg was read.
+fn grid_row(sheet: &Sheet<'_>, rows: &Rows, leg: &DatedLeg) -> usize {
+    let line = rows.lines[crate::grid::index(leg.row)];
+    sheet.grid.lines.partition_point(|it| *it < line)
 }
 
 fn warn_of_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
@@ -144,14 +159,17 @@ fn numbering(sheet: &Sheet<'_>) -> Numbering {
     }
 }
 
-/// Joins the legs of through flights, and sorts the legs by their rotation or flight and then by time.
-fn arrange(legs: &mut [DatedLeg], rows: &Rows, numbering: Numbering) {
+fn sort_by_flight(legs: &mut [DatedLeg], rows: &Rows) {
     let key = |leg: &DatedLeg| (leg.flight, leg.times, leg.airports, leg.origin);
     legs.sort_unstable_by(|one, other| {
         key(one)
             .cmp(&key(other))
             .then_with(|| compare_values(rows.own(one.row), rows.own(other.row)))
     });
+}
+
+/// Joins the legs of through flights, which are sorted by flight and time. Then sorts them by their rotation, if any.
+fn arrange(legs: &mut [DatedLeg], rows: &Rows, numbering: Numbering) {
     for flight in legs.chunk_by_mut(|one, other| one.flight == other.flight) {
         join_through_flight(flight, numbering);
     }

@@ -126,7 +126,7 @@ pub(super) struct TimeColumns<'s> {
     days: [Parsed<'s, i64>; 2],
     arrival_dates: Parsed<'s, i64>,
     offsets: [Parsed<'s, i64>; 2],
-    zones: Zones,
+    pub(super) zones: Zones,
     /// The clock of the row's date, if it need not be that of the departure.
     pub(super) date_base: Option<TimeBase>,
     /// Whether the row's date is the day of origin.

@@ -75,7 +75,7 @@ fn code(text: &str) -> Option<AirportCode> {
 }
 
 /// Returns the codes in parentheses, or else those in capitals among the other words.
-fn codes(text: &str) -> Vec<AirportCode> {
+pub(crate) fn codes(text: &str) -> Vec<AirportCode> {
     let within = |text: &str| -> Vec<AirportCode> {
         let words = text
             .split(|it: char| !it.is_alphanumeric())

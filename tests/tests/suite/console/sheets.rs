@@ -341,3 +341,28 @@ fn through_flights_keep_their_day_and_concurrent_imports_add_them_once() {
         notices(&client, "", "Flight,Date,From,To,STD,STA\nRB2,2026-11-21,MUC,FRA,22:00,23:00");
     assert_contains(&next_day, &["moved by more than 12 hours"]);
 }
+
+const ICAO_LEGS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Type,Reg\nRB1,2026-11-02,FRA,MUC,08:00,09:00,A320,D-RBAA";
+
+#[test]
+fn a_sheet_with_an_uncertain_table_does_not_refuse_its_workbook() {
+    let (_server, client) = with_airports();
+    let checks = "No,Reg,Type,Start,End\n1,D-RBAA,320,2026-11-03 08:00Z,2026-11-03 18:00Z";
+    for (rows, table) in [
+        ("Airline,Reg,Type\nRB,D-RBAA,320\nRB,D-RBAA,320".to_owned(), "airplanes"),
+        (checks.replace('Z', ""), "maintenance_periods"),
+        (checks.replace("RBAA", "RBAB"), "maintenance_periods"),
+    ] {
+        let file = workbook(&[("Winter", ICAO_LEGS, &[]), ("Other", &rows, &[])]);
+        let layout = format!(r#""Other":{{"table":"{table}"}}"#);
+        assert_contains(&notices(&client, "preview=true", file), &["rows are skipped", &layout]);
+    }
+}
+
+#[test]
+fn one_layout_translates_the_types_of_all_sheets() {
+    let (_server, client) = with_airports();
+    let file = workbook(&[("Winter", ICAO_LEGS, &[]), ("Fleet", "Reg,Type\nD-RBAA,A320", &[])]);
+    let own = r#"{"columns":{"Type":{"values":{"A320":"320"}}}}"#;
+    assert_contains(&notices(&client, "", file), &[&format!(r#""Fleet":{own},"Winter":{own}"#)]);
+}

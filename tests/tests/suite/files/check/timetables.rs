@@ -109,7 +109,6 @@ fn aircraft_types_are_read_or_cause_a_warning_whose_hint_reads_them() {
     ] {
         let warning = format!("column \"{heading}\" is ignored, but may have aircraft types");
         let layout = proposed_layout(&assert_warns(&server, &text, &warning));
-        let layout = layout.replacen("CODE", "738", 1).replace("CODE", "AT7");
         assert_eq!(load(&server, &[&text], &layout, FLEETS).out, "738|1\nAT7|1\n", "{layout}");
     }
 }

@@ -1,0 +1,161 @@
+//! Compares the time zones that unused columns give to airports with those in which the rows were read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::tz::TimeZone;
+use rotabase_engine::schedule::{AirportCode, TimeZoneName};
+use rotabase_values::datetime::zone;
+use rotabase_values::error::error;
+
+use crate::field::{Field, Role};
+use crate::findings::{List, listed};
+use crate::layout::Layout;
+use crate::report::Choice;
+use crate::sheet::Sheet;
+use crate::tables::ColumnId;
+use crate::values::codes;
+use crate::zones::{Zones, chosen};
+
+/// A list often has the offset of standard time all year.
+const DAYLIGHT_SAVING_SECONDS: u64 = 3600;
+
+/// The maximum number of different zones that are compared for one airport.
+const ZONES_PER_AIRPORT_MAX: usize = 4;
+
+/// A cell with an airport's time zone.
+struct StatedZone<'s> {
+    field: &'s Field<'s>,
+    row: usize,
+    zone: TimeZone,
+}
+
+impl StatedZone<'_> {
+    fn text(&self) -> &str {
+        self.field.value(self.row).text()
+    }
+
+    fn contradicts(&self, used: &TimeZone, time: i64) -> bool {
+        let tolerance = if self.zone.iana_name().is_some() { 0 } else { DAYLIGHT_SAVING_SECONDS };
+        zone::offset_at(&self.zone, time).abs_diff(zone::offset_at(used, time)) > tolerance
+    }
+}
+
+pub(crate) struct StatedZones<'s> {
+    sheet: &'s Sheet<'s>,
+    by_airport: BTreeMap<AirportCode, Vec<StatedZone<'s>>>,
+}
+
+impl<'s> StatedZones<'s> {
+    pub(crate) fn read(sheet: &'s Sheet<'s>) -> Self {
+        let mut by_airport: BTreeMap<_, Vec<StatedZone<'_>>> = BTreeMap::new();
+        for field in &sheet.fields {
+            let is_unused = matches!(field.role, Role::Unused(_) | Role::Unfit(_));
+            if !is_unused || field.is_empty() || !field.is_mostly(|it| parse(field, it).is_some()) {
+                continue;
+            }
+            let Some((airports, end)) = airports_of(sheet, field) else { continue };
+
+            let mut seen = BTreeSet::new();
+            for &row in &sheet.rows {
+                if !seen.insert((airports.id(row), field.id(row))) {
+                    continue;
+                }
+                let place = airports.value(row).text();
+                let airport = codes::airport(place).or_else(|| Some(codes::route(place)?[end]));
+                let Some((airport, zone)) = airport.zip(parse(field, field.value(row).text()))
+                else {
+                    continue;
+                };
+
+                let own = by_airport.entry(airport).or_default();
+                if own.len() < ZONES_PER_AIRPORT_MAX && own.iter().all(|it| it.zone != zone) {
+                    own.push(StatedZone { field, row, zone });
+                }
+            }
+        }
+        Self { sheet, by_airport }
+    }
+
+    /// Returns the choice of the stated zones, for those of `airports` that have exactly one.
+    pub(crate) fn choice(&self, airports: &BTreeSet<AirportCode>) -> Option<Choice> {
+        let mut layout = Layout::default();
+        for airport in airports {
+            if let Some([only]) = self.by_airport.get(airport).map(Vec::as_slice) {
+                layout.zones.insert(airport.to_string(), only.text().to_owned());
+            }
+        }
+
+        let text = format!("Use the file's time zone for {}", listed(layout.zones.keys()));
+        (!layout.zones.is_empty()).then(|| self.sheet.choice(text, layout))
+    }
+
+    /// Warns if a stated zone has another offset than the `used` one at any of the rows' `times`.
+    pub(crate) fn check(
+        mut self,
+        used: &Zones,
+        stored: &BTreeMap<AirportCode, TimeZoneName>,
+        times: impl Iterator<Item = (AirportCode, i64)>,
+    ) {
+        let sheet = self.sheet;
+        self.by_airport.retain(|airport, stated| {
+            let is_chosen = sheet.layout.zones.contains_key(airport.as_str());
+            let used = used.get(*airport).map(|it| &it.zone);
+            !is_chosen && stated.iter().any(|it| Some(&it.zone) != used)
+        });
+        if self.by_airport.is_empty() {
+            return;
+        }
+
+        let mut airports = BTreeSet::new();
+        let mut lines = List::default();
+        for (airport, time) in times {
+            let Some((stated, own)) = self.by_airport.get(&airport).zip(used.get(airport)) else {
+                continue;
+            };
+            if let Some(other) = stated.iter().find(|it| it.contradicts(&own.zone, time))
+                && airports.insert(airport)
+            {
+                let place = sheet.place(other.field, other.row);
+                let name = own.zone.iana_name().unwrap_or("another time zone");
+                lines
+                    .add(|| format!("{place}: {airport} was read in {name}, not {}", other.text()));
+            }
+        }
+        if airports.is_empty() {
+            return;
+        }
+
+        let names = listed(airports.iter());
+        let warning = error!(WARNING, "the file's time zone is ignored for {names}")
+            .with_detail(lines.detail());
+        // A layout cannot overrule a stored zone.
+        airports.retain(|it| !stored.contains_key(it));
+        match self.choice(&airports) {
+            Some(choice) => sheet.suggest(warning, choice),
+            None => sheet.warn(warning.with_hint("Correct the file or the table of airports.")),
+        }
+    }
+}
+
+/// Parses the name of a zone, or an offset under a heading about zones. `UTC` is the clock of a time instead.
+fn parse(field: &Field<'_>, text: &str) -> Option<TimeZone> {
+    let is_name = text.contains('/') && text.starts_with(char::is_alphabetic);
+    let is_offset = text.contains(['+', '-']) && field.meaning.has("zone");
+    if is_name || is_offset { chosen(text).ok() } else { None }
+}
+
+/// Returns the field of the airports that a field of zones describes, and their position in a route.
+fn airports_of<'s>(sheet: &'s Sheet<'s>, zones: &Field<'_>) -> Option<(&'s Field<'s>, usize)> {
+    if !sheet.table.has_legs() {
+        return Some((sheet.field(ColumnId::Airport)?, 0));
+    }
+
+    let sides = [["departure", "from"], ["arrival", "to"]];
+    let end = sides.iter().position(|words| zones.meaning.has_any(words))?;
+    // The legs have the offsets of such a column, which is checked by itself.
+    if sheet.has([ColumnId::DepartureUtcOffset, ColumnId::ArrivalUtcOffset][end]) {
+        return None;
+    }
+    let airports = sheet.field([ColumnId::DepartureAirport, ColumnId::ArrivalAirport][end]);
+    Some((airports.or(sheet.field(ColumnId::Route))?, end))
+}

@@ -1,0 +1,263 @@
+//! Tests of the files in `tests/data/lists`, and of their variations. A valid file keeps its rows, and the layout in
+//! its warning gives those that its author meant.
+
+use rotabase_tests::files::in_repository;
+use rotabase_tests::server::Server;
+use rotabase_tests::tool::ProgramOutput;
+
+use super::{LEGS, run};
+
+const ASSIGNED: &str = "CALL plan_season(); SELECT count(rotation_id) FROM legs;";
+const TYPES: &str = "SELECT string_agg(aircraft_type, ' ' ORDER BY registration) FROM airplanes;";
+const ROUTES: &str = "SELECT string_agg(departure_airport || arrival_airport, ' ' \
+    ORDER BY departure_time, arrival_time) FROM legs;";
+
+fn list(name: &str) -> String {
+    std::fs::read_to_string(in_repository(&format!("tests/data/lists/{name}.csv"))).unwrap()
+}
+
+fn copy(text: &str, option: &str) -> String {
+    let comma = if option.is_empty() { "" } else { "," };
+    format!("COPY schedule FROM STDIN (FORMAT csv{comma} {option});\n{}\n\\.\n", text.trim_end())
+}
+
+fn server_with(names: &[&str]) -> Server {
+    let server = Server::start();
+    for name in names {
+        run(&server, &copy(&list(name), "")).expect_success();
+    }
+    server
+}
+
+/// Loads CSV text and runs a query, in a transaction that is rolled back.
+fn load(server: &Server, text: &str, option: &str, query: &str) -> ProgramOutput {
+    run(server, &format!("BEGIN;\n{}{query}\nROLLBACK;", copy(text, option)))
+}
+
+/// Returns the layouts that the messages offer.
+fn layouts(output: &ProgramOutput) -> Vec<&str> {
+    output.err.lines().filter_map(|line| Some(&line[line.find("LAYOUT '")?..])).collect()
+}
+
+/// Asserts the result of a file that gets no offer.
+#[track_caller]
+fn assert_loads(server: &Server, text: &str, option: &str, query: &str, expected: &str) {
+    let output = load(server, text, option, query);
+    assert!(output.success && layouts(&output).is_empty(), "{text}\n{}", output.err);
+    assert_eq!(output.out.trim_end(), expected, "{text}\n{}", output.err);
+}
+
+/// Asserts the results of a file without and with the layout in its warning.
+#[track_caller]
+fn assert_corrects(server: &Server, text: &str, query: &str, [before, after]: [&str; 2]) {
+    let output = load(server, text, "", query);
+    assert!(output.success && layouts(&output).len() == 1, "{text}\n{}", output.err);
+    assert_eq!(output.out.trim_end(), before, "{text}\n{}", output.err);
+
+    assert_loads(server, text, layouts(&output)[0], query, after);
+}
+
+#[test]
+fn a_check_gets_its_airport_under_any_heading() {
+    let server = server_with(&["flights", "fleet"]);
+    assert_corrects(&server, &list("02-maintenance-station"), ASSIGNED, ["6", "4"]);
+    for heading in ["Location", "Base", "Hangar", "Werft"] {
+        let text = list("01-location").replace("Location", heading);
+        assert_corrects(&server, &text, ASSIGNED, ["6", "4"]);
+    }
+
+    for (heading, cell) in
+        [("Confirmed", "YES"), ("Remark", "MLG change"), ("Hangar", "H2"), ("Day", "MON")]
+    {
+        let text = list("01-location").replace("Location", heading).replace("VIE", cell);
+        assert_loads(&server, &text, "", ASSIGNED, "6");
+    }
+}
+
+#[test]
+fn every_table_offers_its_missing_columns() {
+    let server = Server::start();
+    let minimums = "SELECT sum(minimum_ground_time) FROM airports;";
+    for heading in ["MTT", "Bodenzeit"] {
+        let text = list("03-turn-times").replace("MTT", heading);
+        assert_corrects(&server, &text, minimums, ["00:00:00", "01:25:00"]);
+    }
+    let zones = "SELECT time_zone FROM airports;";
+    assert_corrects(&server, "Airport,Olson\nVIE,Europe/Vienna", zones, ["", "Europe/Vienna"]);
+
+    let minimum = "SELECT minimum_ground_time FROM airplanes;";
+    assert_corrects(&server, "Reg,MTT\nOE-XAA,35", minimum, ["00:00:00", "00:35:00"]);
+    assert_loads(&server, "Reg,Type,Seats,Age\nOE-XAA,AT7,70,15", "", minimum, "00:00:00");
+
+    let leased = list("13-via").replace("Via", "Flown by").replace("SZG", "X2");
+    assert_corrects(&server, &leased, "SELECT operating_carrier FROM legs;", ["", "X2"]);
+}
+
+#[test]
+fn an_undecided_value_is_a_warning() {
+    let server = server_with(&["flights", "fleet"]);
+    assert_corrects(&server, &list("04-airport-tba"), ASSIGNED, ["0", "6"]);
+    assert_corrects(&server, "Reg,Type\nOE-XAB,tbd", TYPES, ["320 TBD", "320"]);
+    assert_corrects(&server, "Reg,Type\nOE-XAB,319\nTBA,321", TYPES, ["320 319 321", "320 319"]);
+}
+
+#[test]
+fn stated_time_zones_must_agree_with_the_used_ones() {
+    let server = server_with(&["fleet"]);
+    let text = list("05-zone-columns");
+    let arrival = "SELECT to_char(arrival_time, 'HH24:MI') FROM legs;";
+    assert_corrects(&server, &text, arrival, ["15:30", "08:30"]);
+    assert_corrects(&server, &text.replace("Europe/Madrid", "UTC+2"), arrival, ["15:30", "08:30"]);
+    assert_loads(&server, &text.replace("PMB", "ZRH"), "", arrival, "08:30");
+
+    let unknown = text.replace("PMB", "XXA");
+    assert_loads(&server, &unknown, layouts(&load(&server, &unknown, "", ""))[0], arrival, "08:30");
+
+    let check = "Reg,Airport,Start (local),End (local),Zone\n\
+        OE-XAA,PMB,2027-06-08 10:30,2027-06-08 18:00,Europe/Madrid";
+    let start = "SELECT to_char(starts_at, 'HH24:MI') FROM maintenance_periods;";
+    assert_corrects(&server, check, start, ["15:30", "08:30"]);
+
+    run(&server, &copy("Airport,Time zone\nPMB,America/Chicago", "")).expect_success();
+    let output = load(&server, &text, "", "");
+    assert!(output.err.contains("ignored for PMB") && layouts(&output).is_empty(), "{output:?}");
+}
+
+#[test]
+fn further_columns_do_not_turn_a_fleet_into_legs() {
+    let server = Server::start();
+    assert_loads(&server, &list("06-fleet-with-airline"), "", TYPES, "320");
+    assert_loads(&server, &list("07-numbered-fleet"), "", TYPES, "320 320");
+    let wide = "No,Reg,Type,Operator,Base,Owned,Seats,Flights\n1,OE-XAA,320,XAB,VIE,Yes,180,1234";
+    assert_loads(&server, wide, "", TYPES, "320");
+
+    for incomplete in [
+        "Flight,Date,From,To,STD (UTC),Reg,Type\nX1 10,2027-06-07,VIE,ZRH,08:00,OE-XAA,320",
+        "Flight,Reg,Type\nX1 10,OE-XAA,320",
+        "Airline,Reg,Type,Pickup,Dropoff,Out,Back\nX1,OE-XAA,320,VIE,ZRH,0800,0920",
+        "Reg,Start,Airport\nOE-XAA,2027-06-08 21:00Z,VIE",
+        "Airport,Type,MTT\nVIE,320,40",
+    ] {
+        let output = load(&server, incomplete, "", "");
+        assert!(!output.success && output.err.contains("needs the column"), "{output:?}");
+    }
+}
+
+#[test]
+fn a_numbered_list_of_checks_is_loaded() {
+    let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
+    let counts =
+        "SELECT count(*) FROM maintenance_periods; SELECT count(*) FROM maintenance_violations;";
+    let script = format!("\\copy schedule from '{}'\n{counts}", file.display());
+    assert_eq!(run(&Server::start(), &script).out, "1\n1\n");
+}
+
+#[test]
+fn icao_codes_and_model_names_are_translated_on_request() {
+    let server = server_with(&["flights"]);
+    assert_corrects(&server, &list("09-icao-fleet"), ASSIGNED, ["0", "6"]);
+    assert_corrects(&server, &list("11-model-names"), TYPES, ["", "320 738"]);
+    let kept = r#"LAYOUT '{"columns":{"Type":{"values":{"A320":"A320"}}}}'"#;
+    assert_loads(&server, &list("09-icao-fleet"), kept, TYPES, "A320");
+
+    let mixed = "Reg,Type\nOE-XAA,B38M\nOE-XAB,Embraer 195\nOE-XAC,320";
+    assert_loads(&server, mixed, layouts(&load(&server, mixed, "", ""))[0], TYPES, "7M8 E95 320");
+}
+
+#[test]
+fn translated_legs_are_exported() {
+    let server = Server::start();
+    let text = list("10-icao-flights");
+    let warned = load(&server, &text, "", "SELECT DISTINCT aircraft_type FROM legs;");
+    assert_eq!(warned.out, "A320\n");
+
+    let export = load(&server, &text, layouts(&warned)[0], "COPY ssim TO STDOUT;").out;
+    let types: Vec<_> =
+        export.lines().filter(|it| it.starts_with('3')).map(|it| &it[72..75]).collect();
+    assert_eq!(types, ["320", "320"]);
+}
+
+#[test]
+fn a_hint_keeps_the_layout_of_its_statement() {
+    let server = Server::start();
+    let text = "Reg,Type,MTT\nOE-XAA,A320,35";
+    let first = load(&server, text, "", "");
+    let second = load(&server, text, layouts(&first)[0], "");
+
+    let query = "SELECT aircraft_type, minimum_ground_time FROM airplanes;";
+    assert_loads(&server, text, layouts(&second)[0], query, "320|00:35:00");
+}
+
+#[test]
+fn a_through_row_can_be_skipped_where_other_rows_have_its_legs() {
+    let server = Server::start();
+    let text = list("12-through-row");
+    let all = "VIESZG VIEZRH SZGZRH";
+    assert_corrects(&server, &text, ROUTES, [all, "VIESZG SZGZRH"]);
+    assert_corrects(&server, &text, "SELECT airplanes_needed FROM fleet_requirements;", ["2", "1"]);
+    assert_loads(&server, &text, r#"LAYOUT '{"through_rows":true}'"#, ROUTES, all);
+    assert_loads(&server, &text.replacen("X1 30", "X1 31", 1), "", ROUTES, all);
+
+    // The flight has three legs on Monday, and is nonstop on Tuesday.
+    let pairs = "Flight,From,To,STD (UTC),STA (UTC),Days\n\
+        X130,VIE,SZG,08:00,09:00,Mon\nX130,VIE,ZRH,08:00,11:00,Mon\nX130,VIE,GVA,08:00,13:00,Mon-Tue\n\
+        X130,SZG,ZRH,10:00,11:00,Mon\nX130,SZG,GVA,10:00,13:00,Mon\nX130,ZRH,GVA,12:00,13:00,Mon";
+    let options = r#"PERIOD '2027-06-07/2027-06-08', LAYOUT '{"through_rows":false}'"#;
+    assert_loads(&server, pairs, options, ROUTES, "VIESZG SZGZRH ZRHGVA VIEGVA");
+}
+
+#[test]
+fn a_row_with_a_stop_is_a_warning() {
+    let server = Server::start();
+    let with = |heading, cell| list("13-via").replace("Via", heading).replace("SZG", cell);
+    for (heading, cell) in [("Via", "SZG"), ("Stop 1", "Salzburg"), ("Routing", "VIE-SZG-ZRH")] {
+        assert_corrects(&server, &with(heading, cell), ROUTES, ["VIEZRH", ""]);
+    }
+    for (heading, cell) in [("Via", "Non-stop"), ("Alternate", "BSL"), ("Routing", "VIE-ZRH-GVA")] {
+        assert_loads(&server, &with(heading, cell), "", ROUTES, "VIEZRH");
+    }
+}
+
+#[test]
+fn no_hint_selects_a_time_zone() {
+    let output = load(&Server::start(), &list("16-india-time"), "", "");
+    let hint = output.err.lines().find(|it| it.starts_with("HINT")).expect(&output.err);
+    assert!(!output.success && !hint.contains("time_mode"), "{hint}");
+}
+
+#[test]
+fn placeholders_are_refused_until_they_are_filled_in() {
+    let server = Server::start();
+    let india = list("16-india-time").replace("Planned", "Firm");
+    let rare = list("11-model-names").replace("Airbus A320", "Dornier 228");
+    for (text, placeholder, value, query, expected) in [
+        (india, "AREA/CITY", "Asia/Kolkata", LEGS, "DEL 07 02:30"),
+        (list("17-unknown-zone"), "AREA/CITY", "Asia/Kolkata", LEGS, "RAJ 08 04:20"),
+        (rare, "CODE", "D28", TYPES, "D28 738"),
+    ] {
+        let asked = load(&server, &text, "", "");
+        let layout = layouts(&asked).pop().expect(&asked.err);
+        let pasted = load(&server, &text, layout, "");
+        assert!(!pasted.success && pasted.err.contains("is a placeholder"), "{pasted:?}");
+
+        let filled = load(&server, &text, &layout.replace(placeholder, value), query);
+        assert!(filled.out.contains(expected), "{filled:?}");
+    }
+
+    let bare = "Flight,From,To,STD (UTC),STA (UTC)\n10,VIE,ZRH,08:00,09:20";
+    for (given, offered) in
+        [("DATE '2027-06-07'", "CARRIER 'CODE'"), ("CARRIER 'X1'", "DATE 'YYYY-MM-DD'")]
+    {
+        assert!(load(&server, bare, given, "").err.contains(offered), "{offered}");
+        assert!(!load(&server, bare, &format!("{given}, {offered}"), "").success, "{offered}");
+    }
+}
+
+#[test]
+fn a_triangle_with_a_missing_leg_has_no_impossible_stop() {
+    let server = Server::start();
+    let text = list("18-triangle-with-gap");
+    let stops = "SELECT count(*) FROM schedule_findings WHERE kind LIKE '%stop';";
+    assert_loads(&server, &text, "", stops, "0");
+    assert_loads(&server, &text.replace("11:50,13:30", "07:50,09:30"), "", stops, "1");
+}
