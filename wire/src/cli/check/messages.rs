@@ -1,6 +1,9 @@
 //! Words the errors, questions and notices of the files for the command line, with flags in place of SQL.
 
+use std::fmt::Write as _;
+
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
+use rotabase_sheets::layout::ZONE_PLACEHOLDER;
 use rotabase_sheets::{Answer, Format, Layout};
 
 use super::input::{InputFile, ReadArguments};
@@ -75,7 +78,7 @@ pub(super) fn flag(answer: &Answer, file: &InputFile, files: &[InputFile]) -> St
         Answer::Horizon => "--horizon YYYY-MM-DD".to_owned(),
         Answer::Zones(airports) => {
             let zones =
-                airports.iter().map(|code| (code.as_str().to_owned(), "AREA/CITY".to_owned()));
+                airports.iter().map(|code| (code.as_str().to_owned(), ZONE_PLACEHOLDER.to_owned()));
             let mut example = Layout::default();
             example.zones.extend(zones);
             layout(&example)
@@ -135,6 +138,22 @@ fn with_flags(text: &str) -> String {
         }
     });
     words.collect()
+}
+
+/// Escapes the control characters with which a file's text could overwrite a terminal's lines. The escapes are those
+/// of JSON, so that such a report keeps its values.
+pub(super) fn printable(text: &str) -> String {
+    let mut printed = String::with_capacity(text.len());
+    for character in text.chars() {
+        match character {
+            '\r' => printed.push_str("\\r"),
+            _ if character.is_control() && !matches!(character, '\n' | '\t') => {
+                let _ = write!(printed, "\\u{:04x}", u32::from(character));
+            }
+            _ => printed.push(character),
+        }
+    }
+    printed
 }
 
 pub(super) fn indented(text: &str) -> String {

@@ -9,7 +9,7 @@ mod messages;
 mod supervisor;
 mod text;
 
-use std::io::{self, Write as _};
+use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -112,7 +112,7 @@ pub(super) fn run(arguments: &CheckArguments) -> i32 {
         if !check.is_printed {
             let _ = check.print(arguments, Some(&error));
         }
-        let _ = writeln!(io::stderr(), "error: {error}");
+        let _ = write_text(&format!("error: {error}\n"), true);
         FAILED
     })
 }
@@ -232,7 +232,7 @@ fn with_memory_hint(error: SqlError) -> SqlError {
 /// Writes to standard output or standard error. A closed pipe is no failure, so that `| head` keeps the exit status.
 fn write_text(text: &str, to_stderr: bool) -> Result<(), CliError> {
     let out: &mut dyn io::Write = if to_stderr { &mut io::stderr() } else { &mut io::stdout() };
-    match out.write_all(text.as_bytes()).and_then(|()| out.flush()) {
+    match out.write_all(messages::printable(text).as_bytes()).and_then(|()| out.flush()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => {
             Err(CliError::io("print", error))
         }

@@ -103,7 +103,7 @@ pub(super) fn breach(rule: &CheckedRule, series: &BreachSeries) -> String {
     let mut line = format!("House rule {}", rule.name);
     line.extend(series.flight.iter().chain(&series.message).map(|part| format!(": {part}")));
     line.extend(period(series.days.iter()).map(|days| format!(" ({days})")));
-    line
+    line.replace('\n', "\\n")
 }
 
 /// Formats the number and the range of sorted days, if there are any.

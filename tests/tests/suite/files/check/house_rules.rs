@@ -52,3 +52,20 @@ fn other_statements_and_unusable_rules_fail_the_check() {
         assert!(outcome.err.contains(error), "{outcome:?}");
     }
 }
+
+#[test]
+fn control_characters_are_escaped() {
+    let folder = Folder::new();
+    let rule = r"CREATE VIEW house_rule_note AS
+        SELECT id AS leg_id, E'ask the station\r\x1b[31mfirst\n\u009b' AS message FROM legs";
+    folder.write("rules.sql", rule);
+    let out = folder.check(ARGUMENTS, 0).out;
+    assert!(out.contains(r"ask the station\r\u001b[31mfirst\n\u009b"), "{out:?}");
+
+    let report = folder.json(ARGUMENTS, 0);
+    let message = &report["house_rules"][0]["breaches"][0]["message"];
+    assert_eq!(message, "ask the station\r\x1b[31mfirst\n\u{9b}");
+
+    folder.write("rules.sql", "CREATE VIEW v AS TABLE \"a\x1b\"");
+    assert!(folder.check(ARGUMENTS, 2).err.contains(r"a\u001b"));
+}
