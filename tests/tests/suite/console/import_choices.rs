@@ -105,6 +105,27 @@ fn import_is_disabled_until_each_question_has_an_answer() {
 }
 
 #[test]
+fn one_click_applies_the_layout_of_a_warning_and_another_undoes_it() {
+    let (server, browser, directory) = data_page();
+    let file = include_str!("../../../data/lists/12-through-row.csv").replace("DH4", "DH8D");
+    choose(&browser, &directory, "week.csv", &file);
+    figures(&browser, "2 new violations, 3 rows, 3 new, 0 changed, 0 unchanged");
+    keep_picture(&browser, "suggestions");
+    assert_eq!(browser.text().matches("spans several legs").count(), 1);
+
+    answer(&browser, "through_rows");
+    figures(&browser, "2 rows, 2 new, 0 changed, 0 unchanged");
+    browser.click("#outcome:not([inert]) [data-answered] input[value='{}']");
+    browser.wait_for_text("3 rows");
+
+    answer(&browser, "DH4");
+    answer(&browser, "through_rows");
+    figures(&browser, "2 rows, 2 new, 0 changed, 0 unchanged");
+    accept_first(&browser);
+    assert_eq!(asked(&server, "SELECT aircraft_type, count(*) FROM legs GROUP BY 1"), "DH4|2");
+}
+
+#[test]
 fn the_route_of_the_form_warns_of_each_assumed_answer() {
     let (server, client) = empty();
     for path in ["/data/load?format=auto&preview=true", "/data/load?format=auto"] {

@@ -297,7 +297,6 @@ fn render(
     let summary = notices.iter().find_map(|it| it.outcome.as_deref());
     let losses = losses(summary, report, preview.as_ref());
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
-    let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
     html! {
         section data-part data-state=(if preview.is_some() { "tried" } else { "loaded" }) data-type=(file_type(report)) data-board=[board] {
             @match ending {
@@ -305,7 +304,7 @@ fn render(
                     @if *ending == Ending::Outdated { (preview::outdated()) }
                     h3 { "Preview: the file has not been imported yet" }
                     // The script adds the answered questions.
-                    div.questions {}
+                    div.questions { @for it in questions::applicable(report) { (questions::suggestion(it)) } }
                 },
                 Ending::Saved(None) => p.success { "The file was imported. It contained no changes." },
                 Ending::Saved(Some(id)) => p.success {
@@ -325,7 +324,7 @@ fn render(
                 (None, sheets) => (sheet_table(sheets)),
             }
             @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
-            (render_notices(notices, report, offers_airports))
+            (render_notices(notices, report, preview))
             @if let Some(Preview { violations, breaches, flights, overruled, checksum, .. }) = preview {
                 input type="hidden" name="seen" value=(checksum);
                 (overruled::render(overruled))
@@ -364,7 +363,11 @@ fn losses(outcome: Option<&Outcome>, report: &Report, preview: Option<&Preview>)
     html! { @if !losses.is_empty() { ul.figures { @for it in losses { li.loss { b { (it) } } } } } }
 }
 
-fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: bool) -> Markup {
+fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Preview>) -> Markup {
+    let offers_airports = preview.is_some_and(|it| !it.missing_airports.is_empty());
+    let is_among_questions = |it: &TypedNotice| {
+        preview.is_some() && questions::applicable(report).any(|own| own.warning == it.notice.error)
+    };
     let is_about_airports =
         |it: &TypedNotice| it.notice.error.table.as_deref() == Some("unregistered_airports");
     // These notices recommend SQL statements, for which the console has pages.
@@ -380,7 +383,7 @@ fn render_notices(notices: &[TypedNotice], report: &Report, offers_airports: boo
     };
     let (readings, shown): (Vec<_>, Vec<_>) = notices
         .iter()
-        .filter(|it| !is_about_airports(it) && !is_for_sql(it))
+        .filter(|it| !is_about_airports(it) && !is_for_sql(it) && !is_among_questions(it))
         .partition(is_harmless);
     html! {
         @for it in shown {

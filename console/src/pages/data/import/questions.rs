@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 use rotabase_engine::schedule::AirportCode;
-use rotabase_sheets::{Answer, Choice, Question, Report};
+use rotabase_sheets::{Answer, Choice, Question, Report, Suggestion};
 
 use super::columns;
 use crate::exchange::import_options::parameter_of;
@@ -14,6 +14,27 @@ use crate::pages::data::missing_airports::time_zone_form;
 pub(super) fn render(report: &Report) -> Markup {
     let questions = report.questions.iter().filter(|it| !columns::asks(report, it));
     html! { div.questions { @for it in questions { (question(it)) } } }
+}
+
+/// Returns the warnings whose layout is complete, so that a click can apply it.
+pub(super) fn applicable(report: &Report) -> impl Iterator<Item = &Suggestion> {
+    report.suggestions.iter().filter(|it| matches!(it.choice.answer, Answer::Layout(_)))
+}
+
+/// Renders a warning as a question that needs no answer. Its second choice undoes the first.
+pub(super) fn suggestion(suggestion: &Suggestion) -> Markup {
+    let title = format!("Warning: {}", suggestion.warning.message);
+    html! {
+        fieldset.question name=(title) data-sheet=[&suggestion.sheet] {
+            legend { (title) }
+            @if let Some(detail) = &suggestion.warning.detail { p.detail { (detail) } }
+            (choice(&suggestion.choice, &title))
+            label {
+                input type="radio" name=(title) value="{}" data-parameter="layout" checked;
+                span { "Import the file without this correction" }
+            }
+        }
+    }
 }
 
 fn question(question: &Question) -> Markup {
