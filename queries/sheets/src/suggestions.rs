@@ -13,7 +13,7 @@ use crate::tables::Table;
 pub(crate) const VALUES_MAX: usize = 100;
 
 /// Ends the detail of a warning whose layout skips rows.
-pub(crate) const SKIPPING_KEEPS: &str = "Skipping a row does not delete its stored data.";
+pub(crate) const SKIPPING_KEEPS: &str = "An ordinary import deletes no stored rows.";
 
 impl Sheet<'_> {
     /// Records a warning, whose hint will offer `choice`.
