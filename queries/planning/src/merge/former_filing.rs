@@ -82,7 +82,12 @@ impl FormerFilings {
         }
 
         let mut versions = self.log.versions(leg)?;
+        // Each edit raises the revision, so the transaction has replaced the committed leg with another one.
+        if versions.last().is_some_and(|it| it.leg != *leg && it.leg.revision >= leg.revision) {
+            versions.clear();
+        }
         versions.push(LegVersion { at: UNCOMMITTED, leg: *leg });
+
         for left in (1..versions.len()).rev() {
             if versions[left].leg.has_flight_and_day_of(&versions[left - 1].leg) {
                 continue;
@@ -272,14 +277,24 @@ impl LogReader {
         let rows = self.rows(subject)?;
 
         let mut state = HistoricalState::unknown(subject);
-        let mut versions = Vec::new();
+        let mut versions: Vec<LegVersion> = Vec::new();
         let mut deleted = Vec::new();
+        let mut has_replaced = false;
         for commit in rows.chunk_by(|one, next| one.first.timestamp == next.first.timestamp) {
             let mut is_undo = false;
+            let mut has_first_revision = false;
             for row in commit {
                 let Some(record) = self.record(row)? else { continue };
                 is_undo |= !record.metadata.undoes.is_empty();
+                has_first_revision |= record.event.leg().is_some_and(|it| it.revision == 1);
                 state.apply(&record);
+            }
+
+            // One commit can delete a leg and import another with its id.
+            let replaces =
+                has_first_revision && versions.last().is_some_and(|it| it.leg.revision > 1);
+            if replaces {
+                deleted.push(std::mem::take(&mut versions));
             }
 
             let HistoricalState::Leg(claims) = &state else { continue };
@@ -291,11 +306,12 @@ impl LogReader {
                 earlier.last().is_some_and(|it| it.leg.designator == leg.designator)
             };
             if is_undo
-                && versions.is_empty()
+                && (versions.is_empty() || has_replaced)
                 && let Some(index) = deleted.iter().rposition(is_restored)
             {
                 versions = deleted.remove(index);
             }
+            has_replaced = replaces;
             versions.push(LegVersion { at: commit[0].first.timestamp, leg });
         }
         Ok(versions)
