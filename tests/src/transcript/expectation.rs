@@ -21,6 +21,10 @@ impl Outcome {
         self.diagnostics.iter().chain(&self.summary).chain(&self.rows).map(String::as_str).collect()
     }
 
+    pub(super) fn has_failed(&self) -> bool {
+        self.diagnostics.iter().any(|line| line.starts_with("ERROR"))
+    }
+
     /// Returns whether the outcome meets all expectations, and has no error that they omit.
     pub(super) fn meets(&self, expected: &[String]) -> bool {
         let text = [&self.diagnostics[..], &self.rows].concat().join("\n");

@@ -1,6 +1,7 @@
 //! Runs transcripts: SQL statements with their expected results. `tests/transcripts/README.md` describes the format.
 
 mod expectation;
+pub mod interleaving;
 mod parse;
 
 use std::collections::BTreeMap;
@@ -54,6 +55,18 @@ async fn run_statement(
     variables: &mut Variables,
 ) -> Result<(), String> {
     let sql = variables.expand(&statement.sql)?;
+    let mut outcome = outcome_of(session, &sql, &input_of(statement, variables)?).await;
+    if statement.expected.iter().any(|line| line.starts_with("types ")) {
+        let prepared =
+            session.0.prepare(&sql).await.map_err(|error| format!("{sql}: {error:?}"))?;
+        let letters: String = prepared.columns().iter().map(|it| type_letter(it.type_())).collect();
+        outcome.summary.push(format!("types {letters}"));
+    }
+    check(&sql, &outcome, statement, variables)
+}
+
+/// Returns the data of `COPY … FROM STDIN`.
+fn input_of(statement: &Statement, variables: &Variables) -> Result<String, String> {
     let mut input = String::new();
     for line in &statement.input {
         match variables.expand(line)?.split_once(' ') {
@@ -63,17 +76,26 @@ async fn run_statement(
         }
         input.push('\n');
     }
-    let mut outcome = execute(session, &sql, &input).await.unwrap_or_else(|error| {
+    Ok(input)
+}
+
+/// Runs a statement, and returns its rows, notices and error.
+async fn outcome_of(session: &TestClient, sql: &str, input: &str) -> Outcome {
+    let mut outcome = execute(session, sql, input).await.unwrap_or_else(|error| {
         let lines = error.as_db_error().map_or_else(|| vec![format!("ERROR {error:?}")], fields);
         Outcome { diagnostics: lines, ..Outcome::default() }
     });
     outcome.diagnostics.splice(..0, session.notices().iter().flat_map(fields));
-    if statement.expected.iter().any(|line| line.starts_with("types ")) {
-        let prepared =
-            session.0.prepare(&sql).await.map_err(|error| format!("{sql}: {error:?}"))?;
-        let letters: String = prepared.columns().iter().map(|it| type_letter(it.type_())).collect();
-        outcome.summary.push(format!("types {letters}"));
-    }
+    outcome
+}
+
+/// Compares the outcome of `sql` with a statement's expectations, and saves its rows if they ask for that.
+fn check(
+    sql: &str,
+    outcome: &Outcome,
+    statement: &Statement,
+    variables: &mut Variables,
+) -> Result<(), String> {
     let mut expected = Vec::new();
     for line in &statement.expected {
         match line.strip_prefix("save ") {

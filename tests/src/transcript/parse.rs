@@ -38,9 +38,38 @@ struct Entry {
 pub(super) fn cases(file: &Path) -> Vec<(String, Vec<Step>)> {
     let entries = entries(file);
     let name = |entry: &Entry| entry.text.strip_prefix("== ").map(str::to_owned);
-    let mut bodies = entries.split(|entry| name(entry).is_some()).map(steps);
-    let setup = bodies.next().unwrap_or_default();
-    entries.iter().filter_map(name).zip(bodies.map(|body| [setup.clone(), body].concat())).collect()
+    let mut bodies = entries.split(|entry| name(entry).is_some());
+    let setup = bodies.next().map(steps).unwrap_or_default();
+
+    let mut cases = Vec::new();
+    for (name, body) in entries.iter().filter_map(name).zip(bodies) {
+        let Some(table) = body.first().and_then(|it| it.text.strip_prefix("\\each ")) else {
+            cases.push((name, [setup.clone(), steps(body)].concat()));
+            continue;
+        };
+        for (line, row) in table.lines().skip(1).zip(definitions(table, &body[0].location)) {
+            cases.push((
+                format!("{name}: {line}"),
+                [setup.clone(), row, steps(&body[1..])].concat(),
+            ));
+        }
+    }
+    cases
+}
+
+/// Returns the variables that each row of a table defines. Its first line has their names.
+fn definitions(table: &str, location: &str) -> Vec<Vec<Step>> {
+    let mut rows = table.lines().map(|row| row.split(" | ").map(str::trim).collect::<Vec<_>>());
+    let names = rows.next().unwrap_or_default();
+    let define = |values: Vec<&str>| {
+        assert_eq!(values.len(), names.len(), "{location}: {values:?}");
+        let pairs = names.iter().zip(values);
+        pairs.map(|(name, value)| Step::Define((*name).into(), value.into())).collect()
+    };
+
+    let definitions: Vec<_> = rows.map(define).collect();
+    assert!(!definitions.is_empty(), "{location}: the table has no values");
+    definitions
 }
 
 fn entries(file: &Path) -> Vec<Entry> {
@@ -80,15 +109,10 @@ fn steps(entries: &[Entry]) -> Vec<Step> {
     let mut found = Vec::new();
     if let Some(table) = entry.text.strip_prefix("\\for ") {
         let end = rest.iter().position(|it| it.text == "\\end").expect("\\for has an \\end");
-        let mut rows = table.lines().map(|row| row.split(" | ").map(str::trim).collect::<Vec<_>>());
-        let names = rows.next().unwrap_or_default();
-        for values in rows {
-            assert_eq!(values.len(), names.len(), "{}: {values:?}", entry.location);
-            let pairs = names.iter().zip(values);
-            found.extend(pairs.map(|(name, value)| Step::Define((*name).into(), value.into())));
+        for row in definitions(table, &entry.location) {
+            found.extend(row);
             found.extend(steps(&rest[..end]));
         }
-        assert!(!found.is_empty(), "{}: \\for has no values", entry.location);
         rest = &rest[end + 1..];
     } else {
         found.push(step(entry));

@@ -7,6 +7,7 @@ mod concurrent_definitions;
 mod concurrent_loads;
 mod histories;
 mod idempotency;
+mod interleavings;
 mod isolation;
 mod lagging_transactions;
 mod large_writes;

@@ -1,6 +1,7 @@
 //! Checks two laws for random writes. `MODE_SEEDS=A..B` selects other seeds.
 //!
-//! 1. Autocommit, a transaction, a query string and a merged scenario give the same rows and SQLSTATEs.
+//! 1. Autocommit, an optimistic and a locking transaction, a query string and a merged scenario give the same rows and
+//!    SQLSTATEs.
 //! 2. A session without rivals never gets 40001.
 
 use std::collections::BTreeSet;
@@ -175,6 +176,7 @@ fn expand(text: &str) -> String {
 enum Mode {
     Autocommit,
     Transaction,
+    Locking,
     QueryString,
     Scenario,
 }
@@ -210,6 +212,7 @@ async fn run(talk: &TestClient, mode: Mode, sql: &str) -> Outcome {
     let (before, suffix, after): (&[&str], _, &[&str]) = match mode {
         Mode::Autocommit => (&[], "", &[]),
         Mode::Transaction => (&["BEGIN"], "", &["COMMIT"]),
+        Mode::Locking => (&["BEGIN", "SET LOCAL rotabase.concurrency = locking"], "", &["COMMIT"]),
         Mode::QueryString => (&[], "; SELECT WHERE false", &[]),
         Mode::Scenario => (
             &["SET rotabase.scenario = 'trial'"],
@@ -246,7 +249,7 @@ async fn check_seed(talk: &TestClient, seed: u64) -> Vec<String> {
         expected.push(outcome);
     }
 
-    for mode in [Mode::Transaction, Mode::QueryString, Mode::Scenario] {
+    for mode in [Mode::Transaction, Mode::Locking, Mode::QueryString, Mode::Scenario] {
         talk.run(&expand(RESET)).await;
         for (index, sql) in statements.iter().enumerate() {
             let outcome = run(talk, mode, sql).await.comparable_in(mode);
