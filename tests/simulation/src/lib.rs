@@ -95,7 +95,7 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 17] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 23] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
@@ -113,6 +113,12 @@ const SQL_BUGS: [(Bug, SqlWorkload); 17] = [
     (Bug::SerializableWritersUnordered, SqlWorkload::SnapshotOrder),
     (Bug::PipelineIgnoresIsolation, SqlWorkload::Pipelines),
     (Bug::ReadGuardSkipped, SqlWorkload::OverflowedReads),
+    (Bug::WrittenRowsUnlocked, SqlWorkload::Increments),
+    (Bug::LockedWriteNotRepeated, SqlWorkload::Increments),
+    (Bug::NewKeysUnlocked, SqlWorkload::NewKeys),
+    (Bug::LockingSnapshotStalls, SqlWorkload::Overlaps),
+    (Bug::LockingQueriesLag, SqlWorkload::Increments),
+    (Bug::ConstraintReportedAsConflict, SqlWorkload::Overlaps),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use super::definition::{Object, State};
-use super::operation::{Action, Operation, is_unavailable};
+use super::operation::{Action, Operation, Plan, is_unavailable};
 use super::orders::Orders;
 use super::round::History;
 use super::snapshot::Snapshot;
@@ -15,7 +15,7 @@ use crate::model::harness::compare;
 use crate::model::schedule::Schedule;
 use crate::model::schema::{Key, Row, Table};
 use crate::model::sql::Ids;
-use crate::model::statement::{Isolation, Label, Outcome, Reply, Statement, agree};
+use crate::model::statement::{Isolation, Label, Outcome, Reply, Statement, Write, agree};
 
 pub(super) struct Finding {
     pub(super) summary: String,
@@ -28,6 +28,7 @@ type Mismatch<'a> = (String, Option<&'a Operation>);
 
 const NO_ORDER: &str = "no serial order explains the writes";
 const NO_STATE: &str = "no permitted state explains the answer";
+const NO_CAUSE: &str = "no change of its own rows explains the conflict of";
 
 /// The knowledge that lasts from one round to the next.
 #[derive(Default)]
@@ -114,8 +115,7 @@ impl Checker {
                 return vec![(format!("#{label} failed, but was stored"), write)];
             }
         }
-        let apply =
-            |rows: &Schedule, it: &Operation| replay(rows, it.plan.statements(), &it.outcomes);
+        let apply = |rows: &Schedule, it: &Operation| replay_validated(rows, it);
         let Some(orders) = Orders::find((self.rows.clone(), &end.rows), stored, |_| false, apply)
         else {
             return vec![(NO_ORDER.to_owned(), None)];
@@ -133,8 +133,12 @@ impl Checker {
             Some((reason, Some(operation)))
         };
         let mut mismatches: Vec<_> = others.into_iter().filter_map(mismatch).collect();
-        let wrong_locks = operations.iter().filter(|it| !explains_empty_locks(&orders, it));
+        let wrong_locks = operations
+            .iter()
+            .filter(|it| !explains_empty_locks(&orders, it) || !explains_empty_writes(&orders, it));
         mismatches.extend(wrong_locks.map(|it| (NO_STATE.to_owned(), Some(*it))));
+        let wrong_conflicts = operations.iter().filter(|it| !explains_conflict(&orders, it));
+        mismatches.extend(wrong_conflicts.map(|it| (NO_CAUSE.to_owned(), Some(*it))));
         let rows: BTreeSet<&Row> = orders.states().flat_map(|it| it.rows.values()).collect();
         self.past_rows.extend(rows.into_iter().cloned());
         mismatches
@@ -177,6 +181,59 @@ fn replay(rows: &Schedule, statements: &[Statement], outcomes: &[Outcome]) -> Op
         }
     });
     fits.then_some(model.committed)
+}
+
+/// Like [`replay`], without the statements that [`wrote_nothing`].
+fn replay_validated(rows: &Schedule, operation: &Operation) -> Option<Schedule> {
+    let results = operation.plan.statements().iter().cloned().zip(operation.outcomes.clone());
+    let (statements, outcomes): (Vec<_>, Vec<_>) =
+        results.filter(|it| !wrote_nothing(&operation.plan, &it.0, &it.1)).unzip();
+    replay(rows, &statements, &outcomes)
+}
+
+/// Whether an UPDATE or DELETE of a locking transaction found no row. COMMIT does not validate such a statement.
+fn wrote_nothing(plan: &Plan, statement: &Statement, outcome: &Outcome) -> bool {
+    use Write::{Delete, SetAirplaneRotation, Update};
+    plan.is_locking()
+        && matches!(
+            statement,
+            Statement::Write(Update { .. } | Delete { .. } | SetAirplaneRotation { .. })
+        )
+        && matches!(outcome, Ok(Reply::Count(0)))
+}
+
+/// Whether each statement that [`wrote_nothing`] fits a state of its own, with or without the earlier statements.
+fn explains_empty_writes(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
+    let (plan, outcomes) = (&operation.plan, &operation.outcomes);
+    let results = plan.statements().iter().zip(outcomes).enumerate();
+    results.filter(|(_, it)| wrote_nothing(plan, it.0, it.1)).all(|(last, _)| {
+        let fits = |rows: &Schedule, first: usize| {
+            replay(rows, &plan.statements()[first..=last], &outcomes[first..=last]).is_some()
+        };
+        let states = orders.visible(operation.window(), Schedule::ne);
+        states.iter().any(|rows| fits(rows, 0) || fits(rows, last))
+    })
+}
+
+/// Whether a locking transaction either got no 40001, or ran while a row that it writes or locks has changed.
+fn explains_conflict(orders: &Orders<'_, Schedule>, operation: &Operation) -> bool {
+    if !operation.plan.is_locking() || operation.error().is_none_or(|it| it.sqlstate != "40001") {
+        return true;
+    }
+
+    let states = orders.visible(operation.window(), Schedule::ne);
+    let differs = |statement: &Statement, one: &Schedule, other: &Schedule| match statement {
+        Statement::Select { table, filter, lock: Some(_) }
+        | Statement::Write(
+            Write::Update { table, filter, .. }
+            | Write::Delete { table: table @ Table::Legs, filter },
+        ) => one.select(*table, filter) != other.select(*table, filter),
+        // The other writes can reach rows of several tables.
+        Statement::Write(_) => one != other,
+        _ => false,
+    };
+    let mut statements = operation.plan.statements().iter();
+    statements.any(|statement| states.windows(2).any(|it| differs(statement, it[0], it[1])))
 }
 
 /// Whether a locking query of a READ COMMITTED transaction returned no row. COMMIT does not validate such a query.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use super::definition::{Object, Verb, airport_code};
 use super::orders::Window;
-use super::servers::Address;
+use super::servers::{Address, REPLICA};
 use super::workload::select_all;
 use crate::http::try_ask_at;
 use crate::model::client::{Client, parse};
@@ -26,9 +26,10 @@ pub(super) const MAX_LAG: Duration = Duration::from_secs(1);
 pub(super) const CLOCK_ERROR: Duration = Duration::from_millis(20);
 
 /// The kinds of answers that a run counts.
-pub(super) const KINDS: [&str; 11] = [
+pub(super) const KINDS: [&str; 13] = [
     "single write",
     "transaction",
+    "locking transaction",
     "change of a definition",
     "UTC offset",
     "login",
@@ -36,6 +37,7 @@ pub(super) const KINDS: [&str; 11] = [
     "eventual read",
     "session read",
     "strong read",
+    "locking read",
     "read after /readyz",
     "AS OF read",
 ];
@@ -45,6 +47,8 @@ pub(super) enum Level {
     Eventual,
     Session,
     Strong,
+    /// `session` consistency with `rotabase.concurrency = locking`.
+    Locking,
     /// An `eventual` read after `/readyz` has accepted [`MAX_LAG`].
     Ready,
     /// A `session` read of the state at this time before the request.
@@ -71,6 +75,7 @@ pub(super) struct Plan {
 impl Plan {
     pub(super) fn kind(&self) -> &'static str {
         match (&self.action, self.level) {
+            _ if self.is_locking() => "locking transaction",
             (Action::Script(statements), _) if statements.len() > 1 => "transaction",
             (Action::Script(_) | Action::InsertPair(_), _) => "single write",
             (Action::Define(_, verb), _) if verb.is_change() => "change of a definition",
@@ -80,6 +85,7 @@ impl Plan {
             (Action::Read(_), Level::Eventual) => "eventual read",
             (Action::Read(_), Level::Session) => "session read",
             (Action::Read(_), Level::Strong) => "strong read",
+            (Action::Read(_), Level::Locking) => "locking read",
             (Action::Read(_), Level::Ready) => "read after /readyz",
             (Action::Read(_), Level::AsOf(_)) => "AS OF read",
         }
@@ -93,6 +99,11 @@ impl Plan {
                 verb.is_change() || (object, verb) == (Object::Zone, Verb::Use)
             }
         }
+    }
+
+    /// Whether it is a locking transaction.
+    pub(super) fn is_locking(&self) -> bool {
+        self.level == Level::Locking && self.statements().len() > 1
     }
 
     fn is_login(&self) -> bool {
@@ -140,12 +151,13 @@ pub(super) fn timestamp(time: SystemTime) -> String {
 pub(super) fn conninfo(server: &Address, level: Level, note: &str) -> String {
     let consistency = match level {
         Level::Eventual | Level::Ready => "eventual",
-        Level::Session | Level::AsOf(_) => "session",
+        Level::Session | Level::Locking | Level::AsOf(_) => "session",
         Level::Strong => "strong",
     };
+    let concurrency = if level == Level::Locking { "locking" } else { "optimistic" };
     format!(
         "{} options='-c TimeZone=UTC -c statement_timeout=20s -c rotabase.consistency={consistency} \
-         -c rotabase.note={note}'",
+         -c rotabase.concurrency={concurrency} -c rotabase.note={note}'",
         server.conninfo
     )
 }
@@ -286,7 +298,8 @@ impl Operation {
                 server = Some((self.server.number, self.started));
             }
             Level::Eventual => {}
-            Level::Session => server = Some((self.server.number, self.started)),
+            Level::Locking if self.server.number != REPLICA => all_before = Some(self.started),
+            Level::Session | Level::Locking => server = Some((self.server.number, self.started)),
             Level::Strong => all_before = Some(self.started),
             Level::AsOf(_) => {
                 if let Some([first, last]) = self.as_of {

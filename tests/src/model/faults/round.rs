@@ -147,6 +147,11 @@ impl<'a> Round<'a> {
         insert.level = Level::Session;
         let plans = [insert.clone(), insert, workload::script(generator)];
         let operations = self.connect(victim, &plans).await;
+        for _ in 0..2 {
+            let increments =
+                [(); 2].map(|()| self.anywhere(workload::increment(self.random), None));
+            self.start(increments.into());
+        }
         self.start_random(generator);
         let mut delay = self.random.milliseconds(0, 30);
         if fault == Fault::Partition && self.random.chance(700) {

@@ -7,7 +7,9 @@ use crate::model::concurrent::workload::{LEGS, leg};
 use crate::model::generator::{AIRPORTS, Generator};
 use crate::model::schema::Column::*;
 use crate::model::schema::{Row, Table, Value};
-use crate::model::statement::{Condition, Expression, OnConflict, Statement, Write, by_key};
+use crate::model::statement::{
+    Condition, Expression, Isolation, OnConflict, Statement, Write, by_key,
+};
 use crate::random::SplitMix;
 
 const WORKLOADS: [Workload; 4] =
@@ -36,6 +38,13 @@ fn stays_in_model(statement: &Statement) -> bool {
 }
 
 fn write(random: &SplitMix, action: Action) -> Plan {
+    if let Action::Script(statements) = &action
+        && matches!(statements[0], Statement::Begin(Isolation::ReadCommitted))
+        && random.chance(700)
+    {
+        return Plan { action, level: Level::Locking };
+    }
+
     // Under `session`, a transaction that stores nothing may have read old rows.
     let is_transaction = matches!(&action, Action::Script(statements) if statements.len() > 1);
     let level = if is_transaction || random.chance(300) { Level::Strong } else { Level::Session };
@@ -73,6 +82,15 @@ pub(super) fn script(generator: &Generator<'_>) -> Plan {
             return write(random, Action::Script(script.statements));
         }
     }
+}
+
+/// Returns a transaction that adds a minute to the ground time of one airport.
+pub(super) fn increment(random: &SplitMix) -> Plan {
+    let filter = vec![Condition::In(Code, vec![AIRPORTS[0].into()])];
+    let set = vec![(MinimumGroundTime, Expression::Plus(1))];
+    let update = Statement::Write(Write::Update { table: Table::Airports, filter, set });
+    let statements = vec![Statement::Begin(Isolation::ReadCommitted), update, Statement::Commit];
+    write(random, Action::Script(statements))
 }
 
 /// Returns a change of an airport or a leg, and a write that reverts it. To a server that has missed the first, the
@@ -116,9 +134,9 @@ pub(super) fn read(random: &SplitMix, level: Level) -> Plan {
     Plan { action: Action::Read(*random.pick(&tables)), level }
 }
 
-pub(super) fn levels(random: &SplitMix) -> [Level; 5] {
+pub(super) fn levels(random: &SplitMix) -> [Level; 6] {
     let as_of = Level::AsOf(random.milliseconds(0, 300));
-    [Level::Eventual, Level::Session, Level::Strong, Level::Ready, as_of]
+    [Level::Eventual, Level::Session, Level::Strong, Level::Locking, Level::Ready, as_of]
 }
 
 pub(super) fn define(random: &SplitMix, object: Object, verb: Verb) -> Plan {

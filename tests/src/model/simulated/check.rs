@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use super::locking::reads_are_current;
 use super::past::PastRead;
 use super::script::{Framing, Script, Step, has_rows};
 use super::state::{Revisions, State};
@@ -24,7 +25,7 @@ pub(super) struct Attempt<'a> {
     /// The session's responses to this script.
     pub(super) responses: &'a [Response],
     /// The replies to the steps, up to the first request without one.
-    replies: Vec<Reply>,
+    pub(super) replies: Vec<Reply>,
     /// Its error. A missing response counts as an unknown outcome.
     pub(super) sqlstate: Option<&'static str>,
     /// The timestamp of its change, in a form that sorts by time.
@@ -92,6 +93,7 @@ impl<'a> Attempt<'a> {
             matches!(self.script.steps[0], Step::Plain(Statement::Select { lock: None, .. }));
         looks_up
             && self.script.validates_reads
+            && !self.script.is_locking()
             && self.script.steps.len() == 2
             && self.replies.len() == 2
             && !has_rows(&self.replies[0])
@@ -118,6 +120,8 @@ impl<'a> Attempt<'a> {
     fn replay(&self, before: &State, is_chosen: impl Fn(usize) -> bool) -> Option<State> {
         let (mut state, Script { label, steps, isolation, .. }) = (before.clone(), self.script);
         state.changed_at = self.stored_at.cloned();
+        state.acknowledged_at =
+            self.responses.last().filter(|_| self.is_acknowledged()).map(|it| it.ended);
         if let Some(sqlstate) = self.refusal() {
             return self.is_refused_in(before, sqlstate).then_some(state);
         }
@@ -138,16 +142,18 @@ impl<'a> Attempt<'a> {
         (self.is_stored() || is_unchanged()).then_some(state)
     }
 
-    /// Whether its failed request breaks the rule `sqlstate` in `state`. A commit can fail for any step.
+    /// Whether its failed request breaks the rule `sqlstate` in `state`. A commit can fail for any step, and a statement of
+    /// a locking transaction for any earlier one.
     fn is_refused_in(&self, state: &State, sqlstate: &str) -> bool {
         let is_commit = self.responses.len() == self.script.request_count();
+        let first = if self.script.is_locking() { 0 } else { self.replies.len() };
         (0..self.script.steps.len())
-            .filter(|index| is_commit || *index == self.replies.len())
+            .filter(|index| is_commit || (first..=self.replies.len()).contains(index))
             .any(|index| self.predict(state, index).is_err_and(|it| it.contains(sqlstate)))
     }
 
     /// Predicts the result of one step, on `state` with the transaction's earlier writes.
-    fn predict(&self, state: &State, index: usize) -> Prediction {
+    pub(super) fn predict(&self, state: &State, index: usize) -> Prediction {
         let mut state = state.clone();
         state.database.execute(&Statement::Begin(self.script.isolation), self.script.label)?;
 
@@ -221,7 +227,8 @@ impl Search<'_> {
     /// Names a read that no commit validates, and that contradicts a complete order.
     fn contradicting_read(&self, path: &[State]) -> Option<String> {
         let mut committed = self.attempts.iter().filter(|it| it.has_committed());
-        if let Some(attempt) = committed.find(|it| !it.fits(path, self.missed)) {
+        let outdated = || self.attempts.iter().find(|it| !reads_are_current(it, path));
+        if let Some(attempt) = committed.find(|it| !it.fits(path, self.missed)).or_else(outdated) {
             return Some(format!("the reads of transaction {}", attempt.script.label));
         }
         let read = self.past_reads.iter().find(|it| !it.fits(path))?;

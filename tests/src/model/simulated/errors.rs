@@ -6,10 +6,11 @@ use std::time::Duration;
 
 use super::check::Attempt;
 use super::script::{Framing, Script};
-use super::{Incident, Incidents, Response};
+use super::{Incident, Incidents, Response, locking};
 use crate::model::Failure;
 use crate::model::client::LEADER_TIMEOUT;
 use crate::model::concurrent::serial_order::{OUTCOME_UNKNOWN, PREDICTABLE};
+use crate::model::schedule::Schedule;
 
 /// The time for which a node tries to learn the outcome of a write.
 const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
@@ -18,7 +19,11 @@ const OUTCOME_TIMEOUT: Duration = Duration::from_secs(10);
 const DEADLOCK_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Checks that each error has its cause, that no failed attempt was stored, and that no key was used twice.
-pub(super) fn check(attempts: &[Attempt<'_>], incidents: &Incidents) -> Result<(), Failure> {
+pub(super) fn check(
+    attempts: &[Attempt<'_>],
+    start: &Schedule,
+    incidents: &Incidents,
+) -> Result<(), Failure> {
     for attempt in attempts {
         let label = attempt.script.label;
         let others: Vec<_> = attempts.iter().filter(|it| it.script.label != label).collect();
@@ -27,7 +32,7 @@ pub(super) fn check(attempts: &[Attempt<'_>], incidents: &Incidents) -> Result<(
         }
 
         let Some(sqlstate) = attempt.sqlstate else { continue };
-        if !has_cause(attempt, &others, incidents) {
+        if !has_cause(attempt, &others, start, incidents) {
             return Err(format!("transaction {label} got {sqlstate} without its documented cause"));
         }
         if attempt.is_stored() && !attempt.is_unknown() {
@@ -37,18 +42,31 @@ pub(super) fn check(attempts: &[Attempt<'_>], incidents: &Incidents) -> Result<(
     Ok(())
 }
 
-fn has_cause(attempt: &Attempt<'_>, others: &[&Attempt<'_>], incidents: &Incidents) -> bool {
+fn has_cause(
+    attempt: &Attempt<'_>,
+    others: &[&Attempt<'_>],
+    start: &Schedule,
+    incidents: &Incidents,
+) -> bool {
     let Some(response @ Response { result: Err(error), .. }) = attempt.responses.last() else {
         return attempt.session.has_crashed;
     };
     let script = attempt.script;
     let is_commit = attempt.responses.len() == script.request_count();
+    let mut rivals = others.iter().filter(|it| it.is_stored() && !attempt.ends_before(it));
 
     match error.sqlstate {
         "23505" if error.is_used_key() => is_key_used(script, others),
         "23505" => !attempt.has_missed_key(),
+        "23503" | "23P01" if script.is_locking() => true,
+        "40001" if script.is_locking() => rivals.any(|rival| {
+            may_lose_locks(incidents)
+                || locking::may_conflict(attempt, rival, |key| {
+                    locking::may_be_absent(key, start, others)
+                })
+        }),
         "40001" => {
-            let has_rival = others.iter().any(|it| it.is_stored() && !attempt.ends_before(it));
+            let has_rival = rivals.next().is_some();
             let has_old_snapshot = attempt.session.is_stale && script.framing != Framing::Single;
             // Beyond a limit of concurrent changes, all legs of a rotation count as changed.
             let is_coarse = incidents.contains(&Incident::SmallLimits)

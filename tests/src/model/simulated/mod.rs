@@ -5,6 +5,7 @@
 
 mod check;
 mod errors;
+mod locking;
 mod past;
 mod script;
 mod state;
@@ -230,7 +231,12 @@ impl Rounds {
         let generator = Generator { random, model: &self.state.database, step: self.step };
         let (workload, first) = (self.workload(), self.last_label + 1);
         let clients = 2 + random.index(CLIENTS_MAX - 1);
-        let scripts = workload.scripts(&generator, (first..).take(clients));
+        let mut scripts = workload.scripts(&generator, (first..).take(clients));
+        // Locks hide some races of COMMIT, so every other workload of a run stays optimistic.
+        if workload.aims_at_locking() || !(self.step / ROUNDS_PER_WORKLOAD).is_multiple_of(2) {
+            workload.mix_in_locking(&mut scripts, random);
+        }
+
         let setup =
             (!self.is_set_up).then(|| workload.setup(&generator, first, is_first)).flatten();
         let is_setup = setup.is_some();
@@ -291,7 +297,7 @@ impl Rounds {
                 attempts.push(Attempt::new(script, (session, index), stored_at, &self.ids));
             }
         }
-        errors::check(&attempts, incidents)?;
+        errors::check(&attempts, &self.state.database.committed, incidents)?;
         let last_session = sessions.last().ok_or("the round has no session")?;
         let past_reads = past::reads(&round.past_reads, last_session, incidents, &self.ids)?;
 

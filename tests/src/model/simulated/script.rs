@@ -60,6 +60,13 @@ pub(super) enum Consistency {
     Strong,
 }
 
+/// The value of `rotabase.concurrency`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Concurrency {
+    Optimistic,
+    Locking,
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Script {
     pub(super) label: Label,
@@ -67,6 +74,7 @@ pub(super) struct Script {
     pub(super) framing: Framing,
     pub(super) isolation: Isolation,
     pub(super) consistency: Consistency,
+    pub(super) concurrency: Concurrency,
     pub(super) validates_reads: bool,
     /// Whether each INSERT, UPDATE and DELETE has a computed `RETURNING` list.
     pub(super) returns_rows: bool,
@@ -203,6 +211,13 @@ impl Script {
         matches!(self.isolation, Isolation::Serializable)
     }
 
+    /// Whether it is a transaction to which `rotabase.concurrency = locking` applies.
+    pub(super) fn is_locking(&self) -> bool {
+        self.concurrency == Concurrency::Locking
+            && self.framing != Framing::Single
+            && matches!(self.isolation, Isolation::ReadCommitted)
+    }
+
     pub(super) fn is_pipelined(&self) -> bool {
         matches!(self.steps[..], [Step::PipelinedRotation(_)])
     }
@@ -215,6 +230,7 @@ impl Script {
     pub(super) fn holds_locks(&self) -> bool {
         // A query string locks the rows that it writes, in the order of its statements.
         (self.framing == Framing::QueryString && self.steps.len() > 1)
+            || self.is_locking()
             || self.steps.iter().any(|it| it.is_lock() || matches!(it, Step::ReadBesideLock(_)))
     }
 
@@ -223,6 +239,7 @@ impl Script {
         let step = &self.steps[index];
         matches!(self.isolation, Isolation::ReadCommitted)
             && self.consistency == Consistency::Session
+            && self.concurrency == Concurrency::Optimistic
             && !step.is_write()
             && !step.is_lock()
     }
@@ -309,11 +326,14 @@ impl Script {
         };
         let consistency =
             if self.consistency == Consistency::Strong { "strong" } else { "session" };
+        let concurrency =
+            if self.concurrency == Concurrency::Locking { "locking" } else { "optimistic" };
         let settings = [
             ("rotabase.note", self.label.to_string()),
             ("default_transaction_isolation", isolation.to_owned()),
             ("rotabase.validate_reads", if self.validates_reads { "on" } else { "off" }.to_owned()),
             ("rotabase.consistency", consistency.to_owned()),
+            ("rotabase.concurrency", concurrency.to_owned()),
         ];
         let key = self.idempotency_key.map(|it| ("rotabase.idempotency_key", it.to_string()));
         let settings = settings.into_iter().chain(key).map(|it| (it.0.to_owned(), it.1)).collect();
@@ -338,6 +358,9 @@ impl Script {
         }
         if self.is_serializable() {
             return true;
+        }
+        if self.is_locking() {
+            return (step.is_write() || step.is_lock()) && (is_found || !step.counts_rows());
         }
 
         let is_read_committed = matches!(self.isolation, Isolation::ReadCommitted);

@@ -1,6 +1,7 @@
 //! The model's state at one point of a serial order, and the effect of each step on it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::script::{Script, Step};
 use crate::model::database::Database;
@@ -18,6 +19,8 @@ pub(super) struct State {
     pub(super) revisions: Revisions,
     /// The timestamp of the transaction that led to this state, if it stored a change.
     pub(super) changed_at: Option<String>,
+    /// The simulated time at which that transaction's client got its acknowledgement.
+    pub(super) acknowledged_at: Option<Duration>,
 }
 
 impl State {

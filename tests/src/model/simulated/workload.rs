@@ -1,6 +1,6 @@
 //! The transactions with which simulated sessions compete. Most values repeat, so that many writes change nothing.
 
-use super::script::{Consistency, Framing, Script, Step};
+use super::script::{Concurrency, Consistency, Framing, Script, Step};
 use crate::model::concurrent::Workload as Concurrent;
 use crate::model::concurrent::workload::{LEGS, leg};
 use crate::model::generator::{AIRPLANES, AIRPORTS, Generator, ISOLATION_LEVELS};
@@ -9,6 +9,7 @@ use crate::model::schema::{Column, GENERATED_ROTATIONS, Key, Row, Table, Value};
 use crate::model::statement::{
     Condition, Expression, Isolation, Label, Lock, OnConflict, Statement, Write, by_key,
 };
+use crate::random::SplitMix;
 
 /// The rotation that clients rename.
 const RENAMED_ROTATION: i64 = 2;
@@ -57,11 +58,17 @@ pub enum Workload {
     OverflowedReads,
     /// Each client reads or locks its own leg, and then writes it depending on the changes of the previous round.
     KnownLegs,
+    /// Clients add to the same two rows, and read them.
+    Increments,
+    /// Clients upsert and insert a row that does not exist yet.
+    NewKeys,
+    /// Clients move two legs towards each other, and then read the other leg.
+    Overlaps,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 23] = [
+    pub const ALL: [Self; 26] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -85,6 +92,9 @@ impl Workload {
         Self::Pipelines,
         Self::OverflowedReads,
         Self::KnownLegs,
+        Self::Increments,
+        Self::NewKeys,
+        Self::Overlaps,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -100,6 +110,23 @@ impl Workload {
         !matches!(self, Self::Concurrent(_) | Self::DeletedRotations)
     }
 
+    /// Whether all its rounds mix locking and optimistic sessions.
+    pub(super) fn aims_at_locking(self) -> bool {
+        matches!(self, Self::Increments | Self::NewKeys | Self::Overlaps)
+    }
+
+    /// Gives most sessions `rotabase.concurrency = locking`. Some keep an isolation level at which it has no effect.
+    pub(super) fn mix_in_locking(self, scripts: &mut [Script], random: &SplitMix) {
+        let needs_serializable =
+            matches!(self, Self::Concurrent(_) | Self::SnapshotOrder | Self::Pipelines);
+        for script in scripts.iter_mut().filter(|_| random.chance(700)) {
+            script.concurrency = Concurrency::Locking;
+            if !(needs_serializable && script.is_serializable()) && random.chance(850) {
+                script.isolation = Isolation::ReadCommitted;
+            }
+        }
+    }
+
     /// Returns a transaction that restores the rows for the next round, unless they are in place.
     pub(super) fn setup(
         self,
@@ -110,8 +137,8 @@ impl Workload {
         let clear = |table| Statement::Write(Write::Delete { table, filter: Vec::new() });
         let mut statements = Vec::new();
         let legs = generator.model.committed.table(Table::Legs).count();
-        let inserts_legs = matches!(self, Self::GetOrCreate | Self::AbsentIds);
-        if is_first || (inserts_legs && legs > 2) {
+        let inserts_legs = matches!(self, Self::GetOrCreate | Self::AbsentIds | Self::NewKeys);
+        if is_first || self == Self::Overlaps || (inserts_legs && legs > 2) {
             statements.extend([Table::Legs, Table::AirplaneRotations].map(clear));
         }
         statements.extend(delete_pipelined_rotations(generator, is_first));
@@ -225,6 +252,7 @@ fn explicit(label: Label, steps: Vec<Step>, isolation: Isolation) -> Script {
         framing: Framing::Explicit,
         isolation,
         consistency: Consistency::Session,
+        concurrency: Concurrency::Optimistic,
         validates_reads: true,
         returns_rows: false,
         idempotency_key: None,
@@ -295,6 +323,21 @@ fn update(key: &Key, (column, value): (Column, Value)) -> Step {
     Write::Update { table: key.0, filter: by_key(key), set }.into()
 }
 
+fn shift(key: &Key, minutes: i64) -> Step {
+    let set = [DepartureTime, ArrivalTime].map(|it| (it, Expression::Plus(minutes))).to_vec();
+    Write::Update { table: Table::Legs, filter: by_key(key), set }.into()
+}
+
+/// The last two legs start with a gap of an hour. The client with the later one is slow, so the other invalidates it.
+fn approach_and_read(number: usize) -> Vec<Step> {
+    let [earlier, later] = [LEGS[2], LEGS[3]].map(leg_key);
+    match number {
+        0 => vec![shift(&later, -40), read(&earlier), read(&earlier), read(&earlier)],
+        1 | 3 => vec![shift(&earlier, 40)],
+        _ => vec![read(&earlier), read(&later)],
+    }
+}
+
 /// Generates the statements of one client. `own` and `other` are the two rows for which its round competes.
 struct Client<'a> {
     generator: &'a Generator<'a>,
@@ -318,6 +361,9 @@ impl Client<'_> {
             (Workload::Pipelines, _) => self.list_or_pipeline(number),
             (Workload::OverflowedReads, _) => self.skew_with_overflow(number),
             (Workload::KnownLegs, _) => self.known_leg(number),
+            (Workload::Increments, _) => generator.several(3, || self.increment_step()),
+            (Workload::NewKeys, _) => vec![self.new_key_step()],
+            (Workload::Overlaps, _) => approach_and_read(number),
             (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
 
             (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
@@ -399,6 +445,42 @@ impl Client<'_> {
             3 => self.move_leg(&leg_key(id)),
             _ => self.repeat(&leg_key(id)),
         }
+    }
+
+    fn increment_step(&self) -> Step {
+        let (airport, leg) = (airport(0), leg_key(LEGS[0]));
+        match self.generator.random.below(10) {
+            0..3 => {
+                let set = vec![(MinimumGroundTime, Expression::Plus(1))];
+                Write::Update { table: Table::Airports, filter: by_key(&airport), set }.into()
+            }
+            3..6 => shift(&leg, -1),
+            6 => self.move_leg(&leg),
+            7 => read(&leg),
+            _ => read(&airport),
+        }
+    }
+
+    /// Rounds take turns between a leg, whose rivals choose different rotations, and an airplane.
+    fn new_key_step(&self) -> Step {
+        let Generator { random, model, step } = self.generator;
+        let (table, row) = if step.is_multiple_of(2) {
+            (Table::Legs, leg(self.generator, self.legs_absent_first()[0]))
+        } else {
+            let values = [AIRPLANES[2].into(), Value::Null, i64::from(self.label).into()];
+            (Table::Airplanes, Table::Airplanes.row(values))
+        };
+
+        let key = table.key(&row);
+        if model.committed.rows.contains_key(&key) && random.chance(700) {
+            return Write::Delete { table, filter: by_key(&key) }.into();
+        }
+        let on_conflict = match random.below(10) {
+            0 => OnConflict::Fail,
+            1..4 => OnConflict::Skip,
+            _ => OnConflict::Update,
+        };
+        insert(table, vec![row], on_conflict).into()
     }
 
     fn assignment_step(&self) -> Step {
@@ -494,9 +576,7 @@ impl Client<'_> {
 
     /// Moves a leg so far that two such moves can make it overlap a neighbour.
     fn retime(&self, key: &Key) -> Step {
-        let minutes = *self.generator.random.pick(&[-40, 40]);
-        let set = [DepartureTime, ArrivalTime].map(|it| (it, Expression::Plus(minutes))).to_vec();
-        Write::Update { table: Table::Legs, filter: by_key(key), set }.into()
+        shift(key, *self.generator.random.pick(&[-40, 40]))
     }
 
     fn list_or_pipeline(&self, number: usize) -> Vec<Step> {
@@ -559,11 +639,10 @@ impl Client<'_> {
         let own = leg_key(*random.pick(&LEGS[1..]));
         // The last two legs start with a gap of an hour, which one such move keeps and two close.
         let minutes = if (own == leg_key(LEGS[3])) == random.chance(700) { -40 } else { 40 };
-        let set = [DepartureTime, ArrivalTime].map(|it| (it, Expression::Plus(minutes))).to_vec();
         let write = match random.below(4) {
             0 => self.move_leg(&own),
             1 => self.change(&own),
-            _ => Write::Update { table: Table::Legs, filter: by_key(&own), set }.into(),
+            _ => shift(&own, minutes),
         };
 
         let filter = vec![Condition::In(LegKey, LEGS.map(Value::from).to_vec())];
