@@ -121,7 +121,8 @@ impl Snapshot {
         Ok(legs)
     }
 
-    fn ids_of_flight(&self, flight: FlightId, ids: &mut Vec<LegId>) -> Result<()> {
+    /// Appends the ids of a flight's legs, without reading the legs.
+    pub fn ids_of_flight(&self, flight: FlightId, ids: &mut Vec<LegId>) -> Result<()> {
         let mut shared = Vec::new();
         let designators = Range::prefix(Key::table(table::DESIGNATORS).flight(flight));
         self.visit(&designators, Direction::Forward, &mut |key, value| {

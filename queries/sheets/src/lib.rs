@@ -24,6 +24,7 @@
 //! This crate is internal, and can change in any release. The exception is the types that `rotabase-database` exposes,
 //! such as `Report`. That crate's documentation states the promise for them.
 
+mod complete;
 pub mod csv;
 mod field;
 mod findings;
@@ -77,8 +78,8 @@ pub use rotabase_airports as known_airports;
 use rotabase_engine::schedule::{AirportCode, FlightNumber, TimeZoneName};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::{Remedy, Result, SqlError, SqlState, error};
-use rotabase_values::wording::counted_plain;
-pub use rows::{Rows, Value};
+use rotabase_values::wording::{counted_plain, date};
+pub use rows::{Rows, Value, flight_dates};
 use sheet::Sheet;
 use tables::Table;
 use values::dates::Calendar;
@@ -219,7 +220,7 @@ impl File {
 }
 
 /// Parses an option with a date or a period. Without `DATE_ORDER`, its dates must have one meaning.
-fn given_days(option: &str, text: &str, options: &Options) -> Result<(i64, i64)> {
+pub fn given_days(option: &str, text: &str, options: &Options) -> Result<(i64, i64)> {
     let read = |order| {
         let calendar = Calendar::default().with(options.date_order.unwrap_or(order));
         calendar.date(text.trim()).map(|day| (day, day)).or_else(|| calendar.dates(text.trim()))
@@ -269,6 +270,7 @@ pub fn read(
     let removed = found.iter().filter_map(|it| Some(in_sheet(it.name, it.removed_rows()?)));
     let mut import = Import { sheets: Vec::new(), messages: removed.collect() };
     let skipped: Vec<SqlError> = found.iter().filter_map(Recognised::skip_notice).collect();
+    let unread = found.iter().filter(|_| options.is_complete).find_map(complete::unread_flights);
     found.retain(|it| it.table().is_some());
     if found.is_empty() {
         let error = if report.format == Format::Csv {
@@ -319,6 +321,10 @@ pub fn read(
         report.suggestions.extend(findings.suggestions);
         report.time_modes.extend(findings.time_modes);
     }
+    if options.is_complete {
+        legs::join_across_sheets(&mut import.sheets);
+    }
+    report.flight_dates = flight_dates(&import.sheets).map(|(from, to)| (date(from), date(to)));
     import.messages.extend(skipped);
 
     let mut given = options.layout.clone();
@@ -328,7 +334,7 @@ pub fn read(
     }
     import.messages.extend(suggestions::finish(&mut report.suggestions, &given));
 
-    findings::combined(findings::asking(&report.questions).into_iter().chain(errors))
+    findings::combined(findings::asking(&report.questions).into_iter().chain(errors).chain(unread))
         .map_or(Ok(import), Err)
 }
 
@@ -344,6 +350,9 @@ fn read_sheet<'g>(
     let (lacks_rows, is_beside_legs) =
         (found.removed_rows().is_some(), found.edited_rows.is_some());
     let mut sheet = Sheet::new(found, assignment.table, options, calendar);
+    if sheet.is_whole_schedule() {
+        sheet.check_whole_schedule()?;
+    }
     let is_complete = sheet.check_required();
     sheet.calendar.order = sheet.date_order();
     sheet.check_rivals(&assignment.ties);

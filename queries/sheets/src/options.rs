@@ -29,6 +29,8 @@ pub struct Options {
     pub skips_errors: bool,
     /// Whether a question with a customary answer takes that answer, with a warning.
     pub assumes_answers: bool,
+    /// Whether the flights are the whole schedule of their carriers, as with `COMPLETE` and `BASELINE`.
+    pub is_complete: bool,
 }
 
 /// The stored rows that complete a file.

@@ -50,6 +50,8 @@ pub struct Report {
     pub format: Format,
     /// The sheets that have content, in the file's order. A CSV file has one, and SSIM files and messages have none.
     pub sheets: Vec<SheetReport>,
+    /// The first and the last date of the sheets' flights, as `2027-03-28`, if they have any.
+    pub flight_dates: Option<(String, String)>,
     /// The open and the assumed questions.
     pub questions: Vec<Question>,
     /// The warnings that offer another reading.
@@ -66,6 +68,7 @@ impl Report {
         Self {
             format,
             sheets: Vec::new(),
+            flight_dates: None,
             questions: Vec::new(),
             suggestions: Vec::new(),
             layout: Layout::default(),

@@ -2,6 +2,7 @@
 
 use rotabase_engine::schedule::{AirportCode, FlightId};
 use rotabase_values::Datum;
+use rotabase_values::datetime::DAY;
 
 use crate::grid::index;
 use crate::stamps::Export;
@@ -73,6 +74,8 @@ pub struct Rows {
     pub columns: Vec<ColumnId>,
     /// The export from which the rows of a timetable stem.
     pub export: Export,
+    /// Whether the dates of all legs are written in UTC.
+    pub has_utc_dates: bool,
     /// The line of each row of the sheet.
     pub(crate) lines: Vec<u32>,
     /// The values of each row of the sheet, without those of [`LEG_COLUMNS`] for legs.
@@ -95,6 +98,7 @@ impl Rows {
             sheet: 0,
             columns,
             export: Export::default(),
+            has_utc_dates: true,
             lines: Vec::new(),
             values: Vec::new(),
             order: Order::Rows(Vec::new()),
@@ -116,6 +120,10 @@ impl Rows {
             + size_of_val(self.lines.as_slice())
             + size_of_val(self.export.series.as_slice())
             + self.count() * size_of::<DatedLeg>()
+    }
+
+    fn dated_legs(&self) -> &[DatedLeg] {
+        if let Order::Legs(legs) = &self.order { legs } else { &[] }
     }
 
     /// Returns the position of a column.
@@ -167,6 +175,23 @@ impl Rows {
         values.extend_from_slice(self.own(row));
         u64::from(self.lines[index(row)])
     }
+}
+
+/// Returns the first and the last date of the flights in `sheets`, in days since 2000. They are UTC dates if all sheets
+/// have these, and otherwise days of origin.
+pub fn flight_dates(sheets: &[Rows]) -> Option<(i32, i32)> {
+    let utc = sheets.iter().all(|it| it.has_utc_dates);
+    let date = |leg: &DatedLeg| {
+        let departure = i32::try_from(leg.times[0].div_euclid(DAY)).ok();
+        departure.filter(|_| utc).unwrap_or(leg.origin)
+    };
+
+    // A later leg of a through flight can depart after the last date.
+    let is_first =
+        |leg: &DatedLeg| !matches!(leg.sequence, Value::Stated(2..) | Value::Derived(2..));
+    let legs = || sheets.iter().flat_map(Rows::dated_legs);
+    let last = legs().max_by_key(|leg| (is_first(leg), date(leg)));
+    legs().map(date).min().zip(last.map(date))
 }
 
 /// Returns the values of `carrier`, `flight_number` and `suffix`.

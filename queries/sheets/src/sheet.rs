@@ -156,7 +156,8 @@ impl<'g> Sheet<'g> {
         }
         let is_phrase = has_code_key && first.text().contains(' ');
         if is_single && read.len() > 1 && (has_legs || is_phrase) {
-            return Some("a single value");
+            let is_bad_row = self.is_whole_schedule() && self.may_be_leg(row, first.text());
+            return (!is_bad_row).then_some("a single value");
         }
         let repeats_headings = read.iter().all(|it| it.value(row).text() == it.heading);
         (repeats_headings && self.table.id != TableId::Rotations).then_some("repeated headings")

@@ -143,6 +143,26 @@ pub struct ScheduleLoad {
     pub layout: Option<String>,
     /// Whether `ON_AMBIGUITY` is `warn` rather than `stop`, if it is specified.
     pub assumes_answers: Option<bool>,
+    /// The value of `COMPLETE` or `BASELINE`.
+    pub complete: Option<SheetPeriod>,
+    /// The number of legs of each carrier that `COMPLETE` may cancel, if it is specified.
+    pub cancel_limit: Option<u64>,
+}
+
+/// The period for which a file's sheets are the whole schedule of their carriers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SheetPeriod {
+    /// The period, as unparsed text.
+    pub days: String,
+    /// Whether the option is `BASELINE` rather than `COMPLETE`.
+    pub is_baseline: bool,
+}
+
+impl SheetPeriod {
+    /// Returns the name of the option.
+    pub fn option(&self) -> &'static str {
+        if self.is_baseline { "BASELINE" } else { "COMPLETE" }
+    }
 }
 
 impl Default for CopyOptions {

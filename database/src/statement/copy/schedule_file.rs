@@ -1,25 +1,28 @@
 //! `COPY schedule FROM STDIN`: recognises the type of a file, and turns it into the parts of a COPY.
 //!
 //! An SSIM file and messages are one part each, which stays spooled. The crate `rotabase_sheets` reads a CSV file or a workbook
-//! into typed rows, with one part for each sheet ([`SheetInput`]).
+//! into typed rows, with one part for each sheet ([`SheetInput`]). The flights of a complete schedule share one part.
 
 use std::io::Read as _;
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
 use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::planning::merge::CompleteSheet;
 use rotabase_queries::projection::Count;
 use rotabase_queries::sql::{
     CopyConflict, CopyFrom, CopyOptions, CopyTarget, LOADING_HINT, ScheduleLoad,
 };
+use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime;
-use rotabase_sheets::tables::TableId;
+use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
     DateOrder, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored, TimeMode,
     Topic,
 };
 
 use super::conversion::sheets::sheet::SheetInput;
+use super::conversion::sheets::{complete, next_version};
 use super::formats::encoding::utf8;
 use super::formats::spool::{Spooled, disk_error};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
@@ -27,6 +30,7 @@ use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::running;
 use crate::statement::read::wait_until_latest;
+use crate::statement::ssim_merge::{CompleteFlights, SheetAction};
 use crate::transaction::StatementContext;
 use crate::transaction::newest_snapshot;
 
@@ -51,6 +55,7 @@ pub(super) async fn read(
         return Err(error!(BAD_COPY_FILE_FORMAT, "the file is a workbook")
             .with_hint("Omit FORMAT, or use FORMAT xlsx."));
     }
+    complete::check_options(&copy.options, load, format)?;
     let ignored = ignored_options(&copy.options, load, format, context.import_traces.is_some());
     let (parts, mut notices) = match format {
         Format::Csv | Format::Workbook => {
@@ -128,6 +133,7 @@ fn ignored_options(
 ) -> Option<SqlError> {
     let can_skip = is_check || format != Format::Ssim;
     let is_sheet = matches!(format, Format::Csv | Format::Workbook);
+    let is_baseline = load.complete.as_ref().is_some_and(|it| it.is_baseline);
     let ignored = [
         ("TIME_MODE", options.messages.utc.is_some() && !is_sheet),
         ("DATE_ORDER", load.date_order.is_some() && !is_sheet),
@@ -138,15 +144,26 @@ fn ignored_options(
         ("DELIMITER", load.delimiter.is_some() && format != Format::Csv),
         ("ON_ERROR", options.messages.skips_errors == Some(true) && !can_skip),
         ("SENT_ON", options.messages.sent_on.is_some() && format != Format::Messages),
-        ("OVERWRITE", options.ssim.overwrite && format == Format::Messages),
+        ("OVERWRITE", options.ssim.overwrite && (format == Format::Messages || is_baseline)),
+        ("CANCEL_LIMIT", load.cancel_limit.is_some() && is_baseline),
         ("REPLACE", options.ssim.replace && format != Format::Ssim),
         ("STRICT", options.ssim.strict && format != Format::Ssim),
     ];
     let ignored: Vec<&str> =
         ignored.into_iter().filter(|(_, is_ignored)| *is_ignored).map(|(name, _)| name).collect();
-    (!ignored.is_empty()).then(|| {
-        error!(WARNING, "these options are ignored for {}: {}", format.noun(), ignored.join(", "))
-    })
+    if ignored.is_empty() {
+        return None;
+    }
+
+    let noun = if is_baseline { "a baseline" } else { format.noun() };
+    let warning = error!(WARNING, "these options are ignored for {noun}: {}", ignored.join(", "));
+    if options.ssim.replace && is_sheet && load.complete.is_none() {
+        return Some(warning.with_hint(
+            "To cancel the flights that a sheet omits, specify its period, \
+             as in COMPLETE '2027-03-28/2027-10-30'.",
+        ));
+    }
+    Some(warning)
 }
 
 fn sheet_options(
@@ -177,6 +194,7 @@ fn sheet_options(
         layout: load.layout.as_deref().map(Layout::parse).transpose()?.unwrap_or_default(),
         skips_errors: options.messages.skips_errors == Some(true),
         assumes_answers: load.assumes_answers == Some(true),
+        is_complete: load.complete.is_some(),
     })
 }
 
@@ -194,6 +212,10 @@ async fn read_sheets(
     // since the export.
     let is_new_fleet = format == Format::Workbook && snapshot.count(Count::Airplanes)? == 0;
     let mut memory = PoolShare::new(&context.resources.memory_pool);
+    let (period, overwrite) = (load.complete.clone(), copy.options.ssim.overwrite);
+    let compares_legs = copy.options.on_conflict == CopyConflict::Update
+        && context.names.effects().may_read(Target::Legs);
+
     let read = move || {
         let stored = Stored {
             zones: snapshot.time_zone_names()?.into_iter().collect(),
@@ -217,12 +239,32 @@ async fn read_sheets(
                 &mut report,
             ),
         };
+
+        let import = match &period {
+            Some(period) => import.map_err(complete::without_skipping).and_then(|mut it| {
+                let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
+                memory.resize(it.sheets.iter().map(bytes).sum())?;
+                let flights =
+                    complete::take_flights(&mut it, period, &options, &mut report, &cancel)?;
+                Ok((it, Some(flights)))
+            }),
+            None => import.and_then(|mut it| {
+                if compares_legs {
+                    let warnings =
+                        next_version::warnings(&it.sheets, overwrite, &snapshot, &cancel)?;
+                    it.messages.extend(warnings);
+                }
+                memory.resize(it.sheets.iter().map(Rows::bytes).sum())?;
+                Ok((it, None))
+            }),
+        };
         Ok((import, report, memory))
     };
-    let (import, report, mut memory) = blocking_for(statement, read).await?;
+    let (import, report, memory) = blocking_for(statement, read).await?;
     let report = context.import_report.insert(report).clone();
-    let Import { sheets, messages } = import.map_err(|error| statement.explain(error))?;
-    memory.resize(sheets.iter().map(Rows::bytes).sum())?;
+    let (Import { sheets, messages }, flights) =
+        import.map_err(|error| statement.explain(error))?;
+
     let memory = Arc::new(memory);
     let part = |rows: Rows| {
         let ignores_revisions =
@@ -240,7 +282,35 @@ async fn read_sheets(
             ))),
         })
     };
-    Ok((sheets.into_iter().map(part).collect::<Result<_>>()?, messages))
+
+    // The flights follow their airports, and precede their assignments.
+    let rank = TABLES.iter().take_while(|it| !it.has_legs()).count();
+    let flights_at = sheets.partition_point(|it| it.table.rank() < rank);
+    let mut parts: Vec<CopyPart> = sheets.into_iter().map(part).collect::<Result<_>>()?;
+    if let Some(flights) = flights {
+        parts.insert(flights_at, flights_part(context, (copy, load), flights, &memory)?);
+    }
+    Ok((parts, messages))
+}
+
+/// Returns the part that merges the flights of a complete schedule, as an SSIM file is merged.
+fn flights_part(
+    context: &StatementContext,
+    (copy, load): (&CopyFrom, &ScheduleLoad),
+    flights: CompleteSheet,
+    memory: &Arc<PoolShare>,
+) -> Result<CopyPart> {
+    let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
+    let action = if load.complete.as_ref().is_some_and(|it| it.is_baseline) {
+        SheetAction::FileAsBaseline
+    } else {
+        SheetAction::Merge { overwrite: options.ssim.overwrite, cancel_limit: load.cancel_limit }
+    };
+
+    let copy = CopyFrom { target: CopyTarget::Ssim, options, ..copy.clone() };
+    check_privileges(context, &copy)?;
+    let flights = Arc::new(CompleteFlights::new(flights, action, memory));
+    Ok(CopyPart { copy, input: PartInput::Flights(flights) })
 }
 
 /// Returns the COPY that stores the rows of a sheet.

@@ -78,9 +78,12 @@ pub(super) fn outcome(report: &MergeReport, legs: u64) -> ImportOutcome {
     }
 }
 
-/// Sends the warnings of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
+/// Sends the messages of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
 pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
     if output.effects.may_read(Target::Legs) {
+        for notice in report.omissions.notices() {
+            output.notice(Severity::Notice, notice);
+        }
         for warning in report.warnings {
             output.notice(Severity::Warning, warning);
         }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AggregateId, Command, FlightId, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{AggregateId, Command, Filing, FlightId, Leg, LegId, RotationId};
 use rotabase_executor::exec::Cancel;
 use rotabase_executor::tables::command::{CommandRequest, request};
 use rotabase_projection::Snapshot;
@@ -104,12 +104,17 @@ impl ImportState {
             }
         }
         if let Some(filing) = filing {
-            let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
-            output.send(0, request(id, command))?;
+            output.send(0, file_flight(flight, &before, filing))?;
         }
         self.tally.add(compared.tally);
         Ok(())
     }
+}
+
+/// Returns the request that replaces the filing `before`.
+pub(super) fn file_flight(flight: FlightId, before: &Filing, filing: Filing) -> CommandRequest {
+    let command = Command::FileFlight { filing, replaced: Some(before.checksum()) };
+    request(AggregateId::Flight(flight), command)
 }
 
 /// Returns the command that reschedules an open leg, or cancels it if `after` is `None`.

@@ -10,6 +10,7 @@ use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
+use super::omissions::Omissions;
 use super::report::{LegCounts, MergeReport};
 use super::warnings::{Input, LegWarnings};
 use crate::describe;
@@ -164,6 +165,7 @@ impl ImportCounts {
             released_count: self.released_count,
             suppression_summary: self.warnings.suppression_summary(input),
             warnings: self.warnings.into_errors(input).collect(),
+            omissions: Omissions::default(),
         }
     }
 }

@@ -114,6 +114,12 @@ pub(super) struct Period {
 }
 
 impl Period {
+    /// Returns a period for which a file has all flights.
+    pub(super) fn complete((from, to): (i32, i32), utc: bool) -> Self {
+        let complete_days = ExportScope::ALL_DAYS;
+        Self { from, to, utc, complete_days, whole_flights: false, flight_days: None }
+    }
+
     pub(super) fn includes(self, date: FlightDate) -> bool {
         (self.from..=self.to).contains(&if self.utc { date.utc } else { date.day })
     }

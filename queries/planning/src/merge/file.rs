@@ -10,6 +10,7 @@ use rotabase_values::error::{Result, SqlError};
 
 use super::commands::{ImportState, MergeSink};
 use super::import::{Import, MergedFlight};
+use super::omissions::Omissions;
 use super::options::FileOptions;
 use super::report::MergeReport;
 use super::warnings::Input;
@@ -42,11 +43,28 @@ pub fn merge_file(
     let SsimFile { blocks, mut records, legs } = file;
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
     let import = Import::new(snapshot, cancel, options, &blocks, &records)?;
+    merge_flights(&import, legs, threads, output)
+}
 
+/// Merges all flights of an import with `legs` dated legs.
+pub(super) fn merge_flights(
+    import: &Import<'_>,
+    legs: u64,
+    threads: NonZeroUsize,
+    output: &mut dyn MergeSink,
+) -> Result<MergeReport> {
+    let (snapshot, cancel) = (import.snapshot, import.cancel);
     let mut state = ImportState::default();
+    let mut omissions = Omissions::default();
     for flights in import.flights()?.chunks(FLIGHTS_TOGETHER * threads.get().min(THREADS_MAX)) {
         cancel.check()?;
-        for (flight, merged) in flights.iter().zip(merge_in_parallel(&import, flights)?) {
+        for (flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
+            if import.replaces(*flight) {
+                merged.cancelled().for_each(|leg| omissions.cancelled.add(leg));
+                for leg in import.unfiled_legs(*flight, &merged)? {
+                    omissions.unfiled.add(&leg);
+                }
+            }
             state.take(*flight, merged, output)?;
         }
     }
@@ -55,7 +73,7 @@ pub fn merge_file(
     let about_file = [state.tally.deleted_warning(legs), state.tally.filed_edits_warning()];
     let mut report = state.tally.into_report(Input::File);
     report.warnings.splice(0..0, about_file.into_iter().flatten());
-    Ok(report)
+    Ok(MergeReport { omissions, ..report })
 }
 
 /// Merges `flights` and returns the results in the same order.

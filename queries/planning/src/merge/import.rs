@@ -26,10 +26,12 @@ use crate::missed_changes::{ReturnedLeg, returned_legs};
 
 /// The inputs of one import.
 pub(super) struct Import<'a> {
-    snapshot: &'a Snapshot,
-    cancel: &'a Cancel,
+    pub(super) snapshot: &'a Snapshot,
+    pub(super) cancel: &'a Cancel,
     carriers: BTreeMap<Carrier, MergeOptions>,
     records: BTreeMap<FlightId, &'a [SsimRecord]>,
+    /// The legs of a complete sheet, which has no records. Those of each flight are ordered by day.
+    dated: BTreeMap<FlightId, Vec<FileLeg>>,
     /// Whether the database has no legs and no filings, so that all lookups can be skipped.
     is_empty: bool,
     /// Whether some legs may have name-based ids from an earlier release, which lie outside their flight's id range.
@@ -44,6 +46,15 @@ pub(super) struct MergedFlight {
     pub(super) before: Filing,
     /// The new filing, if it differs from `before`.
     pub(super) filing: Option<Filing>,
+}
+
+impl MergedFlight {
+    pub(super) fn cancelled(&self) -> impl Iterator<Item = &Leg> {
+        self.compared.changes.iter().filter_map(|(_, change)| match change {
+            LegChange::Cancelled(row) => Some(&row.leg),
+            LegChange::Scheduled(_) | LegChange::Rescheduled(..) => None,
+        })
+    }
 }
 
 /// The inputs of the merge of one flight.
@@ -84,7 +95,16 @@ impl<'a> Import<'a> {
                 .entry(flight.carrier)
                 .or_insert_with(|| Coverage { utc, ..Coverage::default() });
         }
+        Ok(Self { records, ..Self::covering(snapshot, cancel, options, coverages)? })
+    }
 
+    /// Prepares an import that has no flights yet.
+    pub(super) fn covering(
+        snapshot: &'a Snapshot,
+        cancel: &'a Cancel,
+        options: FileOptions,
+        coverages: BTreeMap<Carrier, Coverage>,
+    ) -> Result<Self> {
         let FileOptions { overwrite, replace } = options;
         let mut carriers = BTreeMap::new();
         for (carrier, coverage) in coverages {
@@ -96,16 +116,60 @@ impl<'a> Import<'a> {
             snapshot,
             cancel,
             carriers,
-            records,
+            records: BTreeMap::new(),
+            dated: BTreeMap::new(),
             is_empty: snapshot.count(Count::Legs)? == 0 && !snapshot.has_filings()?,
             may_be_named: snapshot.count(Count::NamedLegs)? > 0,
             origins: Mutex::new(FiledAttributes::new(snapshot, cancel)),
         })
     }
 
+    /// Adds the legs of a flight of a covered carrier.
+    pub(super) fn add_dated(&mut self, flight: FlightId, legs: Vec<FileLeg>) {
+        self.dated.insert(flight, legs);
+    }
+
+    /// Matches `file` with a flight, and returns the flight's state and its new filing. `OVERWRITE` does not apply, because
+    /// it would put the values of ASMs in place of the filed ones.
+    pub(super) fn trial(
+        &self,
+        flight: FlightId,
+        filed: &[FileLeg],
+        file: Vec<FileLeg>,
+    ) -> Result<(StoredFlight, Vec<FileLeg>)> {
+        let options = MergeOptions { overwrite: false, ..self.carriers[&flight.carrier].clone() };
+        let inputs = self.inputs(&options, flight, filed, file)?;
+        let matched = inputs.merge().filed;
+        Ok((inputs.stored, matched))
+    }
+
+    /// Returns whether the file can cancel stored legs of a flight by omitting it.
+    pub(super) fn replaces(&self, flight: FlightId) -> bool {
+        !self.is_empty && self.carriers[&flight.carrier].replace
+    }
+
+    /// Returns the legs that a flight keeps without a filing, on the dates for which the file is complete.
+    pub(super) fn unfiled_legs(&self, flight: FlightId, merged: &MergedFlight) -> Result<Vec<Leg>> {
+        let filed = merged.compared.filed.iter().filter(|it| it.layer().is_effective());
+        let known: FxHashSet<LegId> =
+            filed.map(|it| &it.leg).chain(merged.cancelled()).map(|leg| leg.id).collect();
+        let mut ids = Vec::new();
+        self.snapshot.ids_of_flight(flight, &mut ids)?;
+        ids.retain(|id| !known.contains(id));
+
+        let options = self.carriers[&flight.carrier].for_flight(self.records_of(flight));
+        let rows = self.snapshot.legs(&ids)?;
+        let legs = || rows.iter().flatten().map(|row| &row.leg);
+        let omitted = legs().zip(flight_dates(legs())).filter(|(leg, date)| {
+            options.coverage.is_complete_on(*date) && !options.coverage.omits(leg)
+        });
+        Ok(omitted.map(|(leg, _)| *leg).collect())
+    }
+
     /// Returns the flights of the file and the stored flights of its carriers, in ascending order.
     pub(super) fn flights(&self) -> Result<Vec<FlightId>> {
-        let mut flights: BTreeSet<FlightId> = self.records.keys().copied().collect();
+        let mut flights: BTreeSet<FlightId> =
+            self.records.keys().chain(self.dated.keys()).copied().collect();
         for carrier in self.carriers.keys() {
             flights.extend(self.snapshot.flights_of_carrier(*carrier)?);
         }
@@ -123,7 +187,7 @@ impl<'a> Import<'a> {
 
         let before = self.snapshot.filing(flight)?;
         let filed = filing::dated(&before)?;
-        let mut inputs = self.inputs(options, flight, &filed)?;
+        let mut inputs = self.inputs(options, flight, &filed, self.file_legs(flight))?;
         let agreed = self.agreed_moves(&inputs)?;
         inputs.stored.released.extend(agreed.keys().filter(|id| agreed[*id] == FormerPlace::Free));
 
@@ -154,9 +218,9 @@ impl<'a> Import<'a> {
         self.records.get(&flight).copied().unwrap_or_default()
     }
 
-    /// Expands a flight's records into dated legs, ordered by day.
+    /// Returns the file's dated legs of a flight, ordered by day.
     fn file_legs(&self, flight: FlightId) -> Vec<FileLeg> {
-        let mut legs = Vec::new();
+        let mut legs = self.dated.get(&flight).cloned().unwrap_or_default();
         for record in self.records_of(flight) {
             let attributes: Arc<[u8]> = record.attributes.stored().into();
             legs.extend(record.legs().map(|leg| FileLeg {
@@ -175,8 +239,8 @@ impl<'a> Import<'a> {
         options: &'o MergeOptions,
         flight: FlightId,
         filed: &[FileLeg],
+        mut file: Vec<FileLeg>,
     ) -> Result<FlightInputs<'o>> {
-        let mut file = self.file_legs(flight);
         let mut stored = self.stored(options, flight, filed, &file)?;
         stored.bases = self.bases(&stored, &file)?;
         let refiled = (!stored.refiled.is_empty()).then(|| stored.filed.clone());
@@ -330,7 +394,8 @@ impl<'a> Import<'a> {
             filed_before.extend(arrived(&filed));
             if let Some(options) = self.carriers.get(&flight.carrier) {
                 let options = &options.for_flight(self.records_of(flight));
-                filed_after.extend(arrived(&self.inputs(options, flight, &filed)?.merge().filed));
+                let inputs = self.inputs(options, flight, &filed, self.file_legs(flight))?;
+                filed_after.extend(arrived(&inputs.merge().filed));
             }
         }
 

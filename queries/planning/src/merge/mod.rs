@@ -1,4 +1,4 @@
-//! The three-way merge of an SSIM file or of messages into a schedule that planners may have edited.
+//! The three-way merge of an SSIM file, a complete sheet or messages into a schedule that planners may have edited.
 //!
 //! ```text
 //! records ──by flight──▶ legs ──flight──▶ changes to open legs ──▶ commands
@@ -10,7 +10,7 @@
 //! new file's changes from the planners' edits. `flight` merges each flight, and `rotation` then applies the changes to
 //! legs in rotations.
 //!
-//! [`merge_file`] and [`merge_messages`] send their commands to a [`MergeSink`], and report the effects. The caller parses
+//! [`merge_file`], [`SheetMerge`] and [`merge_messages`] send their commands to a [`MergeSink`], and report the effects. The caller parses
 //! the input, checks privileges and stores the commands. Exports read the filings through [`FiledAttributes`].
 
 mod ad_hoc;
@@ -30,10 +30,13 @@ mod matching;
 mod messages;
 mod moves;
 mod offsets;
+mod omissions;
 mod options;
 mod report;
 mod retiming;
 mod rotation;
+mod sheet;
+mod sheet_flight;
 #[cfg(test)]
 mod tests;
 mod violations;
@@ -46,5 +49,8 @@ pub use filed_runs::FiledRun;
 pub use filing::filed_legs;
 pub use messages::{MergedMessages, MessageRejection, merge_messages};
 pub use offsets::with_offsets;
+pub use omissions::{FlightList, Omissions};
 pub use options::FileOptions;
 pub use report::{LegCounts, MergeReport};
+pub use sheet::{CompleteSheet, SheetMerge, SheetSurvey};
+pub use sheet_flight::SheetLeg;

@@ -3,6 +3,8 @@
 use rotabase_values::error::SqlError;
 use serde::Serialize;
 
+use super::omissions::Omissions;
+
 /// The effects of a file or of messages on the schedule.
 #[derive(Debug)]
 pub struct MergeReport {
@@ -16,6 +18,8 @@ pub struct MergeReport {
     pub warnings: Vec<SqlError>,
     /// A substitute for `warnings` that reveals only the number of changes that ASMs suppress, if there are any.
     pub suppression_summary: Option<SqlError>,
+    /// The stored legs that the file lacks, if it replaces the schedule.
+    pub omissions: Omissions,
 }
 
 /// The numbers of legs and violations that an import has affected.

@@ -22,6 +22,7 @@ use rotabase_values::error::{Result, SqlError, SqlState};
 use rustc_hash::FxHashMap;
 use timing::TimeColumns;
 
+use crate::complete::ASSIGNMENTS;
 use crate::findings::{listed, quoted};
 use crate::flights::Flights;
 use crate::plain::{PlainColumns, compare_values};
@@ -29,6 +30,7 @@ use crate::rows::{DatedLeg, LEG_COLUMNS, Order, Rows, Value};
 use crate::sheet::{First, Sheet};
 use crate::stated_zones::StatedZones;
 use crate::tables::{Column, ColumnId, Kind};
+use crate::time_modes::UTC;
 use crate::values::whole_number;
 use crate::{Budget, Known, stamps};
 
@@ -56,7 +58,8 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let flights = Flights::read(sheet)?;
     let times = TimeColumns::read(sheet, known)?;
     let dates = Dates::read(sheet, &times.times[0], known.horizon)?;
-    let plain = PlainColumns::read(sheet, known, is_plain)?;
+    let is_ignored = |it: &Column| sheet.is_whole_schedule() && ASSIGNMENTS.contains(&it.id);
+    let plain = PlainColumns::read(sheet, known, |it| is_plain(it) && !is_ignored(it))?;
     let sequences = sheet.parse(ColumnId::LegSequence, "a whole number", |text| {
         whole_number(text).parse::<i32>().ok()
     });
@@ -90,6 +93,8 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
             .charge(size_of_val(values.as_slice()) + timings.len() * 2 * size_of::<DatedLeg>())?;
         for (timing, date) in timings.into_iter().zip(&days) {
             checks.check(&ReadLeg { row, date: *date, cells: &cells, timing: &timing });
+            rows.has_utc_dates &= timing.origin.is_none()
+                && *times.date_base.as_ref().unwrap_or(cells.base(0)) == UTC;
             without_zone.extend(
                 Some(cells.places[0])
                     .filter(|it| timing.origin.is_none() && !it.has_zone())
@@ -150,9 +155,9 @@ fn warn_of_missing_zones(sheet: &Sheet<'_>, airports: &BTreeSet<AirportCode>) {
 /// Converts the position of a leg in its through flight to its leg sequence.
 type Numbering = fn(i32) -> Value<i32>;
 
-/// An export does not renumber the stored legs.
+/// An export does not renumber the stored legs, nor does a complete schedule the filed ones.
 fn numbering(sheet: &Sheet<'_>) -> Numbering {
-    match (sheet.has(ColumnId::Id), sheet.has(ColumnId::ExportStamp)) {
+    match (sheet.has(ColumnId::Id), sheet.has(ColumnId::ExportStamp) || sheet.is_whole_schedule()) {
         (true, _) => |_| Value::Absent,
         (_, true) => Value::Derived,
         _ => Value::Stated,
@@ -178,9 +183,31 @@ fn arrange(legs: &mut [DatedLeg], rows: &Rows, numbering: Numbering) {
     }
 }
 
+/// Joins the through flights of a complete schedule again, because their legs can be in different sheets.
+pub(crate) fn join_across_sheets(sheets: &mut [Rows]) {
+    let mut legs: Vec<&mut DatedLeg> = Vec::new();
+    for rows in sheets {
+        if let Order::Legs(own) = &mut rows.order {
+            legs.extend(own);
+        }
+    }
+    legs.sort_by_key(|leg| (leg.flight, leg.times, leg.airports, leg.origin));
+
+    for flight in legs.chunk_by_mut(|one, other| one.flight == other.flight) {
+        let mut joined: Vec<DatedLeg> = flight.iter().map(|leg| DatedLeg::clone(leg)).collect();
+        for leg in joined.iter_mut().filter(|it| matches!(it.sequence, Value::Derived(_))) {
+            leg.sequence = Value::Absent;
+        }
+        join_through_flight(&mut joined, Value::Derived);
+        for (leg, joined) in flight.iter_mut().zip(joined) {
+            **leg = joined;
+        }
+    }
+}
+
 /// Returns the rank of each row's rotation or airplane among all, unless the sheet has no such column.
 fn owner_ranks(rows: &Rows) -> Option<Vec<usize>> {
-    let columns: Vec<usize> = [ColumnId::Rotation, ColumnId::RotationId, ColumnId::Registration]
+    let columns: Vec<usize> = ASSIGNMENTS
         .into_iter()
         .filter_map(|id| Some(rows.position(id)? - LEG_COLUMNS.len()))
         .collect();

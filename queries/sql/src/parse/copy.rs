@@ -10,7 +10,7 @@ use super::token_cursor::TokenCursor;
 use super::{parse_expressions, parse_statement};
 use crate::copy_options::{
     CopyConflict, CopyFormat, CopyHeader, CopyOptions, MessageCopy, ScheduleExport, ScheduleLoad,
-    SsimLoad,
+    SheetPeriod, SsimLoad,
 };
 use crate::statement::{CopyNode, CopySubject, ForceColumns, Node, Source, SubscribeNode};
 
@@ -226,6 +226,12 @@ fn option(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<()> {
             raw.schedule.days.replace(text(cursor, name)?).is_some()
         }
         "layout" if raw.is_schedule => raw.schedule.layout.replace(text(cursor, name)?).is_some(),
+        "complete" | "baseline" if raw.is_schedule => {
+            raw.schedule.complete.replace(sheet_period(cursor, name)?).is_some()
+        }
+        "cancel_limit" if raw.is_schedule => {
+            raw.schedule.cancel_limit.replace(cancel_limit(cursor)?).is_some()
+        }
         "on_ambiguity" if raw.is_schedule => raw
             .schedule
             .assumes_answers
@@ -282,6 +288,19 @@ fn format(cursor: &mut TokenCursor<'_>, raw: &mut RawOptions) -> Result<bool> {
     };
     raw.schedule.format = Some(name);
     Ok(raw.format.replace(format).is_some())
+}
+
+fn sheet_period(cursor: &mut TokenCursor<'_>, option: &str) -> Result<SheetPeriod> {
+    let days = text(cursor, option)
+        .map_err(|error| error.with_hint("Specify the period, as in '2027-03-28/2027-10-30'."))?;
+    Ok(SheetPeriod { days, is_baseline: option == "baseline" })
+}
+
+fn cancel_limit(cursor: &mut TokenCursor<'_>) -> Result<u64> {
+    let position = cursor.position();
+    let is_negative = cursor.take_token(&Token::Minus);
+    let limit = text(cursor, "cancel_limit")?.parse().ok().filter(|_| !is_negative);
+    limit.ok_or_else(|| invalid("COPY CANCEL_LIMIT must be a non-negative integer").at(position))
 }
 
 fn on_conflict(cursor: &mut TokenCursor<'_>) -> Result<CopyConflict> {

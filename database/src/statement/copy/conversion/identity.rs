@@ -42,7 +42,7 @@ fn packed(prefix: u64, suffix: u128) -> Uuid {
 
 /// Derives the id of a leg. Nodes of different releases have to derive the same ids. The prefix ends in 24 zero bits, where the
 /// id of a leg from SSIM has its flight number, so the two never meet. Scenarios recognise these ids by those bits.
-fn leg_id(designator: &FlightDesignator, generation: u32) -> Uuid {
+pub(super) fn leg_id(designator: &FlightDesignator, generation: u32) -> Uuid {
     let FlightDesignator { flight, departure_airport, day_of_origin } = designator;
     let [first, second, third] = flight.carrier.stored();
     let letters =

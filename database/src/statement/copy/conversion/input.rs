@@ -19,7 +19,7 @@ use crate::statement::copy::formats::parser::RecordParser;
 use crate::statement::copy::formats::record::Record;
 use crate::statement::copy::formats::spool::disk_error;
 use crate::statement::ssim_merge;
-use crate::statement::ssim_merge::{BadRecords, LoadOptions};
+use crate::statement::ssim_merge::{BadRecords, CompleteFlights, LoadOptions};
 use crate::statement::write::target_of;
 
 const READ_BYTES: usize = 256 << 10;
@@ -78,6 +78,13 @@ impl CopyConverter {
         if let Some(notice) = dates {
             self.notice(notice);
         }
+        self.finish(Counts::stored(rows, 0, 0))
+    }
+
+    /// Converts the flights of a complete schedule.
+    pub(crate) fn merge(mut self, flights: &CompleteFlights, entry: &Entry) -> Result<ReadRows> {
+        let rows = flights.load(&self.snapshot, &mut self.output, &self.cancel)?;
+        entry.rows(rows);
         self.finish(Counts::stored(rows, 0, 0))
     }
 

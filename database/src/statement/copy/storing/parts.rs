@@ -11,6 +11,7 @@ use crate::state::node::copy_progress::Entry;
 use crate::state::roles::Privilege;
 use crate::statement::copy::conversion::sheets::sheet::SheetInput;
 use crate::statement::copy::formats::spool::Spooled;
+use crate::statement::ssim_merge::CompleteFlights;
 use crate::statement::write::target_of;
 use crate::transaction::StatementContext;
 
@@ -31,6 +32,8 @@ pub(crate) struct CopyPart {
 pub(crate) enum PartInput {
     Spooled(Spooled),
     Sheet(Arc<SheetInput>),
+    /// The flights of a complete schedule, whose target is that of an SSIM file.
+    Flights(Arc<CompleteFlights>),
 }
 
 impl CompleteCopy {
@@ -57,6 +60,12 @@ pub(crate) fn check_privileges(context: &StatementContext, copy: &CopyFrom) -> R
                 )?;
             }
             Ok(())
+        }
+        // A baseline has no leg commands, but decides which legs the next file adds, changes and cancels.
+        CopyTarget::Schedule(load) if load.complete.as_ref().is_some_and(|it| it.is_baseline) => {
+            [Privilege::Insert, Privilege::Update, Privilege::Delete]
+                .into_iter()
+                .try_for_each(|it| names.check_write(it, Target::Legs))
         }
         CopyTarget::Schedule(_) => {
             let may_write = |table: &Target| {

@@ -77,6 +77,7 @@ impl CommandStream {
         converter.output.skipped = skips.then(Default::default);
         let line_noun = match input {
             PartInput::Sheet(sheet) => Some(if sheet.name.is_some() { "row" } else { "line" }),
+            PartInput::Flights(_) => Some("line"),
             PartInput::Spooled(_) => None,
         };
         converter.output.line_noun = line_noun;
@@ -93,6 +94,10 @@ impl CommandStream {
             PartInput::Sheet(sheet) => {
                 let sheet = Arc::clone(sheet);
                 Box::new(move || sheet.convert(converter, &entry))
+            }
+            PartInput::Flights(flights) => {
+                let flights = Arc::clone(flights);
+                Box::new(move || converter.merge(&flights, &entry))
             }
         };
         let reading = tokio::spawn(blocking(statement.watched(run)));

@@ -2,7 +2,9 @@
 
 mod assignments;
 mod cancelled_legs;
+pub(crate) mod complete;
 mod later_legs;
+pub(crate) mod next_version;
 mod row;
 pub(crate) mod sheet;
 mod stored_days;

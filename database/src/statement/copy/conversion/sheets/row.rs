@@ -1,8 +1,11 @@
 //! Iterates over the typed rows of a sheet.
 
-use rotabase_engine::schedule::{DayOfOrigin, FlightDesignator, FlightId, FlightNumber};
+use rotabase_engine::schedule::{
+    DayOfOrigin, FieldGroup, FlightDesignator, FlightId, FlightNumber, Leg, LegField,
+};
 use rotabase_queries::error::Result;
-use rotabase_queries::types::Datum;
+use rotabase_queries::tables::{Target, legs};
+use rotabase_queries::types::{Datum, compare};
 use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Rows, Value};
 
@@ -48,6 +51,23 @@ impl SheetRow<'_> {
             day_of_origin: DayOfOrigin(*day),
         })
     }
+}
+
+/// Returns whether the row at `at` states no other values than a stored leg has.
+pub(super) fn has_values_of(rows: &Rows, at: usize, leg: &Leg, checks_offsets: bool) -> bool {
+    let mut values = Vec::new();
+    rows.read(at, &mut values);
+    Target::Legs.columns().iter().zip(&legs::leg_row(leg, None)).all(|(name, stored)| {
+        let at = rows.columns.iter().position(|it| it.name() == *name);
+        let is_planned = LegField::planned().any(|it| it.name() == *name);
+        let is_offset = LegField::of(&[FieldGroup::Offsets]).any(|it| it.name() == *name);
+        let is_compared = is_planned || (is_offset && checks_offsets);
+        match at.filter(|_| is_compared).map(|at| &values[at]) {
+            Some(Value::Stated(value)) => compare::any(value, stored).is_eq(),
+            Some(Value::Empty) if is_planned => stored.is_null(),
+            _ => true,
+        }
+    })
 }
 
 /// Calls `take` for each row, and records its error as a bad record. Returns the number of rows that it has taken.

@@ -16,7 +16,7 @@ use super::row::SheetRow;
 use crate::statement::copy::commands::leg_warnings::LegList;
 
 /// The greatest retiming after which a row still denotes the leg of an adjacent day.
-const RETIMING_MAX: i64 = 6 * HOUR;
+pub(super) const RETIMING_MAX: i64 = 6 * HOUR;
 
 /// The distance within which a new leg may be the retimed leg of an adjacent day, and not that of a daily flight.
 const SUSPECT_MAX: i64 = 18 * HOUR;

@@ -5,19 +5,18 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{FieldGroup, FlightDesignator, FlightId, Leg, LegField};
+use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg};
 use rotabase_queries::error::{Remedy, Result, error};
 use rotabase_queries::projection::LegRow;
 use rotabase_queries::tables::{Target, legs};
-use rotabase_queries::types::compare;
 use rotabase_raft::Request;
+use rotabase_sheets::Rows;
 use rotabase_sheets::stamps::ExportedSeries;
 use rotabase_sheets::tables::TableId;
-use rotabase_sheets::{Rows, Value};
 
 use super::cancelled_legs;
 use super::later_legs::LaterLegs;
-use super::row::each_row;
+use super::row::{each_row, has_values_of};
 use crate::state::node::Database;
 use crate::state::session::api::Severity;
 use crate::statement::copy::commands::leg_warnings::LegList;
@@ -166,21 +165,10 @@ impl<'r> Timetable<'r> {
 
     /// Returns whether the file has a stored leg as it is.
     fn is_in_file(&self, leg: &Leg, versions: &Versions) -> bool {
-        let (stored, mut values) = (legs::leg_row(leg, None), Vec::new());
-        versions.in_file.iter().any(|(at, _)| {
-            self.rows.read(*at, &mut values);
-            Target::Legs.columns().iter().zip(&stored).all(|(name, stored)| {
-                let at = self.rows.columns.iter().position(|it| it.name() == *name);
-                let is_planned = LegField::planned().any(|it| it.name() == *name);
-                let is_offset = LegField::of(&[FieldGroup::Offsets]).any(|it| it.name() == *name);
-                let is_compared = is_planned || (is_offset && self.checks_offsets());
-                match at.filter(|_| is_compared).map(|at| &values[at]) {
-                    Some(Value::Stated(value)) => compare::any(value, stored).is_eq(),
-                    Some(Value::Empty) if is_planned => stored.is_null(),
-                    _ => true,
-                }
-            })
-        })
+        versions
+            .in_file
+            .iter()
+            .any(|(at, _)| has_values_of(self.rows, *at, leg, self.checks_offsets()))
     }
 
     /// Refuses a series if one of its legs is stored neither as it was exported nor as the file has it.

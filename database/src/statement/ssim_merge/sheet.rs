@@ -1,0 +1,182 @@
+//! `COPY schedule` with `COMPLETE` or `BASELINE`: passes a file's flights to the merge, and guards against its losses.
+
+use std::num::NonZeroUsize;
+use std::sync::Arc;
+
+use rotabase_queries::error::{Result, SqlError, error};
+use rotabase_queries::exec::Cancel;
+use rotabase_queries::memory_pool::PoolShare;
+use rotabase_queries::planning::merge::{CompleteSheet, FlightList, SheetMerge, SheetSurvey};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::tables::Target;
+use rotabase_queries::types::wording::{counted, date, grouped};
+
+use super::output::{MergeOutput, outcome, warn};
+use crate::state::session::api::Severity;
+use crate::state::session::outcome::Outcome;
+use crate::statement::copy::{CommandSink, SuspiciousLegs};
+
+/// By default, a file may cancel one leg of a carrier for this number of legs that it has.
+const LEGS_PER_CANCELLATION: u64 = 4;
+
+/// The use of a complete sheet.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum SheetAction {
+    Merge { overwrite: bool, cancel_limit: Option<u64> },
+    FileAsBaseline,
+}
+
+/// The flights of all sheets of a file.
+pub(crate) struct CompleteFlights {
+    sheet: CompleteSheet,
+    action: SheetAction,
+    /// The charge for the rows of all sheets.
+    _memory: Arc<PoolShare>,
+}
+
+impl CompleteFlights {
+    pub(crate) fn new(sheet: CompleteSheet, action: SheetAction, memory: &Arc<PoolShare>) -> Self {
+        Self { sheet, action, _memory: Arc::clone(memory) }
+    }
+
+    /// Sends the commands, and returns the number of legs.
+    pub(crate) fn load(
+        &self,
+        snapshot: &Snapshot,
+        output: &mut CommandSink,
+        cancel: &Cancel,
+    ) -> Result<u64> {
+        let overwrite = matches!(self.action, SheetAction::Merge { overwrite: true, .. });
+        let merge = SheetMerge::new(&self.sheet, overwrite, snapshot, cancel)?;
+        let (legs, may_read) = (merge.survey.legs, output.effects.may_read(Target::Legs));
+        for warning in self.warnings(&merge.survey) {
+            output.notice(Severity::Warning, warning);
+        }
+
+        let SheetAction::Merge { cancel_limit, .. } = self.action else {
+            let edited = merge.file_as_baseline(&mut MergeOutput::new(output))?;
+            report_baseline(legs, &edited, output);
+            return Ok(legs);
+        };
+        if !overwrite {
+            self.check_filed(&merge.survey, may_read)?;
+        }
+
+        let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
+        let mut sink = MergeOutput::new(output);
+        let report = merge.merge(threads, &mut sink)?;
+        sink.finish(&report);
+        self.check_cancellations(&report.omissions.cancelled, cancel_limit, may_read)?;
+
+        output.outcome(Outcome::Import(outcome(&report, legs)));
+        warn(report, output);
+        Ok(legs)
+    }
+
+    fn period(&self) -> String {
+        format!("{}/{}", date(self.sheet.period.0), date(self.sheet.period.1))
+    }
+
+    /// Returns the warnings about the file's own legs.
+    fn warnings(&self, survey: &SheetSurvey) -> Vec<SqlError> {
+        let dates = if self.sheet.utc { "UTC dates" } else { "days of origin" };
+        let outside = survey.outside.message(|legs| {
+            error!(WARNING, "the file has {legs} outside the period {}", self.period()).with_hint(
+                format!(
+                    "Such legs are imported too, but omitted flights are cancelled only within \
+                     the period, which has {dates}."
+                ),
+            )
+        });
+        let skipped = survey.skipped.message(|legs| {
+            error!(WARNING, "skipped {legs} of through flights that begin before the period")
+                .with_hint("To change such a flight, include its first leg and its date.")
+        });
+
+        let mut suspicious = SuspiciousLegs::default();
+        for row in &self.sheet.legs {
+            suspicious.note_leg(None, &row.leg);
+        }
+        outside.into_iter().chain(skipped).chain(suspicious.warnings()).collect()
+    }
+
+    /// Fails if the merge lacks a base for most legs. It would revert their edits, and keep the dropped flights.
+    fn check_filed(&self, survey: &SheetSurvey, may_read: bool) -> Result<()> {
+        if survey.unfiled <= survey.filed {
+            return Ok(());
+        }
+
+        let mut detail = "Without the previous version of the file, \
+            the import cannot distinguish its changes from the planners' edits."
+            .to_owned();
+        if may_read {
+            let matched = counted(survey.filed + survey.unfiled, "matched leg", "matched legs");
+            detail = format!(
+                "A filing is missing for {} of {matched}. {detail}",
+                grouped(survey.unfiled)
+            );
+        }
+        let hint = format!(
+            "First load the previous version with BASELINE '{}', which changes no leg. \
+             Or add OVERWRITE, which reverts the edits and keeps the omitted legs.",
+            self.period()
+        );
+        let mut error = error!(
+            OBJECT_NOT_IN_PREREQUISITE_STATE,
+            "most legs that the file matches do not come from a complete schedule"
+        );
+        error.table = Some("filed_legs".into());
+        Err(error.with_detail(detail).with_hint(hint))
+    }
+
+    /// Fails if a carrier loses too many legs. A sheet has no trailer that would reveal a truncation.
+    fn check_cancellations(
+        &self,
+        cancelled: &FlightList,
+        limit: Option<u64>,
+        may_read: bool,
+    ) -> Result<()> {
+        for legs in self.sheet.legs.chunk_by(|one, next| one.leg.carrier() == next.leg.carrier()) {
+            let carrier = legs[0].leg.carrier();
+            let stated = u64::try_from(legs.len()).unwrap_or(u64::MAX);
+            let limit = limit.unwrap_or(stated / LEGS_PER_CANCELLATION);
+            let cancelled = cancelled.of_carrier(carrier);
+            if cancelled.legs() <= limit {
+                continue;
+            }
+
+            let limit = counted(limit, "leg", "legs");
+            let error = error!(
+                BAD_COPY_FILE_FORMAT,
+                "the file would cancel more than {limit} of carrier {carrier}"
+            );
+            let advice = "Check the period, and that the file has all flights of the carrier.";
+            if !may_read {
+                return Err(error.with_hint(format!("{advice} If so, raise CANCEL_LIMIT.")));
+            }
+
+            let (stated, count) = (counted(stated, "leg", "legs"), cancelled.legs());
+            let detail =
+                format!("It has {stated}, and omits {}:\n{}", grouped(count), cancelled.detail());
+            let hint = format!("{advice} If so, specify CANCEL_LIMIT {count}.");
+            return Err(error.with_detail(detail).with_hint(hint));
+        }
+        Ok(())
+    }
+}
+
+fn report_baseline(legs: u64, edited: &FlightList, output: &mut CommandSink) {
+    let legs = counted(legs, "leg", "legs");
+    let notice = error!(SUCCESSFUL_COMPLETION, "filed {legs} as the baseline, and changed no leg");
+    output.notice(Severity::Notice, notice);
+
+    let warning = edited.message(|legs| {
+        error!(WARNING, "the schedule differs from the baseline in {legs}").with_hint(
+            "These differences count as planners' edits, which later versions keep. \
+             If they are not, load the version from which the stored legs come.",
+        )
+    });
+    if let Some(warning) = warning.filter(|_| output.effects.may_read(Target::Legs)) {
+        output.notice(Severity::Warning, warning);
+    }
+}

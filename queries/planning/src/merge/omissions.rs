@@ -1,0 +1,89 @@
+//! Names the flights with stored legs that a replacing file omits.
+
+use std::collections::BTreeMap;
+
+use rotabase_engine::schedule::{AggregateId, Carrier, FlightId, Leg};
+use rotabase_values::error::{SqlError, error};
+use rotabase_values::wording::{counted, date, first_lines};
+
+/// The maximum number of flights in a list.
+const FLIGHTS_LISTED_MAX: usize = 50;
+
+/// The number of some legs of one flight, and their first and last day of origin.
+#[derive(Clone, Copy, Debug)]
+struct Span {
+    legs: u64,
+    first: i32,
+    last: i32,
+}
+
+/// Legs that a message summarises by flight.
+#[derive(Clone, Debug, Default)]
+pub struct FlightList(BTreeMap<FlightId, Span>);
+
+impl FlightList {
+    /// Counts a leg.
+    pub fn add(&mut self, leg: &Leg) {
+        let day = leg.designator.day_of_origin.0;
+        let empty = Span { legs: 0, first: day, last: day };
+        let span = self.0.entry(leg.designator.flight).or_insert(empty);
+        *span = Span { legs: span.legs + 1, first: span.first.min(day), last: span.last.max(day) };
+    }
+
+    /// Returns the number of legs.
+    pub fn legs(&self) -> u64 {
+        self.0.values().map(|it| it.legs).sum()
+    }
+
+    /// Returns the flights of one carrier.
+    #[must_use]
+    pub fn of_carrier(&self, carrier: Carrier) -> Self {
+        let own = self.0.iter().filter(|(flight, _)| flight.carrier == carrier);
+        Self(own.map(|(flight, span)| (*flight, *span)).collect())
+    }
+
+    /// Returns a line for each of the first flights.
+    pub fn detail(&self) -> String {
+        let line = |(flight, span): (&FlightId, &Span)| {
+            let days = if span.first == span.last {
+                format!("on {}", date(span.first))
+            } else {
+                format!("from {} to {}", date(span.first), date(span.last))
+            };
+            let legs = counted(span.legs, "leg", "legs");
+            format!("{}: {legs} {days}", AggregateId::Flight(*flight))
+        };
+        first_lines(self.0.iter().take(FLIGHTS_LISTED_MAX).map(line).collect(), self.0.len())
+    }
+
+    /// Returns a message with the list as its detail, unless that is empty. `create` gets a text such as "2 legs".
+    pub fn message(&self, create: impl FnOnce(String) -> SqlError) -> Option<SqlError> {
+        let legs = counted(self.legs(), "leg", "legs");
+        (!self.0.is_empty()).then(|| create(legs).with_detail(self.detail()))
+    }
+}
+
+/// The stored legs that a replacing file lacks.
+#[derive(Debug, Default)]
+pub struct Omissions {
+    /// The legs that the file cancels.
+    pub cancelled: FlightList,
+    /// The legs that stay, because they are not filed.
+    pub unfiled: FlightList,
+}
+
+impl Omissions {
+    /// Returns the notices that name the flights. They reveal stored legs.
+    pub fn notices(&self) -> impl Iterator<Item = SqlError> {
+        let cancelled = self.cancelled.message(|legs| {
+            error!(SUCCESSFUL_COMPLETION, "the import cancels {legs} that the file omits")
+                .with_hint("Check that these flights no longer operate on the omitted days.")
+        });
+        let unfiled = self.unfiled.message(|legs| {
+            error!(SUCCESSFUL_COMPLETION, "the import keeps {legs} that the file omits").with_hint(
+                "A leg without a filing counts as a planner's. Delete it if it does not operate.",
+            )
+        });
+        cancelled.into_iter().chain(unfiled)
+    }
+}

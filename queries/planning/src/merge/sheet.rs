@@ -1,0 +1,182 @@
+//! Adapts a complete sheet to the merge of a file with `REPLACE`.
+//!
+//! The missing values of a row come from the leg that it matches, and only the merge knows that leg. Each flight is
+//! therefore merged on trial first, with the values of the nearest filed legs.
+
+use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
+
+use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use rotabase_executor::exec::Cancel;
+use rotabase_projection::Snapshot;
+use rotabase_values::error::Result;
+use rustc_hash::FxHashMap;
+
+use super::attributes::FiledAttributes;
+use super::commands::{MergeSink, file_flight};
+use super::counts::differs;
+use super::coverage::{Coverage, Period, dates_of};
+use super::file::merge_flights;
+use super::filing::{self, FileLeg, on_day};
+use super::import::Import;
+use super::known::movement;
+use super::omissions::FlightList;
+use super::options::FileOptions;
+use super::report::MergeReport;
+use super::sheet_flight::{SheetFlight, SheetLeg, without_attributes};
+
+/// The whole schedule of some carriers for a period.
+pub struct CompleteSheet {
+    /// The legs, ordered by flight and departure.
+    pub legs: Vec<SheetLeg>,
+    /// The first and the last date of the period, in days since 2000.
+    pub period: (i32, i32),
+    /// Whether these are UTC dates. Otherwise they are days of origin.
+    pub utc: bool,
+}
+
+/// The relation of a sheet's legs to its period and to the stored legs.
+#[derive(Debug, Default)]
+pub struct SheetSurvey {
+    /// The number of legs, without the skipped ones.
+    pub legs: u64,
+    /// The number of those that match a filed leg.
+    pub filed: u64,
+    /// The number of those that match a stored leg without a filing.
+    pub unfiled: u64,
+    /// The legs of the flights outside the period.
+    pub outside: FlightList,
+    /// The legs that continue a filed flight from before the period.
+    pub skipped: FlightList,
+}
+
+/// A complete sheet whose legs have all their values.
+pub struct SheetMerge<'a> {
+    import: Import<'a>,
+    /// The facts that a caller checks before it merges the sheet.
+    pub survey: SheetSurvey,
+}
+
+impl<'a> SheetMerge<'a> {
+    /// Completes the legs of a sheet from `snapshot`. With `overwrite`, the merge reverts planners' edits and ASMs.
+    pub fn new(
+        sheet: &CompleteSheet,
+        overwrite: bool,
+        snapshot: &'a Snapshot,
+        cancel: &'a Cancel,
+    ) -> Result<Self> {
+        let period = Period::complete(sheet.period, sheet.utc);
+        let coverage = Coverage { periods: vec![period], utc: sheet.utc, ..Coverage::default() };
+        let flights = || sheet.legs.chunk_by(|one, next| one.leg.flight() == next.leg.flight());
+        let coverages = flights().map(|it| (it[0].leg.carrier(), coverage.clone())).collect();
+
+        let options = FileOptions { overwrite, replace: true };
+        let import = Import::covering(snapshot, cancel, options, coverages)?;
+        let mut this = Self { import, survey: SheetSurvey::default() };
+        let mut attributes = FiledAttributes::new(snapshot, cancel);
+        for legs in flights() {
+            cancel.check()?;
+            this.add_flight(legs, period, &mut attributes)?;
+        }
+        Ok(this)
+    }
+
+    fn add_flight(
+        &mut self,
+        legs: &[SheetLeg],
+        period: Period,
+        attributes: &mut FiledAttributes,
+    ) -> Result<()> {
+        let flight = legs[0].leg.designator.flight;
+        let filed = filing::dated(&self.import.snapshot.filing(flight)?)?;
+        let rows = SheetFlight::new(legs, &filed, period);
+        rows.skipped().for_each(|leg| self.survey.skipped.add(leg));
+
+        let provisional = rows.legs(&|_, nearest| nearest.cloned());
+        let sources = self.sources(flight, &filed, provisional, attributes)?;
+        let mut legs = rows.legs(&|row, nearest| sources.get(&row).or(nearest).cloned());
+
+        for (date, leg) in dates_of(&legs).into_iter().zip(&mut legs) {
+            leg.record = rows.line_of(leg);
+            self.survey.legs += 1;
+            if !period.includes(date) {
+                self.survey.outside.add(&leg.leg);
+            }
+        }
+        self.import.add_dated(flight, legs);
+        Ok(())
+    }
+
+    /// Returns the merge base or else the stored leg for each leg of `file` that matches one, by its `record`.
+    fn sources(
+        &mut self,
+        flight: FlightId,
+        filing: &[FileLeg],
+        file: Vec<FileLeg>,
+        attributes: &mut FiledAttributes,
+    ) -> Result<BTreeMap<u64, FileLeg>> {
+        let (stored, matched) = self.import.trial(flight, filing, file)?;
+        let filed: FxHashMap<LegId, &FileLeg> =
+            stored.filed.iter().map(|it| (it.leg.id, it)).collect();
+        let current: FxHashMap<LegId, &Leg> =
+            stored.legs.iter().map(|row| (row.leg.id, &row.leg)).collect();
+
+        let mut sources = BTreeMap::new();
+        for row in matched.iter().filter(|it| it.record > 0 && it.layer().is_effective()) {
+            let id = row.leg.id;
+            let own = filed.get(&id).copied().filter(|_| !stored.moved.contains_key(&id));
+            // A planner's leg can have taken the place of one that the sheet repeats.
+            let mut same_day = on_day(&stored.filed, row.day()).iter();
+            let own = own.or_else(|| same_day.find(|it| movement(&it.leg) == movement(&row.leg)));
+            let origin = stored.bases.get(&id).or_else(|| stored.origins.get(&id));
+
+            let source = match (own, current.get(&id)) {
+                (Some(own), _) => own.clone(),
+                (None, Some(&now)) => {
+                    let mut source = without_attributes(*origin.unwrap_or(now));
+                    if let Some(run) = attributes.run_of(now)? {
+                        source.attributes = run.attributes.stored().into();
+                    }
+                    source
+                }
+                (None, None) => continue,
+            };
+            sources.insert(row.record, source);
+
+            let is_filed = own.is_some() || origin.is_some();
+            self.survey.filed += u64::from(is_filed);
+            self.survey.unfiled += u64::from(!is_filed);
+        }
+        Ok(sources)
+    }
+
+    /// Sends the commands that merge the sheet into the schedule.
+    pub fn merge(&self, threads: NonZeroUsize, output: &mut dyn MergeSink) -> Result<MergeReport> {
+        merge_flights(&self.import, self.survey.legs, threads, output)
+    }
+
+    /// Sends only the filings of the merge. Returns the legs that then count as edited, deleted or entered by a planner.
+    pub fn file_as_baseline(&self, output: &mut dyn MergeSink) -> Result<FlightList> {
+        let mut edited = FlightList::default();
+        for flight in self.import.flights()? {
+            self.import.cancel.check()?;
+            let merged = self.import.flight(flight)?;
+            merged.cancelled().for_each(|leg| edited.add(leg));
+            for leg in self.import.unfiled_legs(flight, &merged)? {
+                edited.add(&leg);
+            }
+
+            let filed = merged.compared.filed.iter();
+            for FileLeg { leg, .. } in filed.filter(|it| it.record > 0 && it.layer().is_effective())
+            {
+                if self.import.snapshot.leg(leg.id)?.is_none_or(|now| differs(&now.leg, leg)) {
+                    edited.add(leg);
+                }
+            }
+            if let Some(filing) = merged.filing {
+                output.send(0, file_flight(flight, &merged.before, filing))?;
+            }
+        }
+        Ok(edited)
+    }
+}
