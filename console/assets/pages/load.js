@@ -5,6 +5,7 @@ import { Choices } from './choices.js';
 import { HEAD_BYTES, factsOf, objection } from './file-type.js';
 import { BASE, countAgain, part, savedPart } from './parts.js';
 import { KEY_FIELD, UnknownOutcome, newKey } from './resend.js';
+import { applyMode, showOptions } from './sheet-mode.js';
 
 /** The file types that are not CSV tables. */
 const FORMATS = ['auto', 'ssim', 'messages', 'xlsx'];
@@ -94,7 +95,6 @@ class ImportForm {
         const fields = new FormData(this.form);
         fields.set('type', this.selectedType);
         fields.set('replace', String(this.type.value === 'ssim' && fields.has('replace')));
-        if (this.type.value !== 'ssim') fields.delete('revert');
         this.options.disabled = !isPreview;
         if (!isPreview) this.remembered.hidden = true;
         this.outcome.toggleAttribute('inert', true);
@@ -108,6 +108,7 @@ class ImportForm {
                 file: file.name,
                 [KEY_FIELD]: isPreview ? '' : this.key,
             });
+            applyMode(this.form, this.type.value, fields, query);
             const [address, { signal }] = [`${this.form.action}?${query}`, request];
             // Reading fails at once if the file has changed on disk, whereas its upload would be retried.
             await file.slice(0, 1).arrayBuffer();
@@ -177,10 +178,7 @@ class ImportForm {
     show(result) {
         const [state, type, board] = ['state', 'type', 'board'].map(name => result.getAttribute(`data-${name}`));
         if (type && this.selectedType === 'auto') this.type.value = type;
-        const kind = ['ssim', 'messages'].includes(this.type.value) ? this.type.value : 'table';
-        for (const option of this.options.querySelectorAll('[data-for]')) {
-            option.toggleAttribute('hidden', !option.getAttribute('data-for')?.includes(kind));
-        }
+        showOptions(this.form, this.type.value, result);
         this.choices.complete(result);
         this.outcome.replaceChildren(result);
         this.showAnswerFields();

@@ -35,8 +35,17 @@ pub(crate) struct ImportOptions {
     update: bool,
     /// Whether to update rows that have changed since the file was exported.
     overwrite: bool,
-    /// Whether an SSIM file reverts planners' edits and ASMs.
+    /// Whether an SSIM file or a complete schedule reverts planners' edits and ASMs.
     revert: bool,
+    /// The period for which the sheets are the complete schedule.
+    complete: Option<String>,
+    /// The period for which the sheets are the previous version of the schedule.
+    baseline: Option<String>,
+    /// The number of legs of each carrier that a complete schedule may cancel.
+    cancel_limit: Option<u64>,
+    /// Whether the save confirms a preview, which has shown the cancellations.
+    #[serde(skip)]
+    pub(crate) is_confirmed: bool,
     /// The last day of open-ended periods.
     horizon: String,
     /// The day on which messages were sent.
@@ -94,6 +103,7 @@ impl ImportOptions {
             // A file that an earlier release loaded through these routes must keep loading.
             Some(format!("ON_AMBIGUITY {}", if self.ask { "stop" } else { "warn" })),
         ];
+        options.extend(self.period_options());
         match format {
             Format::Ssim => {
                 options.extend([flag(self.replace, "REPLACE"), flag(self.revert, "OVERWRITE")]);
@@ -106,6 +116,22 @@ impl ImportOptions {
         }
         let options: Vec<String> = options.into_iter().flatten().collect();
         Ok((format, format!("COPY schedule FROM STDIN WITH ({})", options.join(", "))))
+    }
+
+    /// Returns whether the user has chosen a complete schedule or a previous version, but no period yet.
+    pub(crate) fn lacks_period(&self) -> bool {
+        self.complete.iter().chain(&self.baseline).any(String::is_empty)
+    }
+
+    /// Returns the options of a complete schedule. COPY refuses them for a file without sheets.
+    fn period_options(&self) -> [Option<String>; 3] {
+        let is_reviewed = self.complete.is_some() && (self.preview || self.is_confirmed);
+        let limit = self.cancel_limit.or(is_reviewed.then_some(u64::MAX));
+        [
+            self.complete.as_deref().map(|period| format!("COMPLETE {}", literal(period))),
+            self.baseline.as_deref().map(|period| format!("BASELINE {}", literal(period))),
+            limit.map(|legs| format!("CANCEL_LIMIT {legs}")),
+        ]
     }
 
     fn stated_format(&self) -> Result<Option<Format>> {
@@ -131,7 +157,7 @@ impl ImportOptions {
             text("DATE", self.date.trim()),
             text("LAYOUT", &self.layout(format)?.to_string()),
             flag(self.replace || self.update, "ON_CONFLICT update"),
-            flag(self.overwrite, "OVERWRITE"),
+            flag(self.overwrite || (self.revert && self.complete.is_some()), "OVERWRITE"),
         ])
     }
 

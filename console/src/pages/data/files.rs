@@ -81,6 +81,13 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         option value="xlsx" { "Workbook" }
                         @for table in &TABLES { option value=(table.name) { (table.title) " (CSV)" } }
                     } }
+                    label data-for="table complete baseline" { span { "Import as" } select name="mode" {
+                        option value="" { "Add or update rows" }
+                        option value="complete" { "Complete schedule" }
+                        option value="baseline" { "Previous version" }
+                    } }
+                    label data-for="complete baseline" { span { "Period from" } input type="date" name="first_day"; }
+                    label data-for="complete baseline" { span { "Period to" } input type="date" name="last_day"; }
                     label data-answer { span { "Times without a mode" } select name="time_mode" {
                         option value="" { "Not stated" }
                         option value="utc" { "UTC" }
@@ -97,13 +104,21 @@ fn import_form(request: &AuthenticatedRequest, has_legs: bool, offers_scenario: 
                         span { "Date or period, if missing" }
                         input name="date" size="26" placeholder="e.g. 2027-01-11/2027-01-17" autocomplete="off" spellcheck="false";
                     }
-                    label data-for="ssim messages table" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
+                    label data-for="ssim messages table complete baseline" { span { "Horizon (last day of open-ended periods)" } input type="date" name="horizon"; }
                     label data-for="messages" { span { "Sent on (for dates without a year)" } input type="date" name="sent_on"; }
+                }
+                p.quiet data-for="complete baseline" {
+                    span #flight-dates {} " "
+                    span data-for="complete" { "Flights of its carriers that it omits in the period are cancelled." }
+                    span data-for="baseline" { "No leg changes. The next complete schedule is compared with this file." }
                 }
                 div.checks {
                     label data-for="ssim" { input type="checkbox" name="replace"; " Replace the schedule: cancel flights that are not in the file" }
-                    label data-for="ssim" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
-                    label data-for="table" { input type="checkbox" name="update" checked; " Update existing rows" }
+                    label data-for="ssim complete" { input type="checkbox" name="revert"; " Revert edits and ASMs: the file takes precedence" }
+                    label data-for="table complete" {
+                        input type="checkbox" name="update" checked;
+                        " Update existing rows" span data-for="complete" { " of other tables" }
+                    }
                     label data-for="table" { input type="checkbox" name="overwrite"; " Overwrite changes made since the export" }
                     label data-for="messages table" {
                         input type="checkbox" name="skip";

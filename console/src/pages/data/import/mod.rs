@@ -87,10 +87,16 @@ pub(super) async fn answer(
         let reason = options.note.map(|it| format!(": {it}")).unwrap_or_default();
         options.note = Some(format!("{IMPORT_NOTE}{file}{reason}"));
     }
+    options.is_confirmed = form.seen.is_some();
     describe_save(&format!("Import of {}", form.file.as_deref().unwrap_or("a file")));
     let fail = |refusal: &HttpError, report: Option<&Report>| {
         record_failure(&request, (!options.preview).then_some(refusal));
-        refused(refusal, report)
+        match report.filter(|it| options.lacks_period() && it.flight_dates.is_some()) {
+            Some(report) if refusal.error.state == SqlState::INVALID_DATETIME_FORMAT => {
+                ask_for_period(refusal, report)
+            }
+            _ => refused(refusal, report),
+        }
     };
     let (upload, _request) = match Upload::open(&options, body).await {
         Ok(opened) => opened,
@@ -107,13 +113,34 @@ pub(super) async fn answer(
     }
 }
 
+fn ask_for_period(refusal: &HttpError, report: &Report) -> Response {
+    let result = html! {
+        section data-part data-state="refused" data-type=(file_type(report)) data-dates=[flight_dates(report)] {
+            h3 { "Enter the period to see a preview" }
+            (questions::render(report))
+            (columns::render(report, false))
+        }
+    };
+    (refusal.status, layout::bare("Import", result)).into_response()
+}
+
+fn flight_dates(report: &Report) -> Option<String> {
+    report.flight_dates.as_ref().map(|(first, last)| format!("{first} to {last}"))
+}
+
+/// Returns whether a message recommends `COMPLETE` or `BASELINE`.
+fn is_about_filings(error: &SqlError) -> bool {
+    error.table.as_deref() == Some("filed_legs")
+}
+
 fn refused(refusal: &HttpError, report: Option<&Report>) -> Response {
     let asks = Topic::Question.is_of(&refusal.error);
     // An error with a context arose when a row was stored, after its columns had been read.
     let opens_columns = !asks && refusal.error.context.is_none();
     let error = with_form_hint(wording::for_planners(refusal), report.map(|it| it.format));
     let result = html! {
-        section data-part data-state="refused" data-asks[asks] data-type=[report.map(file_type)] {
+        section data-part data-state="refused" data-asks[asks] data-type=[report.map(file_type)]
+            data-dates=[report.and_then(flight_dates)] {
             @if asks { h3 { "Answer the questions to see a preview" } }
             @if let Some(report) = report { (questions::render(report)) }
             @if !asks {
@@ -154,6 +181,13 @@ fn with_form_hint(error: SqlError, format: Option<Format>) -> SqlError {
             && error.table.as_deref() == Some("legs") =>
         {
             "Correct the times, or select \"Skip rows with errors\" to leave the overlapping legs unassigned."
+        }
+        _ if is_about_filings(&error) && error.state == SqlState::WARNING => {
+            "To cancel these legs, import the file as \"Complete schedule\" instead."
+        }
+        _ if is_about_filings(&error) => {
+            "First import the file from which these legs come as \"Previous version\". \
+             Or select \"Revert edits and ASMs\", which keeps the omitted legs."
         }
         Some(Remedy::IgnoreRevisions) => {
             "Export the data again, or select \"Skip rows with errors\" to import only the other rows. \"Overwrite changes made since the export\" reverts the later changes."
@@ -219,7 +253,7 @@ async fn load(
     let (mut imported, ending) = result.value;
     imported.notices.extend(result.notices);
     for TypedNotice { notice, .. } in &mut imported.notices {
-        if notice.error.remedy() == Some(Remedy::WithdrawAdHoc) {
+        if notice.error.remedy() == Some(Remedy::WithdrawAdHoc) || is_about_filings(&notice.error) {
             notice.error = with_form_hint(notice.error.clone(), None);
         }
     }
@@ -298,7 +332,8 @@ fn render(
     let losses = losses(summary, report, preview.as_ref());
     let preview = preview.as_ref().filter(|_| !matches!(ending, Ending::Saved(_)));
     html! {
-        section data-part data-state=(if preview.is_some() { "tried" } else { "loaded" }) data-type=(file_type(report)) data-board=[board] {
+        section data-part data-state=(if preview.is_some() { "tried" } else { "loaded" }) data-type=(file_type(report)) data-board=[board]
+            data-dates=[flight_dates(report)] {
             @match ending {
                 Ending::Previewed | Ending::Outdated => {
                     @if *ending == Ending::Outdated { (preview::outdated()) }
@@ -323,6 +358,7 @@ fn render(
                 (None, [sheet]) if report.format == Format::Csv => (row_figures(sheet)),
                 (None, sheets) => (sheet_table(sheets)),
             }
+            @if summary.is_some() { (other_tables(report)) }
             @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
             (render_notices(notices, report, preview))
             @if let Some(Preview { violations, breaches, flights, overruled, checksum, .. }) = preview {
@@ -416,6 +452,13 @@ fn row_figures(sheet: &SheetReport) -> Markup {
             @if sheet.counts.skipped > 0 { (total(sheet.counts.skipped, "skipped row")) }
         }
     }
+}
+
+/// Renders the sheets beside the flights of a complete schedule, which its outcome does not count.
+fn other_tables(report: &Report) -> Markup {
+    let others = report.sheets.iter().filter(|sheet| sheet.table.is_ok_and(|it| !it.has_legs()));
+    let others: Vec<SheetReport> = others.cloned().collect();
+    html! { @if !others.is_empty() { (sheet_table(&others)) } }
 }
 
 fn sheet_table(sheets: &[SheetReport]) -> Markup {
