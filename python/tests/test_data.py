@@ -45,6 +45,14 @@ def test_options_answer_the_questions_of_a_file(db):
         assert connection.execute("SELECT departure_time FROM legs").fetchall() == [(departure,)]
 
 
+def test_complete_sheet_cancels_omitted_flights(db):
+    for rows in ["RB2,MUC,FRA,10:00,11:00\n", ""]:
+        Path("legs.csv").write_text(UNDATED + rows)
+        db.load("legs.csv", **OPTIONS, complete="2027-01-11/2027-01-17", cancel_limit=1)
+    with db.connect() as connection:
+        assert count_legs(connection) == 1
+
+
 def test_warnings_of_an_import_name_the_file_and_the_caller(db):
     Path("legs.csv").write_text(UNDATED + "RB2,MUC,FRA,10:00,never\n")
     with pytest.warns(rotabase.ScheduleWarning, match=r"(?s)^legs\.csv: .*never") as caught:

@@ -3,6 +3,7 @@
 mod authentication;
 mod board;
 mod cluster;
+mod complete_sheets;
 mod concurrent_users;
 mod editing;
 mod empty_to_export;

@@ -52,7 +52,7 @@ fn cell(text: &str) -> String {
 
 /// Builds a workbook from the name, the comma-separated rows and the merged ranges of each sheet. A name in
 /// parentheses hides the sheet.
-fn workbook(sheets: &[(&str, &str, &[&str])]) -> Vec<u8> {
+pub(super) fn workbook(sheets: &[(&str, &str, &[&str])]) -> Vec<u8> {
     const OFFICE: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
     let directory = tempfile::tempdir().unwrap();
     let write = |name: &str, content: String| {

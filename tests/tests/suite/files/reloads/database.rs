@@ -8,6 +8,7 @@ use rotabase_tests::client::{LAST_CHANGE, TestClient};
 use rotabase_tests::server::Server;
 use tokio_postgres::{Row, Statement};
 
+use super::sheets;
 use super::timetable::{DAY, Leg};
 
 /// 2000-01-01, in days since 1970.
@@ -63,8 +64,11 @@ impl Database {
         self.import(file, options).await.overruled
     }
 
+    /// Imports an SSIM file with `options`, or a sheet as the complete schedule.
     pub(super) async fn import(&self, file: &str, options: &str) -> Report {
-        self.copy(&format!("COPY ssim FROM STDIN {options}"), file).await
+        let statement = sheets::statement_for(file);
+        self.copy(&statement.unwrap_or_else(|| format!("COPY ssim FROM STDIN {options}")), file)
+            .await
     }
 
     pub(super) async fn send(&self, messages: &str, options: &str) -> Report {

@@ -1,5 +1,6 @@
 //! Mixes imports with planners' edits, and checks each law on the legs before and after an import.
 
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
@@ -8,6 +9,7 @@ use rotabase_tests::random::SplitMix;
 use super::absences::Absences;
 use super::database::{Database, Legs, sql_date, sql_time, values};
 use super::edit::{Action, Edit};
+use super::sheets::{Arrivals, Formats};
 use super::timetable::{DAY, Dates, Leg, Mode, SEASON, Timetable, between, date};
 
 /// Returns whether two legs are equal in one field.
@@ -40,6 +42,10 @@ pub(super) struct Airline {
     pub(super) edits_max: i64,
     /// Whether the carrier often retimes flights across local midnight, in files and ASMs.
     pub(super) retimes_nights: bool,
+    pub(super) formats: Formats,
+    /// Whether the previous file was a sheet.
+    has_sent_sheet: Cell<bool>,
+    arrivals: RefCell<Arrivals>,
     pub(super) violations: Vec<String>,
     /// The steps so far, for the report of a violation.
     pub(super) steps: Vec<String>,
@@ -66,6 +72,9 @@ impl Airline {
             timetable,
             edits_max: 3,
             retimes_nights: false,
+            formats: Formats::Ssim,
+            has_sent_sheet: Cell::new(false),
+            arrivals: RefCell::default(),
             hidden: BTreeSet::new(),
             violations: Vec::new(),
             steps: Vec::new(),
@@ -111,8 +120,9 @@ impl Airline {
         self.change_timetable(days);
         let file = self.file_around(days);
         self.database.load(&file, "(REPLACE)").await;
-        let found = self.database.values().await;
-        self.require_same("law 5: later files apply", &self.timetable.legs(), &found);
+        let both = [self.timetable.legs(), self.database.values().await];
+        let [expected, found] = both.map(|legs| self.as_stated(legs));
+        self.require_same("law 5: later files apply", &expected, &found);
     }
 
     /// Gives the stored `legs` the timetable's days of origin, as a planner would after the move's warning. New offsets
@@ -160,9 +170,11 @@ impl Airline {
         self.absences.note(&before.legs, &before.filed);
         self.check_export(&before.legs, days).await;
 
-        let options = *self.random.pick(&["", "(REPLACE)"]);
+        // A complete sheet always replaces the schedule, and has one period.
+        let is_ssim = self.formats == Formats::Ssim;
+        let options = if is_ssim { *self.random.pick(&["", "(REPLACE)"]) } else { "(REPLACE)" };
         let split = between(&self.random, (days.0, days.1 - 1));
-        let gap = i64::from(self.random.chance(200));
+        let gap = i64::from(is_ssim && self.random.chance(200));
         let first = (between(&self.random, (days.0 - 1, split)), split);
         let second = (split + 1 + gap, between(&self.random, (split + 1 + gap, days.1 + 1)));
         let parts = *self.random.pick(&[[first, second], [second, first]]);
@@ -193,6 +205,10 @@ impl Airline {
         for legs in [&mut separately, &mut together] {
             legs.retain(|leg| !crossing.contains(&leg.number));
         }
+        if self.formats == Formats::InTurn {
+            // The two loads have different formats.
+            [together, separately] = [together, separately].map(|legs| self.as_stated(legs));
+        }
         self.require_same("law 3: two periods equal one", &together, &separately);
 
         self.database.load(&file, options).await;
@@ -207,8 +223,11 @@ impl Airline {
     /// Law 6 after all edits so far, for a file that has the old and the new dates in both time modes.
     pub(super) async fn check_time_modes(&mut self, days: Dates) {
         self.retime_night(days);
-        let [local, utc] =
-            [Mode::Local, Mode::Utc].map(|mode| self.file(mode, &[(days.0 - 9, days.1 + 9)]));
+        let has_sent_sheet = self.has_sent_sheet.get();
+        let [local, utc] = [Mode::Local, Mode::Utc].map(|mode| {
+            self.has_sent_sheet.set(has_sent_sheet);
+            self.file(mode, &[(days.0 - 9, days.1 + 9)])
+        });
 
         self.database.run("BEGIN").await;
         self.database.load(&local, "(REPLACE)").await;
@@ -390,7 +409,34 @@ impl Airline {
     }
 
     fn file(&self, mode: Mode, periods: &[Dates]) -> String {
-        self.timetable.file(&self.database.carrier, mode, periods)
+        self.file_of(&self.timetable, mode, periods)
+    }
+
+    /// Returns the carrier's next file, in the format whose turn it is.
+    pub(super) fn file_of(&self, timetable: &Timetable, mode: Mode, periods: &[Dates]) -> String {
+        let is_sheet = match self.formats {
+            Formats::Ssim => false,
+            Formats::Sheets => true,
+            Formats::InTurn => !self.has_sent_sheet.get(),
+        };
+        self.has_sent_sheet.set(is_sheet);
+        let has_sequences = self.arrivals.borrow_mut().add(timetable);
+
+        let carrier = &self.database.carrier;
+        if is_sheet {
+            timetable.sheet(carrier, mode, periods[0], has_sequences)
+        } else {
+            timetable.file(carrier, mode, periods)
+        }
+    }
+
+    /// Sorts legs, and resets their itinerary variations unless all files state them.
+    fn as_stated(&self, mut legs: Vec<Leg>) -> Vec<Leg> {
+        for leg in legs.iter_mut().filter(|_| self.formats != Formats::Ssim) {
+            leg.variation = 1;
+        }
+        legs.sort();
+        legs
     }
 
     /// Returns a file with all dates that edits of `days` can reach.

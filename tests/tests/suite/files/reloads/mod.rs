@@ -9,6 +9,7 @@ mod laws;
 mod moves;
 mod nights;
 mod scenarios;
+mod sheets;
 mod timetable;
 
 use std::ops::Range;
@@ -21,6 +22,7 @@ use rotabase_test_size::sized;
 use rotabase_tests::files::{in_repository, read};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
+use sheets::Formats;
 use timetable::{SEASON, Timetable};
 
 /// An export reads the history of all legs, so a server slows down with each seed.
@@ -35,13 +37,15 @@ enum Flights {
 }
 
 /// Checks all laws for each seed, with night flights in the odd ones. Prints every violation, and lists the failed seeds.
-async fn check_seeds(seeds: Range<u64>) {
+async fn check_seeds(seeds: Range<u64>, formats: Formats) {
     let mut failed = Vec::new();
     for seeds in seeds.collect::<Vec<_>>().chunks(SEEDS_PER_SERVER) {
         let mut server = Server::start();
         for &seed in seeds {
             let flights = if seed % 2 == 1 { Flights::Night } else { Flights::AnyTime };
-            let checked = AssertUnwindSafe(check_seed(&server, seed, flights)).catch_unwind().await;
+            let checked = AssertUnwindSafe(check_seed_with(&server, seed, flights, formats))
+                .catch_unwind()
+                .await;
             if checked.is_err() {
                 failed.push(seed);
                 // The seed can have left a scenario behind, or have stopped the server.
@@ -53,10 +57,18 @@ async fn check_seeds(seeds: Range<u64>) {
 }
 
 async fn check_seed(server: &Server, seed: u64, flights: Flights) {
+    check_seed_with(server, seed, flights, Formats::Ssim).await;
+}
+
+async fn check_seed_with(server: &Server, seed: u64, flights: Flights, formats: Formats) {
     let random = SplitMix::new(seed);
     let database = Database::new(server, &format!("R{}", seed % 10)).await;
     let timetable = Timetable::generate(&random);
     let mut airline = Airline::new(database, random, timetable);
+    airline.formats = formats;
+    if formats != Formats::Ssim {
+        airline.timetable.add_unedited_flights();
+    }
     if flights == Flights::Night {
         airline.timetable.add_night_flight(&airline.random);
         airline.retimes_nights = true;
@@ -81,7 +93,7 @@ async fn check_seed(server: &Server, seed: u64, flights: Flights) {
 
 #[tokio::test]
 async fn the_laws_hold_for_a_few_seeds() {
-    check_seeds(0..5).await;
+    check_seeds(0..5, Formats::Ssim).await;
 }
 
 /// In this seed, a flight loses its first leg, and the remainder shares its day of origin with another flight.
@@ -131,10 +143,14 @@ async fn a_file_cancels_all_legs_of_a_split_itinerary_at_once() {
 #[tokio::test]
 #[ignore = "slow"]
 async fn the_laws_hold_for_many_seeds() {
-    let seeds =
-        std::env::var("RELOAD_SEEDS").unwrap_or_else(|_| sized("100..104", "0..2000").to_owned());
+    check_seeds(many_seeds("0..2000"), Formats::Ssim).await;
+}
+
+/// Returns the range in `RELOAD_SEEDS`. Its default at the full size is `all`.
+fn many_seeds(all: &str) -> Range<u64> {
+    let seeds = std::env::var("RELOAD_SEEDS").unwrap_or_else(|_| sized("100..104", all).to_owned());
     let (from, to) = seeds.split_once("..").expect("RELOAD_SEEDS is a range such as 0..100");
-    check_seeds(from.parse().unwrap()..to.parse().unwrap()).await;
+    from.parse().unwrap()..to.parse().unwrap()
 }
 
 #[tokio::test]

@@ -204,9 +204,7 @@ impl Airline {
         let mut timetable =
             Timetable::daily(UNEDITED, "MUC-FRA", 600, (NIGHTS.0 + 1, NIGHTS.1 - 1));
         timetable.0.extend_from_slice(&series.0);
-        self.database
-            .import(&timetable.file(&self.database.carrier, mode, &[PERIOD]), options)
-            .await
+        self.database.import(&self.file_of(&timetable, mode, &[PERIOD]), options).await
     }
 
     async fn send(&mut self, messages: &str) -> Report {

@@ -33,6 +33,12 @@ fn sheets_are_stored_as_one_change_or_not_at_all() {
 }
 
 #[test]
+fn complete_schedule_cannot_skip_hidden_rows() {
+    let options = format!("complete '2026-11-02/2026-11-08', {SKIPS_HIDDEN}");
+    assert_refused(&Server::start(), "hidden-row.xlsx", &options, &["cannot skip hidden rows"]);
+}
+
+#[test]
 fn text_format_refuses_a_workbook() {
     let parts = ["the file is a workbook", "FORMAT xlsx"];
     assert_refused(&Server::start(), "hidden-row.xlsx", "format csv", &parts);

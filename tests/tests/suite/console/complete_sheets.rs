@@ -1,0 +1,110 @@
+//! Complete schedules in workbooks, in the import form and through its routes.
+
+use rotabase_tests::browser::Browser;
+
+use super::files::{assert_rejected, upload};
+use super::import_page::choose;
+use super::sheets::workbook;
+use super::{asked, empty, enter, keep_picture};
+
+const HEADINGS: &str = "Flight,Date,From,To,STD (local),STA (local)";
+const COMPLETE: &str = "complete=2027-11-01/2027-11-07";
+
+/// Returns a sheet with one leg for each flight.
+fn sheet(flights: &[u32]) -> String {
+    let rows = flights.iter().map(|it| format!("RB{it},2027-11-0{it},FRA,MUC,08:00,09:00\n"));
+    format!("{HEADINGS}\n{}", rows.collect::<Vec<_>>().concat())
+}
+
+#[test]
+fn the_sheets_of_a_workbook_form_one_schedule_in_one_change() {
+    const LEGS: &str =
+        "SELECT string_agg(format('%s/%s/%s %s', flight_number, to_char(day_of_origin, 'DD'),
+        leg_sequence, rotation_id IS NOT NULL), ', ' ORDER BY departure_time) FROM legs";
+    let (server, client) = empty();
+    let version = |flights: &[u32], headings: &str| {
+        workbook(&[
+            ("Lines", "Rotation,Flight,From,Date\nA,RB9,XXA,2027-11-06", &[]),
+            ("Home", &(sheet(flights) + "RB9,2027-11-06,FRA,XXA,22:00,23:30"), &[]),
+            ("Abroad", &format!("{headings}\nRB9,2027-11-07,XXA,MUC,00:30,02:00"), &[]),
+            ("Airports", "Airport,Time zone\nXXA,Europe/Berlin", &[]),
+        ])
+    };
+    let load = |query: &str, flights: &[u32]| {
+        let answer = upload(&client, query, &version(flights, HEADINGS));
+        assert_eq!(answer.status, 200, "{}", answer.body);
+    };
+
+    load(COMPLETE, &[1, 2, 3]);
+    load(COMPLETE, &[1, 3]);
+    assert_eq!(asked(&server, LEGS), "1/01/1 f, 3/03/1 f, 9/06/1 f, 9/06/2 t");
+    assert_eq!(asked(&server, "SELECT count(*) FROM changes"), "2");
+
+    let unread = upload(&client, COMPLETE, &version(&[1, 3], "Qa,Qb,Qc,Qd,Qe,Qf"));
+    assert_rejected(&unread, "22P04", "sheet \"Abroad\"");
+
+    asked(&server, "UPDATE legs SET rotation_id = NULL");
+    load("baseline=2027-11-01/2027-11-07", &[1, 2]);
+    assert_eq!(asked(&server, LEGS), "1/01/1 f, 3/03/1 f, 9/06/1 f, 9/06/2 f");
+}
+
+#[test]
+fn a_save_without_a_preview_has_the_cancellation_limit() {
+    let (server, client) = empty();
+    let load = |query: &str, flights: &[u32]| {
+        upload(&client, &format!("{COMPLETE}&{query}"), sheet(flights).as_bytes())
+    };
+    assert_eq!(load("", &[1, 2, 3]).status, 200);
+
+    assert_eq!(load("preview=true", &[1]).status, 200);
+    assert_rejected(&load("", &[1]), "22P04", "would cancel");
+    assert_eq!(load("cancel_limit=2", &[1]).status, 200);
+    assert_eq!(asked(&server, "SELECT flight_number FROM legs"), "1");
+}
+
+/// Sets an option of the form, once the previous preview is complete.
+fn set(browser: &Browser, name: &str, value: &str) {
+    browser.wait("document.querySelector('#outcome:not([inert]) [data-state]')");
+    browser.run(&format!(
+        "const field = document.querySelector('#choices [name={name}]');
+        field.value = '{value}';
+        field.dispatchEvent(new Event('change', {{ bubbles: true }}));"
+    ));
+}
+
+#[test]
+#[ignore = "slow"]
+fn the_form_leads_from_an_ordinary_sheet_to_a_complete_schedule() {
+    let (server, client) = empty();
+    assert_eq!(upload(&client, "", sheet(&[1, 2, 3]).as_bytes()).status, 200);
+    let (browser, directory) = (enter(&server), tempfile::tempdir().unwrap());
+    browser.press("Data");
+    let select = |mode: &str| {
+        set(&browser, "mode", mode);
+        browser.wait_for_text("Enter the period");
+        browser.wait_for_text("from 2027-11-01 to 2027-11-03");
+        set(&browser, "first_day", "2027-11-01");
+        set(&browser, "last_day", "2027-11-07");
+    };
+    let accept = || {
+        browser.click("#decision:not([hidden]) #accept");
+        browser.wait_for_text("The file was imported");
+    };
+
+    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
+    browser.wait_for_text("To cancel these legs, import the file as");
+    select("complete");
+    browser.wait_for_text("First import the file from which these legs come");
+
+    choose(&browser, &directory, "previous.csv", &sheet(&[1, 2, 3]));
+    select("baseline");
+    accept();
+
+    // One of three legs exceeds the default limit.
+    choose(&browser, &directory, "next.csv", &sheet(&[1, 3]));
+    select("complete");
+    browser.wait_for_text("1 leg cancelled");
+    keep_picture(&browser, "complete-schedule");
+    accept();
+    assert_eq!(asked(&server, "SELECT flight_number FROM legs ORDER BY 1"), "1\n3");
+}

@@ -1,0 +1,108 @@
+//! The laws for a carrier that sends complete sheets, alone or in turn with SSIM files.
+
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
+
+use super::timetable::{DAY, Dates, Leg, Mode, SEASON, Timetable, UNEDITED, date};
+use super::{check_seeds, many_seeds};
+
+/// The beginning of a sheet's title, which continues with its period.
+const TITLE: &str = "Schedule for ";
+
+/// The files that a carrier sends. Exports are always SSIM files.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Formats {
+    Ssim,
+    Sheets,
+    InTurn,
+}
+
+/// The airports at which each flight number has arrived in any version of the timetable.
+#[derive(Default)]
+pub(super) struct Arrivals(BTreeSet<(i64, String)>);
+
+impl Arrivals {
+    /// Adds a version. Returns whether its sheet needs leg sequences, because a flight could seem to continue another one.
+    pub(super) fn add(&mut self, Timetable(flights): &Timetable) -> bool {
+        self.0.extend(flights.iter().flatten().map(|it| (it.number, it.airports[1].clone())));
+        flights.iter().any(|it| self.0.contains(&(it[0].number, it[0].airports[0].clone())))
+    }
+}
+
+impl Timetable {
+    /// Adds flights that are never edited, because a sheet is refused if planners have entered most of its legs.
+    pub(super) fn add_unedited_flights(&mut self) {
+        for suffix in *b"AB" {
+            let (number, days) =
+                (UNEDITED + 10_000 * i64::from(suffix), (SEASON.0 - 1, SEASON.1 + 1));
+            self.0.extend(Self::daily(number, "LHR-FRA-MUC-JFK", 600, days).0);
+        }
+    }
+
+    /// Returns a sheet of legs without days of origin and itinerary variations. It states the UTC offsets,
+    /// because the generated airports change their clocks together.
+    pub(super) fn sheet(
+        &self,
+        carrier: &str,
+        mode: Mode,
+        (from, to): Dates,
+        has_sequences: bool,
+    ) -> String {
+        let sequence = |cell: &str| if has_sequences { format!(",{cell}") } else { String::new() };
+        let mut sheet = format!(
+            "{TITLE}{}-{}\nCarrier,Flight,Suffix,Date,From,To,STD ({mode}),STA ({mode}),Type,\
+             departure_utc_offset,arrival_utc_offset{}\n",
+            date(from),
+            date(to),
+            sequence("leg_sequence"),
+            mode = mode.code()
+        );
+        for leg in self.0.iter().filter(|it| (from..=to).contains(&mode.date(&it[0]))).flatten() {
+            writeln!(sheet, "{carrier},{}{}", row(mode, leg), sequence(&leg.sequence.to_string()))
+                .unwrap();
+        }
+        sheet
+    }
+}
+
+fn row(mode: Mode, leg: &Leg) -> String {
+    let times =
+        [0, 1].map(|end| leg.times[end] + if mode == Mode::Utc { 0 } else { leg.offsets[end] });
+    let clock = |minutes: i64| format!("{:02}:{:02}", minutes % DAY / 60, minutes % 60);
+    let offset = |it: i64| format!("{}{}", if it < 0 { '-' } else { '+' }, clock(it.abs()));
+    let suffix = char::from(u8::try_from(leg.number / 10_000).unwrap().max(b' '));
+
+    format!(
+        "{},{suffix},{},{},{},{},{}",
+        leg.number % 10_000,
+        date(times[0] / DAY),
+        leg.airports.join(","),
+        times.map(clock).join(","),
+        leg.aircraft_type,
+        leg.offsets.map(offset).join(",")
+    )
+}
+
+/// Returns the statement that imports a file, if that is a sheet.
+pub(super) fn statement_for(file: &str) -> Option<String> {
+    let period = file.strip_prefix(TITLE)?.lines().next()?;
+    Some(format!("COPY schedule FROM STDIN (COMPLETE '{period}', CANCEL_LIMIT 1000)"))
+}
+
+#[tokio::test]
+async fn the_laws_hold_for_a_few_seeds() {
+    check_seeds(0..2, Formats::Sheets).await;
+    check_seeds(2..4, Formats::InTurn).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn many_seeds_obey_the_laws_with_sheets() {
+    check_seeds(many_seeds("0..500"), Formats::Sheets).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn many_seeds_obey_the_laws_with_both_formats_in_turn() {
+    check_seeds(many_seeds("0..500"), Formats::InTurn).await;
+}
