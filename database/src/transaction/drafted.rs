@@ -1,4 +1,4 @@
-//! Runs a statement with several writes as it would run in a transaction, but stores it like any other single statement.
+//! Runs a statement with dependent writes as it would run in a transaction, but stores it like any other single statement.
 //!
 //! ```text
 //! parts ──commands──▶ private transaction ──commands at the snapshot's versions──▶ open write
@@ -11,11 +11,10 @@
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::projection::Snapshot;
-use rotabase_raft::{AttemptError, Request, WriteError, offload};
+use rotabase_raft::{Request, WriteError, offload};
 
 use super::open::OpenTransaction;
-use super::open_write::{self, AttemptResult, classify, failed};
-use super::side_effects::SideEffects;
+use super::open_write::{self, AttemptResult, classify};
 use super::{Commands, StatementContext};
 use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::parts::DraftedCommands;
@@ -24,18 +23,15 @@ use crate::state::session::submit_error::SubmitError;
 
 /// One attempt of a statement whose commands go to a private transaction first.
 #[must_use]
-pub(crate) struct StatementDraft {
-    before: SideEffects,
-}
+pub(crate) struct StatementDraft;
 
 impl StatementDraft {
     /// Opens the private transaction. The session must have an open write, and no transaction.
-    pub(crate) fn begin(context: &mut StatementContext) -> Result<Self> {
-        let before = SideEffects::save(context)?;
+    pub(crate) fn begin(context: &mut StatementContext) -> Self {
         let txn = OpenTransaction::of_statement(context.now(), &context.resources.memory_pool);
         context.transaction.put_back(txn);
         context.parts.drafted = Some(DraftedCommands::default());
-        Ok(Self { before })
+        Self
     }
 
     /// Ends the private transaction, and hands its commands to the open write. Returns the statement's `result` unless
@@ -67,11 +63,7 @@ impl StatementDraft {
 
         // This failure replaces any request of the parts to run again.
         context.parts.take_recomputation();
-        let failure = classify(error, || subjects);
-        if !matches!(failure, AttemptError::Failed(_)) {
-            self.before.restore(context).map_err(failed)?;
-        }
-        Err(failure)
+        Err(classify(error, || subjects))
     }
 }
 

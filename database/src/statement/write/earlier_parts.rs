@@ -2,7 +2,7 @@
 //!
 //! All parts select their rows from one snapshot, but the aggregates decide their commands in order. Keys, references
 //! and cascades must therefore follow the state after the earlier parts. That state is a transaction's view, because a
-//! statement with several writes is [drafted](crate::transaction::drafted) unless it runs in a transaction.
+//! statement with such lookups is [drafted](crate::transaction::drafted) unless it runs in a transaction.
 
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Leg, Registration, RotationId};

@@ -491,6 +491,6 @@ fn supplies_keys(rows: &[Vec<Option<Datum>>]) -> bool {
 }
 
 /// Returns whether the statement supplies leg ids, whose uniqueness no single aggregate can check.
-fn names_legs(target: Target, insert: &Insert) -> bool {
+pub(super) fn names_legs(target: Target, insert: &Insert) -> bool {
     target == Target::Legs && insert.columns.contains(&legs::ID)
 }

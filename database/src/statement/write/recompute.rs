@@ -13,7 +13,7 @@ use rotabase_raft::AttemptError;
 use tokio::time::Instant;
 
 use super::truncate::truncate;
-use super::with::{has_several_writes, run_all_parts};
+use super::with::{has_several_writes, looks_up_own_rows, run_all_parts};
 use crate::state::node::freshness::{CUT_OFF_MAX, LogState};
 use crate::state::session::api::Execution;
 use crate::state::session::bound::BoundStatement;
@@ -23,6 +23,7 @@ use crate::transaction::StatementContext;
 use crate::transaction::drafted::StatementDraft;
 use crate::transaction::locked_writes::{Repeatable, lock_and_repeat, locks_written};
 use crate::transaction::open_write::{self, Attempt, AttemptResult};
+use crate::transaction::side_effects::SideEffects;
 
 /// Executes a write statement in an open write, and commits it after all result rows are computed.
 pub(crate) async fn in_one_write(
@@ -110,11 +111,31 @@ impl Attempt for WriteStatement<'_> {
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> AttemptResult<Execution> {
+        if !has_several_writes(&self.bound.bound) {
+            return self.attempt(context, false, statement).await;
+        }
+
+        // A draft decides each command a second time. A write node has no rows to draft on.
+        let drafts = looks_up_own_rows(&self.bound.bound) && !context.database.is_write_node();
+        let before = SideEffects::save(context).map_err(open_write::failed)?;
+        let result = self.attempt(context, drafts, statement).await;
+        if matches!(result, Err(AttemptError::Late(_) | AttemptError::Moved(_))) {
+            before.restore(context).map_err(open_write::failed)?;
+        }
+        result
+    }
+}
+
+impl WriteStatement<'_> {
+    /// Runs all parts once in the open write. With `drafts`, their commands go to a private transaction first.
+    async fn attempt(
+        &self,
+        context: &mut StatementContext,
+        drafts: bool,
+        statement: &running::StatementGuard,
+    ) -> AttemptResult<Execution> {
         let began = Instant::now();
-        // A write node has no rows to draft on, and its INSERTs look none up.
-        let drafts = has_several_writes(&self.bound.bound) && !context.database.is_write_node();
         let draft = drafts.then(|| StatementDraft::begin(context));
-        let draft = draft.transpose().map_err(open_write::failed)?;
         let mut execution = run_all_parts(context, self.bound, self.parameters, statement).await;
         if let Some(draft) = draft {
             execution = Box::pin(draft.submit(context, execution, statement)).await?;

@@ -13,7 +13,7 @@ use rotabase_queries::sql::{Bound, Returning, WritingWith};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::{Datum, PgType};
 
-use super::insert::insert;
+use super::insert::{insert, names_legs};
 use super::rows::is_computed;
 use super::update_delete::update_or_delete;
 use crate::state::session::api::{Execution, ResultRows};
@@ -46,6 +46,27 @@ pub(super) fn has_several_writes(bound: &Bound) -> bool {
     let Bound::With(with) = bound else { return false };
     let earlier = with.writes.iter().filter(|it| it.statement.writes()).count();
     earlier + usize::from(with.body.writes()) > 1
+}
+
+/// Returns whether a part of a statement may look up rows that an earlier part has written. Plain INSERTs leave their keys
+/// and references to the leaders, except for assignments and the ids of legs.
+pub(super) fn looks_up_own_rows(bound: &Bound) -> bool {
+    let Bound::With(with) = bound else { return false };
+    let parts = with.writes.iter().map(|it| &it.statement).chain([&*with.body]);
+
+    let mut has_new_legs = false;
+    for part in parts.filter(|it| it.writes()) {
+        let Bound::Insert(insert) = part else { return true };
+        let Some(target) = Target::of_relation(insert.table.schema()) else { return true };
+        if insert.on_conflict.is_some()
+            || target == Target::AirplaneRotations
+            || (has_new_legs && names_legs(target, insert))
+        {
+            return true;
+        }
+        has_new_legs |= target == Target::Legs;
+    }
+    false
 }
 
 /// Returns whether the client's encoding may lack a character of the returned rows. Ids and numbers are ASCII.
