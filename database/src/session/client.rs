@@ -359,7 +359,11 @@ impl Session {
             }
             Bound::Insert(rows) => {
                 let written = insert(context, rows, bound, &statement, parameters).await;
-                recompute_if_stale(context, bound, &statement, written).await
+                let written = recompute_if_stale(context, bound, &statement, written).await;
+                if context.transaction.open().is_none() {
+                    context.transaction.unlock_rows();
+                }
+                written
             }
             Bound::Update(_) | Bound::Delete(_) => {
                 let written = update_or_delete(context, bound, &statement, parameters).await;

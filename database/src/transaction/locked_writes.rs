@@ -6,14 +6,13 @@
 //!           └──── rewind ◀───┘
 //! ```
 //!
-//! Locks only grow, and a repeated run that locks no further stored row is the last. A failed run also locks its rows,
-//! because their holder may remove the cause of the error.
+//! Locks only grow. A repeated run is the last unless a row that it has newly locked has changed, or its events are no
+//! longer valid. A failed run also locks its rows, because their holder may remove the cause of the error.
 
 use std::collections::BTreeSet;
 
 use rotabase_engine::domain::OWN_PART;
 use rotabase_engine::planted::{self, Bug};
-use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Command, LegId, Schedule};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::Part;
@@ -28,6 +27,10 @@ use super::row_locks::{lock_rows, read_after_locking, wait_for_writers};
 use super::side_effects::SideEffects;
 use crate::state::session::parts::RowsToLock;
 use crate::state::session::running;
+
+/// The number of runs after which only a change to one of its own rows repeats a statement. No lock stops the inserts that
+/// can invalidate each further run.
+const INVALIDATED_RUNS_MAX: usize = 8;
 
 /// A statement that can run several times in one transaction.
 pub(crate) trait Repeatable: Send {
@@ -111,6 +114,17 @@ pub(crate) fn note_upserted(context: &mut StatementContext, requests: &[Request<
     });
 }
 
+/// Ends one write of a `WITH`, or the whole run.
+pub(crate) fn end_part(context: &mut StatementContext) {
+    if let (Some(written), Some(txn)) = (&mut context.parts.to_lock, context.transaction.open_mut())
+    {
+        let start = std::mem::replace(&mut written.part_start, txn.events());
+        if std::mem::take(&mut written.upserts) {
+            txn.note_upserted(start);
+        }
+    }
+}
+
 /// Returns the lock of the row that a command inserts.
 pub(crate) fn new_key(id: AggregateId, command: &Command) -> Option<Row<Schedule>> {
     match command {
@@ -137,20 +151,19 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
     let mark = open_transaction(context)?.mark();
     let before = SideEffects::save(context)?;
 
-    let mut is_repeated = false;
+    let mut runs = 0;
     loop {
-        context.parts.to_lock = Some(RowsToLock::default());
+        runs += 1;
+        let part_start = open_transaction(context)?.events();
+        context.parts.to_lock = Some(RowsToLock { part_start, ..RowsToLock::default() });
         let result = write.run_in_transaction(context, statement).await;
-        let mut written = context.parts.to_lock.take().unwrap_or_default();
+        end_part(context);
 
-        let txn = open_transaction(context)?;
-        txn.has_unlocked_writes = false;
-        if written.upserts {
-            txn.note_upserted(mark);
-        }
+        let mut written = context.parts.to_lock.take().unwrap_or_default();
+        open_transaction(context)?.has_unlocked_writes = false;
 
         // Held rows are current, but their neighbours, with which they must not overlap, may not be.
-        let needs_barrier = written.may_lag && !is_repeated && !written.rows.is_empty();
+        let needs_barrier = written.may_lag && runs == 1 && !written.rows.is_empty();
         offload::rest_if_large(written.rows.len()).await;
         written.rows = missing_locks(context, &written.rows)?;
         if written.rows.is_empty() && !needs_barrier {
@@ -164,9 +177,9 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
         // The transaction's own view cannot advance past a change to a row that it has written.
         let newest = context.database.projections().snapshot();
         let txn = open_transaction(context)?;
+        let is_reassigned = txn.is_locking() && have_airplanes_changed(&written, &newest)?;
         if txn.is_fixed()
-            || !have_changed(&written, &newest)?
-            || (is_repeated && are_new(&written, &newest)?)
+            || !(is_reassigned || have_changed(&written, &newest)?)
             || planted::has(Bug::LockedWriteNotRepeated)
         {
             if !txn.is_locking() {
@@ -176,9 +189,16 @@ pub(crate) async fn lock_and_repeat<R: Repeatable>(
             return result;
         }
 
+        // Beside steady inserts, each run finds more rows in an aggregate that has changed again.
+        if runs > 1 && !is_reassigned && !have_rows_changed(&written, &newest)? {
+            let is_valid = txn.advance_since(mark, &newest).is_ok() && txn.stalled_base().is_none();
+            if is_valid || runs >= INVALIDATED_RUNS_MAX {
+                return result;
+            }
+        }
+
         txn.rewind(mark);
         before.restore(context)?;
-        is_repeated = true;
     }
 }
 
@@ -221,6 +241,7 @@ async fn lock(
     Ok(())
 }
 
+/// Returns whether any aggregate of the run has changed.
 fn have_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
     let Some(base) = &written.base else { return Ok(true) };
     for id in &written.aggregates {
@@ -228,26 +249,52 @@ fn have_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
             return Ok(true);
         }
     }
-    for leg in &written.new_legs {
-        if newest.leg(*leg)?.is_some() != base.leg(*leg)?.is_some() {
+    is_new_leg_taken(written, base, newest)
+}
+
+/// Like [`have_changed`], for only the newly locked rows, which are sorted.
+fn have_rows_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
+    let Some(base) = &written.base else { return Ok(true) };
+    for rows in written.rows.chunk_by(|one, other| one.0 == other.0) {
+        let id = &rows[0].0;
+        let version = base.version(id)?;
+        if newest.version(id)? == version {
+            continue;
+        }
+
+        let since = newest.since(id, version, rows.iter().filter_map(leg_of))?;
+        let has_changed = |row: &Row<Schedule>| match leg_of(row) {
+            Some(leg) => since.has_changed(leg, version),
+            None => since.has_itself_changed(version),
+        };
+        if rows.iter().any(has_changed) {
+            return Ok(true);
+        }
+    }
+    is_new_leg_taken(written, base, newest)
+}
+
+/// Returns whether a newly locked rotation has other airplanes, which its version does not show. Its deletion cascades to them.
+fn have_airplanes_changed(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
+    let Some(base) = written.base.as_ref().filter(|base| !base.is(newest)) else {
+        return Ok(false);
+    };
+    for row in &written.rows {
+        let (AggregateId::Rotation(id), OWN_PART) = *row else { continue };
+        let before = base.airplanes_of_rotation(id)?;
+        let after = newest.airplanes_of_rotation(id)?;
+        if before.iter().map(|it| it.registration).ne(after.iter().map(|it| it.registration)) {
             return Ok(true);
         }
     }
     Ok(false)
 }
 
-/// Returns whether only the transaction has the rows. Their keys may be random, so that each run locks other ones.
-fn are_new(written: &RowsToLock, newest: &Snapshot) -> Result<bool> {
-    for snapshot in written.base.iter().chain([newest]) {
-        for (id, part) in &written.rows {
-            let is_stored = match *part {
-                OWN_PART => snapshot.version(id)? != Version(0),
-                leg => snapshot.leg(LegId(Uuid::from_u128(leg)))?.is_some(),
-            };
-            if is_stored {
-                return Ok(false);
-            }
+fn is_new_leg_taken(written: &RowsToLock, base: &Snapshot, newest: &Snapshot) -> Result<bool> {
+    for leg in &written.new_legs {
+        if newest.leg(*leg)?.is_some() && base.leg(*leg)?.is_none() {
+            return Ok(true);
         }
     }
-    Ok(true)
+    Ok(false)
 }

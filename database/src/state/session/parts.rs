@@ -53,8 +53,10 @@ pub(crate) struct RowsToLock {
     pub(crate) base: Option<Snapshot>,
     /// The legs that it inserts because their ids were free. Another aggregate can gain one of those ids.
     pub(crate) new_legs: Vec<LegId>,
-    /// Whether it inserts keys only if they are free.
+    /// Whether its current part inserts keys only if they are free.
     pub(crate) upserts: bool,
+    /// The number of the transaction's events before that part.
+    pub(crate) part_start: usize,
     /// Whether it has read its rows without a read barrier.
     pub(crate) may_lag: bool,
 }

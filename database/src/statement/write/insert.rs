@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use rotabase_engine::domain::OWN_PART;
 use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{LegId, Refusal};
 use rotabase_queries::error::{Result, SqlError, SqlState};
@@ -12,7 +13,7 @@ use rotabase_queries::sql::{ConflictAction, Insert, OnConflict};
 use rotabase_queries::tables::command::{self, Target};
 use rotabase_queries::tables::{MissingZone, follow_clocks, legs};
 use rotabase_queries::types::Datum;
-use rotabase_raft::{Decided, WriteError};
+use rotabase_raft::{Decided, RowLock, WriteError};
 use rustc_hash::FxHashSet;
 
 use super::airplane_rotations::assignment_changes;
@@ -30,6 +31,7 @@ use crate::state::node::leg_ids::LegIdSource;
 use crate::state::session::api::Execution;
 use crate::state::session::bound::{BoundStatement, Planned};
 use crate::state::session::running;
+use crate::state::session::settings::Concurrency;
 use crate::state::session::submit_error::SubmitError;
 use crate::state::sqlstate;
 use crate::statement::read::{
@@ -41,8 +43,9 @@ use crate::transaction::StatementContext;
 use crate::transaction::concurrency::is_locking;
 use crate::transaction::locked_writes::{note_new_keys, note_written};
 use crate::transaction::open::OpenTransaction;
+use crate::transaction::row_locks::lock_rows;
 use crate::transaction::stalled::StalledSnapshot;
-use crate::transaction::{preview_versions, unique_keys};
+use crate::transaction::{exists, preview_versions, unique_keys};
 
 /// Executes an INSERT.
 pub(crate) async fn insert(
@@ -80,7 +83,7 @@ pub(crate) async fn insert(
     }
 
     let skips = insert.on_conflict.is_some();
-    let locks_keys = skips && is_locking(context) && supplies_keys(&rows);
+    let locks_keys = skips && supplies_keys(&rows);
     let mut changes = if target == Target::AirplaneRotations {
         assignment_changes(context, rows, skips, &exec)?
     } else {
@@ -93,9 +96,12 @@ pub(crate) async fn insert(
         changes?
     };
 
+    if locks_keys {
+        lock_in_autocommit(context, &changes, statement).await?;
+    }
     let decided =
         submit_inserts(context, target, &mut changes, skips, statement, &exec.parameters).await;
-    if locks_keys {
+    if locks_keys && is_locking(context) {
         // The submission has dropped the rows with existing keys, which need no lock.
         note_new_keys(context, || changes.new_keys());
     }
@@ -177,13 +183,15 @@ impl Requirement {
         context: &mut StatementContext,
         statement: &running::StatementGuard,
     ) -> Result<Option<Snapshot>> {
+        // A locking transaction reports an acknowledged duplicate or overlap at once, where a savepoint can catch it.
+        if self == Self::Latest || is_locking(context) {
+            require_latest(context, statement).await?;
+        }
+
         if self == Self::Airports
             && let Some(snapshot) = airports_snapshot(context, statement).await?
         {
             return Ok(Some(snapshot));
-        }
-        if self == Self::Latest {
-            require_latest(context, statement).await?;
         }
         match self {
             Self::Nothing | Self::LegIds => context.visibility.wait_if_ahead(statement).await?,
@@ -267,6 +275,7 @@ async fn upsert(
 
     note_written(context, || [changes.written(), skipped.written()].concat());
     if supplies_keys(&rows) {
+        lock_in_autocommit(context, &changes, statement).await?;
         note_new_keys(context, || changes.new_keys());
     }
 
@@ -280,6 +289,46 @@ async fn upsert(
     warn_of_suspicious_values(context, target, &changes);
     note_maintenance_airports(context, target, &changes, &exec.snapshot);
     changes.into_execution(target, "INSERT 0", &decided, insert.returning.as_ref(), &exec)
+}
+
+/// Locks the new keys of a locking session's single statement until it ends. It would otherwise take a key from the open
+/// transaction that has locked it. An open write must not wait for rows, because it may hold reservations.
+async fn lock_in_autocommit(
+    context: &mut StatementContext,
+    changes: &StatementCommands,
+    statement: &running::StatementGuard,
+) -> Result<()> {
+    if context.settings.concurrency() != Concurrency::Locking
+        || context.transaction.open().is_some()
+        || context.parts.are_open()
+        || context.database.is_write_node()
+    {
+        return Ok(());
+    }
+
+    // `DO NOTHING` still has the commands of the rows that it will skip.
+    let snapshot = context.database.projections().snapshot();
+    let mut rows = Vec::new();
+    for (id, part) in changes.new_keys() {
+        if part != OWN_PART || !exists(&id, None, &snapshot)? {
+            rows.push((id, part));
+        }
+    }
+    if rows.is_empty() {
+        return Ok(());
+    }
+
+    // Waiting for the stored rows only later would invite a deadlock.
+    rows.extend(changes.subjects().into_iter().filter_map(|(id, part)| Some((id, part?))));
+    loop {
+        let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
+        match Box::pin(lock_rows(context, locks, true, statement)).await {
+            Err(error) if error.state == SqlState::DEADLOCK_DETECTED => {
+                context.transaction.unlock_rows()
+            }
+            locked => return locked.map(drop),
+        }
+    }
 }
 
 /// Builds the commands of an upsert: an update for each existing row and an insert for each other row. In a

@@ -24,6 +24,7 @@ use crate::statement::bind::plan_part;
 use crate::statement::read::{query, read_snapshot, wait_until_latest, wait_until_readable};
 use crate::statement::temporary;
 use crate::transaction::StatementContext;
+use crate::transaction::locked_writes::end_part;
 
 /// The number of a common table expression that has already run, and a plan that returns its rows.
 type MaterializedCte = (usize, Arc<Plan>);
@@ -127,6 +128,7 @@ async fn run_parts(
         let part =
             plan_part(context, bound, statement, with_known_rows(&write.statement, &known)).await?;
         let execution = run_part(context, &part, parameters.to_vec(), statement).await?;
+        end_part(context);
         if let (Some(columns), Execution::Rows(rows)) = (write.statement.columns(), execution) {
             let plan = rows_of(rows, &columns, &mut known_memory).await?;
             known.push((write.number, Arc::new(plan)));

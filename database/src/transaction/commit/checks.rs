@@ -125,13 +125,20 @@ impl CommitRequest {
         Err(self.advise(error, found, newest))
     }
 
-    /// Recommends locking, unless the conflict is with a required version or with the assignment of a deleted rotation.
+    /// Recommends locking, unless the conflict is with a required version or a deleted rotation has gained a row.
     fn advise(&self, error: SqlError, found: Conflict, newest: &Snapshot) -> SqlError {
         // An import requires version 0 of the rotations that it creates, and would lock those.
         let is_pinned = matches!(found, Conflict::Aggregate(id)
             if self.pinned.contains(&id) && self.bases.get(&id) != Some(&Version(0)));
         let dangles = self.footprint().references.dangling(newest).is_ok_and(|it| !it.is_empty());
-        if is_pinned || dangles { error } else { self.advice.add_to(error) }
+        let legs =
+            |id, snapshot: &Snapshot| snapshot.rotation(id).ok().flatten().map(|row| row.legs);
+        let has_gained_legs = self.removed_rotations().any(|removed| {
+            matches!(removed, AggregateId::Rotation(id)
+                if legs(id, newest) > legs(id, &self.base))
+        });
+
+        if is_pinned || dangles || has_gained_legs { error } else { self.advice.add_to(error) }
     }
 
     /// Returns the error for a refusal by a shard.

@@ -58,7 +58,7 @@ use self::aggregate::BareRevisions;
 use self::draft::{Basis, Draft};
 use self::memory::MemoryCharge;
 use self::reads::RecordedReads;
-use self::savepoints::{Savepoint, WriteMark};
+use self::savepoints::Savepoint;
 use self::unchanged_rows::UnchangedRows;
 use self::view::View;
 use crate::state::node::leg_ids::LegIdSource;
@@ -354,9 +354,9 @@ impl OpenTransaction {
         }
     }
 
-    /// Adds the events since `mark` to the [`UpsertedEvents`].
-    pub(crate) fn note_upserted(&mut self, mark: WriteMark) {
-        self.upserted.push(mark.events..self.draft.events().len());
+    /// Adds the events from index `start` onward to the [`UpsertedEvents`].
+    pub(crate) fn note_upserted(&mut self, start: usize) {
+        self.upserted.push(start..self.draft.events().len());
     }
 
     /// Returns the transaction's snapshot without its own events, once it has one.

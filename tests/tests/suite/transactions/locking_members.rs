@@ -23,6 +23,7 @@ async fn queries_of_the_schedule_wait_for_the_writes_of_other_members() {
         "BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT FROM airports",
         "CREATE TEMP TABLE codes AS SELECT code FROM airports",
         "COPY ssim TO STDOUT",
+        "BEGIN; INSERT INTO airports (code) VALUES ('HAM')",
     ] {
         let session = connect().await;
         session.run("SET statement_timeout = '200ms'").await;

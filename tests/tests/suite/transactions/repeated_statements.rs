@@ -2,7 +2,7 @@
 
 use futures::future::join_all;
 use rotabase_tests::client::TestClient;
-use rotabase_tests::schedule::uuid;
+use rotabase_tests::schedule::{R1, leg, two_clients, uuid};
 use rotabase_tests::server::Server;
 
 const AIRPORTS: &str = "INSERT INTO airports (code) VALUES ('FRA'), ('MUC')";
@@ -163,4 +163,40 @@ async fn a_random_key_does_not_repeat_an_upsert_for_each_concurrent_write() {
     tokio::join!(clients[0].run(upsert), join_all(changes));
 
     assert_eq!(clients[0].one("SELECT flight_number FROM legs").await, "2");
+}
+
+/// Each run of the UPDATE stops at the advisory lock of the newest leg, and the rotation then gains another one.
+#[tokio::test]
+async fn steady_inserts_do_not_repeat_a_statement_for_ever() {
+    let (_server, one, other) = two_clients().await;
+    one.run("SET rotabase.concurrency = locking; SET lock_timeout = '20s'; BEGIN").await;
+    other.run("SELECT pg_advisory_lock(n) FROM generate_series(1, 3) n").await;
+
+    let inserts = async {
+        for flight in 1..=2 {
+            let waiting =
+                format!("SELECT count(*) FROM pg_locks WHERE objid = {flight} AND NOT granted");
+            while other.one(&waiting).await == "0" {
+                tokio::time::sleep(std::time::Duration::from_millis(5)).await;
+            }
+            other.run(&leg(Some(R1), flight + 1, 10 + flight, "FRA", "MUC")).await;
+            other.run(&format!("SELECT pg_advisory_unlock({flight})")).await;
+        }
+    };
+    let update =
+        "UPDATE legs SET aircraft_type = '321' RETURNING pg_advisory_xact_lock(flight_number)";
+    tokio::join!(one.run(update), inserts);
+
+    assert_eq!(one.one("COMMIT; SELECT count(aircraft_type) FROM legs").await, "2");
+}
+
+#[tokio::test]
+async fn a_delete_cascades_to_the_assignment_of_the_former_lock_holder() {
+    let (_server, one, other) = two_clients().await;
+    let assign = format!("INSERT INTO airplane_rotations VALUES ('D-AIZA', '{R1}')");
+    other.run_all(&["BEGIN; SELECT FROM rotations FOR UPDATE", &assign]).await;
+
+    one.run("SET rotabase.concurrency = locking; BEGIN").await;
+    run_behind((&one, "DELETE FROM rotations; COMMIT"), (&other, &["COMMIT"])).await;
+    assert_eq!(one.one("SELECT count(*) FROM airplane_rotations").await, "0");
 }
