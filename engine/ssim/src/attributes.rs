@@ -22,7 +22,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{FlightId, FlightNumber, OnwardFlight};
+use rotabase_engine::schedule::{FlightId, FlightNumber, Leg, OnwardFlight};
 
 use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, Record};
 use super::segment::Segment;
@@ -56,9 +56,12 @@ const MIDNIGHT_STARTS: u8 = 1 << 4;
 const PASSENGER_MIDNIGHT_STARTS: u8 = 1 << 5;
 /// Flags a missing aircraft type that is written as blanks instead of `EQV`.
 const TYPE_BLANK: u8 = 1 << 6;
+/// Flags values that an SSM has specified for a leg on another day. Only a leg with an aircraft type has this flag, so
+/// releases that do not know it ignore it.
+const FOR_MOVED_LEG: u8 = TYPE_BLANK;
 const MARKS: u8 = (1 << 7) - 1;
 
-/// The encoded fields of a flight leg record that a [`Leg`](rotabase_engine::schedule::Leg) has no column for.
+/// The encoded fields of a flight leg record that a [`Leg`] has no column for.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SsimAttributes(Arc<[u8]>);
 
@@ -153,6 +156,20 @@ impl SsimAttributes {
     pub fn without_scheduled_date(mut self) -> Self {
         self.take_scheduled_days();
         self
+    }
+
+    /// Returns whether an SSM has specified these attributes of `filed` while a planner had moved it to another day.
+    #[doc(hidden)]
+    pub fn is_for_moved_leg(&self, filed: &Leg) -> bool {
+        filed.aircraft_type.is_some() && self.0[1] & FOR_MOVED_LEG != 0
+    }
+
+    /// Sets the result of [`Self::is_for_moved_leg`], unless `filed` has no aircraft type.
+    #[doc(hidden)]
+    pub fn set_for_moved_leg(&mut self, filed: &Leg, is_set: bool) {
+        if filed.aircraft_type.is_some() && self.is_for_moved_leg(filed) != is_set {
+            Arc::make_mut(&mut self.0)[1] ^= FOR_MOVED_LEG;
+        }
     }
 
     /// Wraps an encoding that the reader has just built.
