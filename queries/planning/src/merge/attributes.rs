@@ -1,28 +1,37 @@
 //! Looks up the filed SSIM fields of stored legs: booking classes, configuration, terminals and segment data.
 //!
 //! 1. A leg on its filed flight and day uses the current filing. So does one that takes another moved leg's place.
+//!    A leg that has come to such a place keeps its own filing while that fits it better.
 //! 2. Any other leg uses the last filing from before it left, which [`FormerFilings`] reads from the log.
 //! 3. If the log has none, the current filing of the leg's id applies if it has the leg's route. The id usually encodes
 //!    that flight. Otherwise, as after an FLT message, all filings are searched once per snapshot.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 
 use rotabase_engine::schedule::{FiledLegs, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
-use rotabase_ssim::{ERRORS_MAX, flight_of_leg_id, has_id_of_its_day};
+use rotabase_ssim::{ERRORS_MAX, flight_of_leg_id};
 use rotabase_values::error::{Result, SqlError, SqlState};
 use rotabase_values::wording::first_lines;
 use rustc_hash::FxHashMap;
 
 use super::filed_runs::{FiledLeg, FiledRun, FiledRuns, has_same_route};
 use super::filing;
-use super::former_filing::FormerFilings;
+use super::former_filing::{FormerFiling, FormerFilings};
 use crate::describe;
 
 /// The maximum number of filed legs whose id does not encode their flight, and that can be found after a renumbering.
 const FOREIGN_IDS_MAX: usize = 1 << 20;
+
+/// The source of a leg's details.
+#[derive(Clone, Copy)]
+pub struct DetailSource<'a> {
+    /// The run whose values apply.
+    pub run: &'a FiledRun,
+    /// Whether the log cannot show that the leg had these values when it left its flight or day.
+    pub is_uncertain: bool,
+}
 
 /// A lookup in one snapshot. It caches one flight, so callers pass legs in flight order.
 pub struct FiledAttributes {
@@ -31,7 +40,7 @@ pub struct FiledAttributes {
     own: FiledRuns,
     former: FormerFilings,
     /// The last result for a leg that has left its filed place.
-    found: Option<Arc<FiledRun>>,
+    found: Option<FormerFiling>,
     /// The flight of each filed leg whose id does not encode it. `None` until it is needed.
     foreign_ids: Option<FxHashMap<LegId, FlightId>>,
     /// The descriptions of the first [`ERRORS_MAX`] renumbered legs whose fields were not found.
@@ -66,33 +75,39 @@ impl FiledAttributes {
 
     /// Returns the merge base of a leg that has left its filed flight or day, if the log has one.
     pub(super) fn base_of(&mut self, leg: &Leg) -> Result<Option<Leg>> {
-        Ok(self.former.of(leg)?.map(|it| it.leg).filter(|it| !it.has_flight_and_day_of(leg)))
+        Ok(self.former.of(leg)?.map(|it| it.base).filter(|it| !it.has_flight_and_day_of(leg)))
     }
 
     /// Returns the run whose values apply to a leg, if any.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
+        Ok(self.source_of(leg)?.map(|it| it.run))
+    }
+
+    /// Returns the source of a leg's details, if it has one.
+    pub fn source_of(&mut self, leg: &Leg) -> Result<Option<DetailSource<'_>>> {
         let own = self.own_filing(leg)?.locate(leg);
-        let Some((index, _)) = own.filter(|(_, day)| *day == leg.designator.day_of_origin) else {
-            self.found = self.of_absent(leg)?.map(|it| it.run);
-            return Ok(self.found.as_deref());
+        let own = own.filter(|(_, day)| *day == leg.designator.day_of_origin).map(|it| it.0);
+
+        self.found = match own.map(|index| &self.own.runs[index]) {
+            Some(run) if run.is_ad_hoc && has_same_route(run.first_leg(), leg) => None,
+            Some(run) => self.former.kept_in(leg, run.first_leg())?,
+            None => self.of_absent(leg)?,
         };
 
-        // An import files a moved leg in the place of another one even if their routes differ.
-        if !has_same_route(self.own.runs[index].first_leg(), leg)
-            && !has_id_of_its_day(leg)
-            && let Some(former) = self.former.of(leg)?
-            && has_same_route(&former.leg, leg)
-        {
-            self.found = Some(former.run);
-            return Ok(self.found.as_deref());
+        if let Some(found) = &self.found {
+            return Ok(Some(DetailSource {
+                run: &found.filed.run,
+                is_uncertain: found.is_uncertain,
+            }));
         }
-        Ok(Some(&self.own.runs[index]))
+        Ok(own.map(|index| DetailSource { run: &self.own.runs[index], is_uncertain: false }))
     }
 
     /// Returns the values of a leg that is not filed on its flight and day.
-    fn of_absent(&mut self, leg: &Leg) -> Result<Option<FiledLeg>> {
-        if let Some(vacated) = self.vacated_place(leg)? {
-            return Ok(Some(vacated));
+    fn of_absent(&mut self, leg: &Leg) -> Result<Option<FormerFiling>> {
+        if let Some(filed) = self.vacated_place(leg)? {
+            let kept = self.former.kept_in(leg, &filed.leg)?;
+            return Ok(kept.or(Some(FormerFiling { base: filed.leg, filed, is_uncertain: false })));
         }
         if let Some(former) = self.former.of(leg)? {
             return Ok(Some(former));
@@ -100,7 +115,11 @@ impl FiledAttributes {
 
         let current = self.current(leg)?;
         if current.as_ref().is_some_and(|it| has_same_route(&it.leg, leg)) {
-            return Ok(current);
+            return Ok(current.map(|filed| FormerFiling {
+                base: filed.leg,
+                filed,
+                is_uncertain: true,
+            }));
         }
 
         if current.is_some() || self.former_flight(leg)?.is_some() {
@@ -113,14 +132,14 @@ impl FiledAttributes {
     }
 
     /// Returns the filed leg whose place a leg has taken after both have moved to other days. The next import that changes
-    /// the flight files the leg there, which must not change its values. Until then, an ASM stays with its leg.
+    /// the flight files the leg there, which must not change its values. Until then, a message stays with its leg.
     fn vacated_place(&mut self, leg: &Leg) -> Result<Option<FiledLeg>> {
-        if self.own.with_id_of(leg).is_none_or(|it| it.run.is_ad_hoc) {
+        if self.own.with_id_of(leg).is_none_or(|it| it.run.follows_its_leg()) {
             return Ok(None);
         }
 
         for filed in self.own.on_day(leg.designator.day_of_origin) {
-            if !filed.run.is_ad_hoc
+            if !filed.run.follows_its_leg()
                 && has_same_route(&filed.leg, leg)
                 && let Some(other) = self.snapshot.leg(filed.leg.id)?
                 && other.leg.flight() == leg.flight()

@@ -14,6 +14,12 @@ use super::filing::malformed;
 /// The number of lookups in one filing up to which searching its runs is faster than indexing the legs of all its days.
 const SEARCHES_MAX: usize = 16;
 
+/// The greatest difference between the times of day of a leg and a filed leg that it fits. It allows for a clock change
+/// and a usual retiming.
+const FITTING_MICROSECONDS_MAX: i64 = 2 * 3_600_000_000;
+
+pub(super) const DAY_MICROSECONDS: i64 = 86_400_000_000;
+
 /// The filed values that a run of legs shares.
 pub struct FiledRun {
     /// The filed aircraft type, which a planner may have changed since.
@@ -21,6 +27,7 @@ pub struct FiledRun {
     /// The filed fields that a leg does not store.
     pub attributes: SsimAttributes,
     pub(super) is_ad_hoc: bool,
+    is_for_moved_leg: bool,
     pub(super) legs: FiledLegs,
     details: OnceLock<SsimDetails>,
 }
@@ -34,6 +41,11 @@ impl FiledRun {
     /// Returns the decoded attributes.
     pub fn details(&self) -> &SsimDetails {
         self.details.get_or_init(|| SsimDetails::of(&self.attributes))
+    }
+
+    /// Returns whether a message has specified the values for the leg with this id, whichever day that leg has.
+    pub(super) fn follows_its_leg(&self) -> bool {
+        self.is_ad_hoc || self.is_for_moved_leg
     }
 
     fn leg_on(&self, day: DayOfOrigin) -> Option<Leg> {
@@ -62,6 +74,8 @@ pub(super) struct FiledRuns {
     /// The run and the day of each filed leg. It is built when a search by day fails, or after [`SEARCHES_MAX`] of them.
     by_id: Option<FxHashMap<LegId, (usize, DayOfOrigin)>>,
     searches: usize,
+    /// Whether an undo has written the filing.
+    pub(super) is_undo: bool,
 }
 
 impl FiledRuns {
@@ -73,20 +87,24 @@ impl FiledRuns {
                 continue;
             }
 
-            let attributes = SsimAttributes::from_stored(stored).map_err(malformed)?;
+            let mut attributes = SsimAttributes::from_stored(stored).map_err(malformed)?;
+            let is_for_moved_leg = attributes.is_for_moved_leg(&legs.leg);
+            attributes.set_for_moved_leg(&legs.leg, false);
+
             let is_ad_hoc = layer == FilingLayer::AdHoc;
-            if is_ad_hoc {
-                legs.attributes = stored.into();
+            if is_ad_hoc || is_for_moved_leg {
+                legs.attributes = attributes.stored().into();
             }
             runs.push(Arc::new(FiledRun {
                 aircraft_type: legs.leg.aircraft_type,
                 attributes,
                 is_ad_hoc,
+                is_for_moved_leg,
                 legs,
                 details: OnceLock::new(),
             }));
         }
-        Ok(Self { runs, by_id: None, searches: 0 })
+        Ok(Self { runs, ..Self::default() })
     }
 
     pub(super) fn on_day(&self, day: DayOfOrigin) -> impl Iterator<Item = FiledLeg> {
@@ -126,6 +144,28 @@ impl FiledRuns {
             by_id
         });
         by_id.get(&leg.id).copied()
+    }
+}
+
+/// The agreement of a leg with a filed one. The fields are in the order of their weight.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Fit {
+    route: bool,
+    aircraft_type: bool,
+    time_of_day: bool,
+}
+
+impl Fit {
+    pub(super) const FULL: Self = Self { route: true, aircraft_type: true, time_of_day: true };
+
+    pub(super) fn of(leg: &Leg, filed: &Leg) -> Self {
+        let later = leg.block.departure().0.saturating_sub(filed.block.departure().0);
+        let later = later.rem_euclid(DAY_MICROSECONDS);
+        Self {
+            route: has_same_route(leg, filed),
+            aircraft_type: leg.aircraft_type == filed.aircraft_type,
+            time_of_day: later.min(DAY_MICROSECONDS - later) <= FITTING_MICROSECONDS_MAX,
+        }
     }
 }
 

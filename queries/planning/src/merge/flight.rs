@@ -13,6 +13,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::boundary::straddling_legs;
 use super::counts::{ImportCounts, agrees_with_edit, differs};
 use super::coverage::{FlightDate, dates_of};
+use super::filed_runs::has_same_route;
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
 use super::matching::{Itinerary, matches};
@@ -86,6 +87,13 @@ pub(super) fn compare(
         }
     }
 
+    if !options.overwrite {
+        let absent =
+            known.iter().filter(|it| it.now.is_none() && !it.is_matched).map(KnownLeg::leg);
+        for deleted in absent.filter(|it| !stored.moved.contains_key(&it.id)) {
+            result.warn_revived(deleted);
+        }
+    }
     result.warn_about_incomplete_flights();
     result
 }
@@ -317,6 +325,19 @@ impl FlightMerge {
         if ssim::is_far_apart(leg, new) && now.is_none_or(|it| differs(it, filed)) {
             let carried = if now.is_some() { Carried::Edit } else { Carried::Deletion };
             self.tally.warnings.push(&LegWarning::Displaced { leg: *leg, new: *new, carried });
+        }
+    }
+
+    /// Adds a warning if a leg moves by over 12 hours into the night of a `deleted` one, which has no match in the file.
+    fn warn_revived(&mut self, deleted: &Leg) {
+        for (_, change) in &self.changes {
+            if let LegChange::Rescheduled(row, new) = change
+                && ssim::is_far_apart(&row.leg, new)
+                && !ssim::is_far_apart(deleted, new)
+                && has_same_route(deleted, new)
+            {
+                self.tally.warnings.push(&LegWarning::Revived { deleted: *deleted, new: *new });
+            }
         }
     }
 

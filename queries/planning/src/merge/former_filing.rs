@@ -9,16 +9,19 @@ use std::collections::BTreeMap;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, ShardId};
-use rotabase_engine::schedule::{Event, Filing, FlightId, Leg};
+use rotabase_engine::schedule::{Event, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_projection::history::read::records_from;
 use rotabase_projection::history::state::{HistoricalState, newest};
 use rotabase_projection::history::{EventPlace, Record, Row, Subject};
+use rotabase_projection::key::Key;
+use rotabase_projection::rows::{Range, ReadRows as _};
 use rotabase_ssim::{flight_of_leg_id, has_id_of_its_day};
 use rotabase_values::error::Result;
+use rustc_hash::FxHashSet;
 
-use super::filed_runs::{FiledLeg, FiledRuns, has_same_route};
+use super::filed_runs::{DAY_MICROSECONDS, FiledLeg, FiledRuns, Fit, has_same_route};
 use crate::filing_history::history_rows;
 
 /// The time of the changes that only the snapshot has.
@@ -33,7 +36,24 @@ const CACHED_BYTES_MAX: usize = 32 << 20;
 /// The approximate memory of a cached event, without its payload.
 const EVENT_BYTES: usize = 64;
 
-const DAY_MICROSECONDS: i64 = 86_400_000_000;
+/// The maximum number of filed ids that encode no flight and are held in memory.
+const ADOPTED_IDS_MAX: usize = 1 << 20;
+
+/// The approximate number of legs whose histories cost as much to read as one filing.
+const LOOKUPS_PER_FILING: usize = 4;
+
+/// The filed values that a leg has taken along from a place.
+pub(super) struct FormerFiling {
+    /// The source of the leg's details.
+    pub(super) filed: FiledLeg,
+    /// The merge base, which also has the retimings that the leg has followed.
+    pub(super) base: Leg,
+    /// Whether the details depend on the order of an import and the move in one commit, which the log does not record.
+    pub(super) is_uncertain: bool,
+}
+
+/// Compares some values of two legs.
+type Comparison = fn(&Leg, &Leg) -> bool;
 
 /// A leg after a commit.
 #[derive(Clone, Copy)]
@@ -54,9 +74,12 @@ pub(super) struct FormerFilings {
     log: LogReader,
     /// The filings by their flight and event. Those of the snapshot have no event.
     filings: BTreeMap<(FlightId, Option<EventPlace>), FiledRuns>,
-    has_filings: Option<bool>,
-    /// The flight of the last lookup, and whether it has ever had a filing.
-    last_flight: Option<(FlightId, bool)>,
+    /// The ids in all filings of the log that encode no flight. `None` until reading them is worth its cost.
+    adopted_ids: Option<FxHashSet<LegId>>,
+    /// The number of lookups of such ids.
+    entered_lookups: usize,
+    /// The flight of the last lookup, and the history of its filing.
+    last_flight: Option<(FlightId, Vec<Row>)>,
 }
 
 impl FormerFilings {
@@ -70,37 +93,80 @@ impl FormerFilings {
             snapshot: snapshot.clone(),
             log,
             filings: BTreeMap::new(),
-            has_filings: None,
+            adopted_ids: None,
+            entered_lookups: 0,
             last_flight: None,
         }
     }
 
     /// Returns the values with which a leg last left a place where it was filed, if it ever has.
-    pub(super) fn of(&mut self, leg: &Leg) -> Result<Option<FiledLeg>> {
+    pub(super) fn of(&mut self, leg: &Leg) -> Result<Option<FormerFiling>> {
         if !self.may_have_left(leg)? {
             return Ok(None);
         }
+        let versions = self.versions(leg)?;
+        self.search(&versions)
+    }
 
+    /// Returns the values that a leg keeps although its place is filed as `place`: they fitted it better on its arrival,
+    /// and no import or edit has reversed that since.
+    pub(super) fn kept_in(&mut self, leg: &Leg, place: &Leg) -> Result<Option<FormerFiling>> {
+        if Fit::of(leg, place) == Fit::FULL
+            || !self.may_have_left(leg)?
+            || (has_id_of_its_day(leg) && !self.is_reused(leg, place)?)
+        {
+            return Ok(None);
+        }
+
+        let versions = self.versions(leg)?;
+        let Some(former) = self.search(&versions)? else { return Ok(None) };
+
+        let away = versions.iter().rposition(|it| !it.leg.has_flight_and_day_of(leg));
+        let stay = &versions[away.map_or(0, |it| it + 1)..];
+        let compare =
+            |it: &LegVersion| Fit::of(&it.leg, &former.base).cmp(&Fit::of(&it.leg, place));
+        let is_kept = compare(&stay[0]).is_gt() && stay.iter().all(|it| compare(it).is_ge());
+        Ok(is_kept.then_some(former))
+    }
+
+    /// Returns whether a leg's place has ever been filed with values that do not fit `place`.
+    fn is_reused(&mut self, leg: &Leg, place: &Leg) -> Result<bool> {
+        let flight = leg.designator.flight;
+        let rows = self.filing_rows(flight)?.to_vec();
+        for row in rows {
+            let filed = self.filing(flight, Some(&row))?.in_place_of(leg);
+            if filed.is_some_and(|it| Fit::of(&it.leg, place) != Fit::FULL) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Returns the committed versions of a leg, and then the leg itself.
+    fn versions(&self, leg: &Leg) -> Result<Vec<LegVersion>> {
         let mut versions = self.log.versions(leg)?;
         // Each edit raises the revision, so the transaction has replaced the committed leg with another one.
         if versions.last().is_some_and(|it| it.leg != *leg && it.leg.revision >= leg.revision) {
             versions.clear();
         }
         versions.push(LegVersion { at: UNCOMMITTED, leg: *leg });
+        Ok(versions)
+    }
 
+    fn search(&mut self, versions: &[LegVersion]) -> Result<Option<FormerFiling>> {
         for left in (1..versions.len()).rev() {
             if versions[left].leg.has_flight_and_day_of(&versions[left - 1].leg) {
                 continue;
             }
 
-            let filings = self.filed_versions(&versions, left)?;
-            let filed = last_followed(&versions, left, &filings)
-                .or_else(|| last_before(&versions, left, &filings));
-            if filed.is_some() {
-                return Ok(filed.cloned());
+            let filings = self.filed_versions(versions, left)?;
+            if let Some(former) = taken_along(versions, left, &filings) {
+                return Ok(Some(former));
             }
         }
-        self.filed_with(&versions[0])
+
+        let filed = self.filed_with(&versions[0])?;
+        Ok(filed.map(|filed| FormerFiling { base: filed.leg, filed, is_uncertain: true }))
     }
 
     /// Rules out most legs that were never filed, so that they cost no read of the log.
@@ -113,15 +179,26 @@ impl FormerFilings {
             return Ok(false);
         }
 
-        let flight = leg.designator.flight;
-        if self.last_flight.is_none_or(|(last, _)| last != flight) {
-            self.last_flight = Some((flight, !self.log.rows(Subject::Filing(flight))?.is_empty()));
+        if has_id_of_its_day(leg) {
+            return Ok(!self.filing_rows(leg.designator.flight)?.is_empty());
         }
-        if self.has_filings.is_none() {
-            self.has_filings = Some(self.snapshot.has_filings()?);
+
+        // Any flight can have adopted an entered leg. All filings are read once the legs' histories have cost as much.
+        self.entered_lookups += 1;
+        if self.adopted_ids.is_none() && self.entered_lookups.is_power_of_two() {
+            let table = Subject::Filing(leg.designator.flight).table();
+            self.adopted_ids =
+                self.log.adopted_ids(table, self.entered_lookups / LOOKUPS_PER_FILING)?;
         }
-        Ok(self.last_flight == Some((flight, true))
-            || (self.has_filings == Some(true) && !has_id_of_its_day(leg)))
+        Ok(self.adopted_ids.as_ref().is_none_or(|ids| ids.contains(&leg.id)))
+    }
+
+    fn filing_rows(&mut self, flight: FlightId) -> Result<&[Row]> {
+        let rows = match self.last_flight.take() {
+            Some((last, rows)) if last == flight => rows,
+            _ => self.log.rows(Subject::Filing(flight))?,
+        };
+        Ok(&self.last_flight.insert((flight, rows)).1)
     }
 
     /// Returns the filings of the place that a leg has left with `versions[left]`, from the leg's creation on.
@@ -139,13 +216,27 @@ impl FormerFilings {
         let rows = self.log.rows(Subject::Filing(flight))?;
         let start = rows.partition_point(|it| it.first.timestamp <= versions[0].at);
 
-        let mut filings = Vec::new();
+        let mut filings: Vec<FiledVersion> = Vec::new();
         for row in rows[start.saturating_sub(1)..].iter().map(Some).chain([None]) {
             let at = row.map_or(UNCOMMITTED, |it| it.first.timestamp);
-            if at <= end {
-                let filed = self.filing(flight, row)?.in_place_of(former);
-                filings.push(FiledVersion { at, filed });
+            if at > end {
+                break;
             }
+            let filing = self.filing(flight, row)?;
+            let filed = filing.in_place_of(former);
+
+            // The undo of a message restores the details that the moved leg had before it.
+            let is_restored = |it: &FiledVersion| {
+                let both = it.filed.as_ref().zip(filed.as_ref());
+                both.is_some_and(|(old, new)| !is_changed(old, new))
+            };
+            if filing.is_undo
+                && let Some(index) = filings.iter().rposition(is_restored)
+                && filings.get(index + 1).is_some_and(|it| it.at > versions[left].at)
+            {
+                filings.truncate(index + 1);
+            }
+            filings.push(FiledVersion { at, filed });
         }
         Ok(filings)
     }
@@ -173,15 +264,41 @@ impl FormerFilings {
         if !self.filings.contains_key(&key) {
             let filing = match row {
                 Some(row) => self.log.filing(row)?,
-                None => self.snapshot.filing(flight)?,
+                None => FiledRuns::of(&self.snapshot.filing(flight)?)?,
             };
             if self.filings.len() == FILINGS_MAX {
                 self.filings.clear();
             }
-            self.filings.insert(key, FiledRuns::of(&filing)?);
+            self.filings.insert(key, filing);
         }
         Ok(self.filings.entry(key).or_default())
     }
+}
+
+/// Chooses among the `filings` of the place that a leg has left with `versions[left]`.
+fn taken_along(
+    versions: &[LegVersion],
+    left: usize,
+    filings: &[FiledVersion],
+) -> Option<FormerFiling> {
+    let last = |comparisons: &[Comparison]| {
+        last_followed(versions, left, filings, comparisons)
+            .or_else(|| last_before(versions, left, filings))
+    };
+    // Earlier details are useless for another route or type, but still suit other times.
+    let filed = last(&[has_same_route, has_same_type])?;
+    let base = last(&[has_same_route, has_same_type, has_same_times_of_day])?.leg;
+
+    let moved = &versions[left];
+    let last_until = |end: usize| filings[..end].last().and_then(|it| it.filed.as_ref());
+    let old = last_until(filings.partition_point(|it| it.at < moved.at));
+    let new = last_until(filings.partition_point(|it| it.at <= moved.at));
+    let is_uncertain = old.zip(new).is_some_and(|(old, new)| {
+        has_same_route(&new.leg, &moved.leg)
+            && !is_changed(old, filed)
+            && !old.run.attributes.has_data_of(&new.run.attributes)
+    });
+    Some(FormerFiling { filed: filed.clone(), base, is_uncertain })
 }
 
 /// Returns the last of the `filings` from before `versions[left]`, if that one has the leg.
@@ -212,6 +329,7 @@ fn last_followed<'f>(
     versions: &[LegVersion],
     left: usize,
     filings: &'f [FiledVersion],
+    comparisons: &[Comparison],
 ) -> Option<&'f FiledLeg> {
     let left_at = versions[left].at;
     let is_followed = |at: Timestamp, old: Option<&FiledLeg>, new: &FiledLeg| {
@@ -223,10 +341,11 @@ fn last_followed<'f>(
         let Some(old) = old else { return at == left_at };
 
         let is_addressed = after.flight() == new.leg.flight();
-        let is_changed = old.leg != new.leg || old.run.attributes != new.run.attributes;
-        (is_addressed && is_changed && new.run.is_ad_hoc)
-            || ((is_addressed || at == left_at)
-                && shares_change([before, after], [&old.leg, &new.leg]))
+        let shares_change = comparisons.iter().any(|same| {
+            same(after, &new.leg) && !same(before, &new.leg) && !same(&old.leg, &new.leg)
+        });
+        (is_addressed && is_changed(old, new) && new.run.follows_its_leg())
+            || ((is_addressed || at == left_at) && shares_change)
     };
 
     let mut later = (0..filings.len()).rev().take_while(|index| filings[*index].at >= left_at);
@@ -236,14 +355,16 @@ fn last_followed<'f>(
     })
 }
 
-/// Returns whether a leg and its filing have both changed to the same route, aircraft type or times of day.
-fn shares_change([before, after]: [&Leg; 2], [old, new]: [&Leg; 2]) -> bool {
-    let comparisons: [fn(&Leg, &Leg) -> bool; 3] = [
-        has_same_route,
-        |one, other| one.aircraft_type == other.aircraft_type,
-        |one, other| times_of_day(one) == times_of_day(other),
-    ];
-    comparisons.iter().any(|same| same(after, new) && !same(before, new) && !same(old, new))
+fn is_changed(old: &FiledLeg, new: &FiledLeg) -> bool {
+    old.leg != new.leg || old.run.attributes != new.run.attributes
+}
+
+fn has_same_type(one: &Leg, other: &Leg) -> bool {
+    one.aircraft_type == other.aircraft_type
+}
+
+fn has_same_times_of_day(one: &Leg, other: &Leg) -> bool {
+    times_of_day(one) == times_of_day(other)
 }
 
 fn times_of_day(leg: &Leg) -> [i64; 2] {
@@ -317,11 +438,35 @@ impl LogReader {
         Ok(versions)
     }
 
-    fn filing(&self, row: &Row) -> Result<Filing> {
-        let Some(Record { event: Event::FlightFiled(filing), .. }) = self.record(row)? else {
-            return Ok(Filing::default());
+    fn filing(&self, row: &Row) -> Result<FiledRuns> {
+        let Some(Record { event: Event::FlightFiled(filing), metadata, .. }) = self.record(row)?
+        else {
+            return Ok(FiledRuns::default());
         };
-        Ok(filing)
+        let mut runs = FiledRuns::of(&filing)?;
+        runs.is_undo = !metadata.undoes.is_empty();
+        Ok(runs)
+    }
+
+    /// Returns the ids that encode no flight in a history `table` of filings, unless the filings or the ids are too many.
+    fn adopted_ids(&self, table: u8, filings_max: usize) -> Result<Option<FxHashSet<LegId>>> {
+        let mut history = Range::prefix(Key::table(table));
+        let mut rows = self.plan.plan().chunk(&mut history, filings_max + 1, Row::decode)?;
+        if rows.len() > filings_max {
+            return Ok(None);
+        }
+        rows.sort_by_key(|it| it.first);
+
+        let mut ids = FxHashSet::default();
+        for row in &rows {
+            let runs = self.filing(row)?.runs;
+            let adopted = runs.iter().filter(|it| flight_of_leg_id(it.first_leg().id).is_none());
+            ids.extend(adopted.flat_map(|it| it.legs.dated()).map(|it| it.id));
+            if ids.len() > ADOPTED_IDS_MAX {
+                return Ok(None);
+            }
+        }
+        Ok(Some(ids))
     }
 
     /// Returns the event of a row, unless the snapshot has no log.

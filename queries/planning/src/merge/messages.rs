@@ -5,15 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{
-    AirportCode, Carrier, DayOfOrigin, Filing, FilingLayer, FlightId, Leg, LegId,
-};
+use rotabase_engine::schedule::{AirportCode, Carrier, Filing, FilingLayer, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_ssim::{
     DistantMoves, ExportDefaults, Instruction, LayeredLeg, MessageError, MessageErrorKind,
     MessageFindings, MessageOutcome, MessageReport, MessageSchedule, Messages, MessagesRefused,
-    PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, UtcOffsets, leg_id,
+    PlannerEdit, SKIPPED_MESSAGES_MAX, SourceLeg, SsimAttributes, SsimDetails, UtcOffsets, leg_id,
     leg_id_bounds,
 };
 use rotabase_values::error::Result;
@@ -221,6 +219,26 @@ fn run(
     Ok((refused, skipped))
 }
 
+/// Gives the configuration of the basic schedule to each leg that an ASM returns to its aircraft type without seats.
+fn restore_basic_seats(legs: &mut [LayeredLeg], sources: &[SourceLeg]) {
+    let superseded = legs.iter().filter(|it| it.layer == FilingLayer::Superseded);
+    let basic: BTreeMap<_, _> = superseded
+        .map(|it| ((it.leg.designator, it.leg.aircraft_type), it.attributes.clone()))
+        .collect();
+
+    for LayeredLeg { leg, attributes, source, .. } in legs {
+        let mut defaults = ExportDefaults::default();
+        if source.is_some_and(|it| sources[it].leg.aircraft_type != leg.aircraft_type)
+            && let Some(aircraft_type) = leg.aircraft_type
+            && let Some(basic) = basic.get(&(leg.designator, leg.aircraft_type))
+            && let Some(configuration) = SsimDetails::of(basic).configuration
+            && defaults.set_configurations(&format!("{aircraft_type}={configuration}")).is_ok()
+        {
+            *attributes = defaults.resolve(leg, Some((&*leg, &*attributes)));
+        }
+    }
+}
+
 /// The stored state of the flights that messages refer to.
 struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
@@ -343,24 +361,22 @@ impl MessageMerge<'_> {
             taken.extend(self.snapshot.legs_between(first, last)?.iter().map(|row| row.leg.id));
             taken.extend(legs.iter().filter_map(|it| it.source).map(|it| sources[it].leg.id));
         }
-        let vacated = self.vacated_days(&legs, sources);
-        for LayeredLeg { mut leg, attributes, layer, source, is_named, .. } in legs {
+        restore_basic_seats(&mut legs, sources);
+        for LayeredLeg { mut leg, mut attributes, layer, source, is_named, .. } in legs {
             if let Some(source) = source.map(|it| &sources[it]) {
                 leg.id = source.leg.id;
                 if is_named || leg != source.leg {
+                    attributes
+                        .set_for_moved_leg(&leg, source.attributes.is_for_moved_leg(&source.leg));
                     let has_new_attributes = attributes != source.attributes;
                     let result = self.continue_leg(source, &leg, has_new_attributes, merge);
                     if layer == FilingLayer::Basic && leg.flight() == source.leg.flight() {
                         let now = self.stored(source).map(|row| row.leg);
                         merge.warn_displaced(&source.leg, now.as_ref(), &result);
 
-                        let is_away = !result.has_flight_and_day_of(&leg)
-                            && !vacated.contains(&result.designator.day_of_origin);
-                        if has_new_attributes && is_away && now == Some(result) {
-                            merge
-                                .tally
-                                .warnings
-                                .push(&LegWarning::DetailsSkipped { now: result, filed: leg });
+                        // The flag distinguishes this change from that of a file, which skips a moved leg.
+                        if has_new_attributes {
+                            attributes.set_for_moved_leg(&leg, !result.has_flight_and_day_of(&leg));
                         }
                     }
                 }
@@ -379,15 +395,6 @@ impl MessageMerge<'_> {
             });
         }
         Ok(restored)
-    }
-
-    /// Returns the days from which a planner has moved one of a flight's `legs` to another day.
-    fn vacated_days(&self, legs: &[LayeredLeg], sources: &[SourceLeg]) -> FxHashSet<DayOfOrigin> {
-        let continued = legs.iter().filter_map(|it| it.source).map(|it| &sources[it]);
-        continued
-            .filter(|it| self.stored(it).is_some_and(|now| !now.leg.has_flight_and_day_of(&it.leg)))
-            .map(|it| it.leg.designator.day_of_origin)
-            .collect()
     }
 
     /// Merges the new filed values `leg` of a leg that was in effect before the messages. Returns the merged leg, or `leg` if

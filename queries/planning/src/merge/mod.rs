@@ -42,7 +42,7 @@ mod tests;
 mod violations;
 mod warnings;
 
-pub use attributes::FiledAttributes;
+pub use attributes::{DetailSource, FiledAttributes};
 pub use commands::MergeSink;
 pub use file::{SsimFile, merge_file};
 pub use filed_runs::FiledRun;

@@ -222,7 +222,7 @@ fn warn_skipped(
 ) {
     let mut former = on_day(&stored.filed, day(before)).iter();
     if differs(&filed.leg, before) {
-        warnings.push(&LegWarning::ChangeSkipped { now, filed: filed.leg });
+        warnings.push(&LegWarning::ChangeSkipped { now, filed: *before, new: filed.leg });
     } else if former.any(|it| it.leg.id == now.id && !it.has_attributes_of(filed)) {
         warnings.push(&LegWarning::DetailsSkipped { now, filed: filed.leg });
     }

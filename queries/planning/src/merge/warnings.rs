@@ -7,6 +7,7 @@ use rotabase_ssim::SuppressedChange;
 use rotabase_values::error::{Remedy, SqlError, SqlState};
 use rotabase_values::wording::{counted, date, first_lines, utc};
 
+use super::filed_runs::has_same_route;
 use crate::describe;
 
 /// The maximum number of lines in a warning's detail.
@@ -14,8 +15,6 @@ const LINES_MAX: usize = 20;
 
 /// The maximum number of listed changes that ASMs suppress. No relation shows them, and each needs a decision.
 const SUPPRESSED_LINES_MAX: usize = 1000;
-
-const NOT_LOADED: &str = "the new flight was not loaded";
 
 /// The kind of input, which decides the remedy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,9 +36,9 @@ pub(super) enum Carried {
 pub(super) enum LegWarning {
     /// The file cancels the flight and day that a leg has left.
     CancellationSkipped { now: Leg, filed: Leg },
-    /// The file has the new values `filed` for the flight and day that a leg has left.
-    ChangeSkipped { now: Leg, filed: Leg },
-    /// The input changes only the seats, terminals or other attributes of the flight and day that a leg has left.
+    /// The file has `new` values for the flight and day that a leg has left.
+    ChangeSkipped { now: Leg, filed: Leg, new: Leg },
+    /// The file changes only the seats, terminals or other attributes of the flight and day that a leg has left.
     DetailsSkipped { now: Leg, filed: Leg },
     /// The file agrees with a leg's new day, but the former day is still filed.
     DayVacant { now: Leg, filed: Leg },
@@ -59,6 +58,8 @@ pub(super) enum LegWarning {
     Redated { leg: Leg, day: DayOfOrigin, carried: Carried },
     /// A leg matches a `new` one that departs over 12 hours away, and so is probably the flight of another night.
     Displaced { leg: Leg, new: Leg, carried: Carried },
+    /// The file has the flight of a deleted leg's night on another day of origin.
+    Revived { deleted: Leg, new: Leg },
     /// An ASM adds a flight that already departs on the other side of local midnight.
     DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
@@ -92,7 +93,7 @@ impl LegWarning {
             | Self::CancelledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
-            Self::Displaced { .. } => Topic::Displacement,
+            Self::Displaced { .. } | Self::Revived { .. } => Topic::Displacement,
             Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
         }
@@ -103,22 +104,23 @@ impl LegWarning {
         let former = |now: &Leg, filed: &Leg| {
             if now.flight() == filed.flight() {
                 format!("the flight of {}", day(filed))
-            } else {
+            } else if has_same_route(now, filed) {
                 format!("its former flight {}", filed.label())
+            } else {
+                format!("{}, which has its former number", filed.label())
             }
         };
         let (leg, result) = match self {
             Self::CancellationSkipped { now, filed } => {
                 (now, format!("stays, although the file cancels {}", former(now, filed)))
             }
-            Self::ChangeSkipped { now, filed } => {
-                let former = former(now, filed);
-                (now, format!("stays, although the file changes {former}; {NOT_LOADED}"))
+            Self::ChangeSkipped { now, filed, new } => {
+                let skipped = format!("the new flight {} was not loaded", without_id(new));
+                (now, format!("stays, although the file changes {}; {skipped}", former(now, filed)))
             }
             Self::DetailsSkipped { now, filed } => {
-                let change =
-                    format!("the terminals, seats or other details of {}", former(now, filed));
-                (now, format!("stays, although the file changes {change}; {NOT_LOADED}"))
+                let kept = "keeps its terminals, seats and other details";
+                (now, format!("{kept}, although the file changes those of {}", former(now, filed)))
             }
             Self::DayVacant { now, filed } => {
                 (now, format!("matches the file, so the filed flight of {} has no leg", day(filed)))
@@ -162,6 +164,9 @@ impl LegWarning {
                         utc(new.block.departure().0)
                     ),
                 )
+            }
+            Self::Revived { deleted, new } => {
+                (deleted, format!("is deleted, but {} operates that night", without_id(new)))
             }
             Self::DoubledByAsm { added, other } => {
                 (added, format!("is new, and {} operates too", without_id(other)))

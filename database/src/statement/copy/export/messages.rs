@@ -3,7 +3,7 @@
 //! The log yields the flights that may have changed, so the cost does not depend on the size of the schedule. Only a
 //! cancellation or a retiming reads the other legs of its dates, because onward flights have no index.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rotabase_engine::env::Timestamp;
@@ -21,7 +21,7 @@ use rotabase_queries::types::{Datum, PgType, text};
 use rotabase_ssim::{ExportDefaults, FlightVersions, MessageWriter, SsimAttributes};
 
 use super::message_receiver::{add_former_legs, unsent_warning};
-use super::onward::FormerDepartures;
+use super::onward::{FormerDepartures, OnwardCheck};
 use super::review::Review;
 use super::ssim::{Pieces, Written, stream, warning};
 use crate::state::node::copy_progress::Entry;
@@ -179,6 +179,7 @@ impl MessageExport {
                         review.add_leg(&row.leg, row.rotation(), published)?;
                     }
                 }
+                self.review_delays(&before, &after, &mut review)?;
 
                 let departure = |leg: &Leg| (leg.designator, leg.block.departure());
                 let kept: BTreeSet<_> = after.iter().map(|(row, _)| departure(&row.leg)).collect();
@@ -210,6 +211,29 @@ impl MessageExport {
         ];
         let notices = notices.into_iter().flatten().collect();
         Ok(Written { legs: written.legs, notices, changed_flights })
+    }
+
+    /// Reviews the legs of one flight that arrive later, and still name the same onward flight.
+    fn review_delays(
+        &self,
+        before: &[(LegRow, Published)],
+        after: &[(LegRow, Published)],
+        review: &mut Review<'_>,
+    ) -> Result<()> {
+        let before: BTreeMap<_, _> =
+            before.iter().map(|(row, it)| (row.leg.designator, (&row.leg, it.onward))).collect();
+        let mut past = OnwardCheck::new(&self.past);
+
+        for (row, published) in after {
+            if let Some(&(old, Some(onward))) = before.get(&row.leg.designator)
+                && published.onward == Some(onward)
+                && old.block.arrival() < row.leg.block.arrival()
+                && let Some(departure) = past.departure(old, onward)?
+            {
+                review.add_delayed(row, onward, &departure)?;
+            }
+        }
+        Ok(())
     }
 
     /// Reviews the legs that get no message, but name a cancelled or retimed leg as their onward flight.

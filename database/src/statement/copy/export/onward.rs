@@ -72,6 +72,28 @@ impl<'s> OnwardCheck<'s> {
         Ok(next.map(OnwardFault::OtherLeg))
     }
 
+    /// Returns the departure that the onward flight of a leg denotes, if it exists.
+    pub(super) fn departure(
+        &mut self,
+        leg: &Leg,
+        onward: OnwardFlight,
+    ) -> Result<Option<FlightDesignator>> {
+        self.find(&Expected::new(leg, onward))
+    }
+
+    fn find(&mut self, expected: &Expected<'_>) -> Result<Option<FlightDesignator>> {
+        // These lookups usually succeed, so that an export of a few days reads no whole season.
+        for designator in expected.likely_designators() {
+            let legs = self.snapshot.legs_by_designator(&designator)?;
+            if legs.iter().any(|row| expected.matches(&row.leg)) {
+                return Ok(Some(designator));
+            }
+        }
+
+        let stored = &self.timetable(expected.flight)?.stored;
+        Ok(stored.iter().find(|it| expected.matches(it)).map(|it| it.designator))
+    }
+
     /// Returns the leg that follows in the rotation, or else in the airplane's next rotation.
     fn next_leg(&self, leg: &Leg, rotation: RotationId) -> Result<Option<Leg>> {
         let id = match self.snapshot.legs_after(rotation, leg, 1)?.first() {
@@ -94,18 +116,11 @@ impl<'s> OnwardCheck<'s> {
 
     /// Returns whether the departure is missing, although the schedule should have it.
     fn is_cancelled(&mut self, expected: &Expected<'_>) -> Result<bool> {
-        // These lookups usually succeed, so that an export of a few days reads no whole season.
-        for designator in expected.likely_designators() {
-            let legs = self.snapshot.legs_by_designator(&designator)?;
-            if legs.iter().any(|row| expected.matches(&row.leg)) {
-                return Ok(false);
-            }
+        if self.find(expected)?.is_some() {
+            return Ok(false);
         }
 
         let Timetable { stored, filed } = self.timetable(expected.flight)?;
-        if stored.iter().any(|it| expected.matches(it)) {
-            return Ok(false);
-        }
         let is_later = |it: &Leg| it.block.departure() >= UtcTime(expected.times.end);
         if filed.iter().any(|it| expected.matches(it)) || stored.iter().any(is_later) {
             return Ok(true);

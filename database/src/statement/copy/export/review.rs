@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{
-    AggregateId, AircraftType, FlightId, Leg, LegId, OnwardFlight, RotationId,
+    AggregateId, AircraftType, FlightDesignator, FlightId, Leg, LegId, OnwardFlight, RotationId,
 };
 use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::planning::season::is_automatic;
-use rotabase_queries::projection::{Count, FindingScan, Snapshot};
+use rotabase_queries::projection::{Count, FindingScan, LegRow, Snapshot};
 use rotabase_queries::types::wording::{counted, listed};
 use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
 use rustc_hash::FxHashMap;
@@ -84,6 +84,7 @@ pub(super) struct Review<'s> {
     automatic_flights: Problem,
     without_seats: Problem,
     types_without_seats: BTreeSet<AircraftType>,
+    uncertain_details: Problem,
     cancelled_onward: Problem,
     other_onward: Problem,
     refused_records: Problem,
@@ -103,6 +104,7 @@ impl<'s> Review<'s> {
             automatic_flights: Problem::default(),
             without_seats: Problem::default(),
             types_without_seats: BTreeSet::new(),
+            uncertain_details: Problem::default(),
             cancelled_onward: Problem::default(),
             other_onward: Problem::default(),
             refused_records: Problem::default(),
@@ -135,6 +137,10 @@ impl<'s> Review<'s> {
             self.types_without_seats.extend(leg.aircraft_type);
         }
 
+        if published.is_uncertain {
+            self.uncertain_details.add(flight, label);
+        }
+
         if let Some(onward) = published.onward {
             self.add_onward(leg, rotation, onward)?;
         }
@@ -154,7 +160,7 @@ impl<'s> Review<'s> {
         onward: OnwardFlight,
     ) -> Result<()> {
         let flight = leg.designator.flight;
-        let claim = || format!("{} names {}", leg.label(), AggregateId::Flight(onward.flight));
+        let claim = || onward_claim(leg, onward);
         match self.onward.fault(leg, rotation, onward)? {
             Some(OnwardFault::Cancelled) => self.cancelled_onward.add(flight, claim),
             Some(OnwardFault::OtherLeg(next)) => {
@@ -162,6 +168,24 @@ impl<'s> Review<'s> {
                 self.other_onward.add(flight, describe);
             }
             None => {}
+        }
+        Ok(())
+    }
+
+    /// Checks that a delayed leg still reaches the `departure` that was its onward flight. [`Self::add_onward`] accepts that
+    /// of the next day too.
+    pub(super) fn add_delayed(
+        &mut self,
+        row: &LegRow,
+        onward: OnwardFlight,
+        departure: &FlightDesignator,
+    ) -> Result<()> {
+        let leg = &row.leg;
+        let departures = self.snapshot.legs_by_designator(departure)?;
+        if departures.iter().any(|it| it.leg.block.departure() < leg.block.arrival())
+            && self.onward.fault(leg, row.rotation(), onward)?.is_none()
+        {
+            self.cancelled_onward.add(leg.designator.flight, || onward_claim(leg, onward));
         }
         Ok(())
     }
@@ -186,6 +210,10 @@ impl<'s> Review<'s> {
             self.without_airplane.paragraph("leg", "without an airplane"),
             self.automatic_flights.paragraph("automatic ferry flight", "from plan_season"),
             self.without_seats.paragraph("leg", "without seats"),
+            self.uncertain_details.paragraph(
+                "leg",
+                "whose details depend on the unknown order of a move and an import",
+            ),
             self.cancelled_onward.paragraph("leg", "whose onward flight is cancelled or missed"),
             self.other_onward.paragraph("leg", "whose onward flight contradicts the rotations"),
             self.refused_records.paragraph("record", "that STRICT would refuse"),
@@ -243,4 +271,8 @@ impl<'s> Review<'s> {
         self.is_assigned.clear();
         Ok(())
     }
+}
+
+fn onward_claim(leg: &Leg, onward: OnwardFlight) -> String {
+    format!("{} names {}", leg.label(), AggregateId::Flight(onward.flight))
 }
