@@ -353,6 +353,8 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::ReadersIgnored, 3),
     (Bug::PipelineIgnoresIsolation, 7),
     (Bug::ReadGuardSkipped, 1),
+    (Bug::NewKeysUnlocked, 1),
+    (Bug::LockingQueriesLag, 2),
 ];
 
 /// Returns whether some seed detects a planted bug. That seed must pass without the bug.

@@ -14,15 +14,14 @@ pub(super) fn may_conflict(
     may_be_absent: impl Fn(&Key) -> bool,
 ) -> bool {
     attempt.script.steps.iter().any(|step| match step {
-        Step::Plain(Statement::Write(Write::Delete { table: Table::Rotations, .. })) => {
-            rival.script.steps.iter().any(may_fill_rotation)
-        }
+        // An undo can delete a rotation, or restore a key.
+        Step::Plain(
+            Statement::Undo(_) | Statement::Write(Write::Delete { table: Table::Rotations, .. }),
+        ) => rival.script.steps.iter().any(may_fill_rotation),
         Step::Plain(Statement::Write(Write::Insert { on_conflict, .. })) => {
             *on_conflict != OnConflict::Fail
                 && step.keys().iter().any(|key| may_be_absent(key) && inserts_unlocked(rival, key))
         }
-        // An undo can delete a rotation, or restore a key.
-        Step::Plain(Statement::Undo(_)) => rival.script.steps.iter().any(may_fill_rotation),
         _ => false,
     })
 }
@@ -46,6 +45,7 @@ fn may_fill_rotation(step: &Step) -> bool {
     }
 }
 
+/// A single statement counts, because it locks no key that it still found stored before a concurrent DELETE.
 fn inserts_unlocked(rival: &Attempt<'_>, key: &Key) -> bool {
     rival.script.steps.iter().any(|step| match step {
         Step::Plain(Statement::Write(Write::Insert { on_conflict, .. })) => {

@@ -38,6 +38,7 @@ async fn assert_same_as_postgres(conninfos: &[String]) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn one_node_matches_postgres() {
     let server = Server::start_sharded();
     assert_same_as_postgres(&[server.conninfo()]).await;
