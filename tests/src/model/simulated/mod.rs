@@ -232,8 +232,10 @@ impl Rounds {
         let (workload, first) = (self.workload(), self.last_label + 1);
         let clients = 2 + random.index(CLIENTS_MAX - 1);
         let mut scripts = workload.scripts(&generator, (first..).take(clients));
-        // Locks hide some races of COMMIT, so every other workload of a run stays optimistic.
-        if workload.aims_at_locking() || !(self.step / ROUNDS_PER_WORKLOAD).is_multiple_of(2) {
+
+        // Locks hide some races of COMMIT. A named workload therefore stays optimistic, as does every other drawn one.
+        let is_mixed = self.only.is_none() && !(self.step / ROUNDS_PER_WORKLOAD).is_multiple_of(2);
+        if is_mixed || workload.aims_at_locking() {
             workload.mix_in_locking(&mut scripts, random);
         }
 
