@@ -91,10 +91,12 @@ impl Findings {
     }
 
     /// Returns the warnings and notices of a sheet that is stored.
-    pub(crate) fn messages(&self) -> Vec<SqlError> {
+    pub(crate) fn messages(&self, given: &Layout) -> Vec<SqlError> {
         let assumed = |question: &Question| {
             let message = format!("{}; the first of these readings was assumed", question.text);
-            Topic::Question.message(SqlState::WARNING, message).with_detail(choices(question))
+            Topic::Question
+                .message(SqlState::WARNING, message)
+                .with_detail(choices(question, given))
         };
         let skipped = format!(
             "{} skipped due to errors",
@@ -114,13 +116,13 @@ impl Findings {
     }
 }
 
-fn choices(question: &Question) -> String {
-    let line = |Choice { text, answer }: &Choice| format!("- {text}: {answer}");
+fn choices(question: &Question, given: &Layout) -> String {
+    let line = |Choice { text, answer }: &Choice| format!("- {text}: {}", answer.added_to(given));
     question.choices.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
 /// Returns the error that asks all open `questions`, if there are any.
-pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
+pub(crate) fn asking(questions: &[Question], given: &Layout) -> Option<SqlError> {
     let open: Vec<&Question> = questions.iter().filter(|it| !it.is_assumed).collect();
     let error = |question: &Question| {
         crate::in_sheet(
@@ -130,11 +132,11 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
     };
     let first = open.first()?;
     let detail = match open.as_slice() {
-        [only] => choices(only),
+        [only] => choices(only, given),
         _ => {
-            let numbered = (1..)
-                .zip(&open)
-                .map(|(number, it)| format!("{number}. {}\n{}", error(it).message, choices(it)));
+            let numbered = (1..).zip(&open).map(|(number, it)| {
+                format!("{number}. {}\n{}", error(it).message, choices(it, given))
+            });
             format!(
                 "The file raises {} questions.\n{}",
                 open.len(),
@@ -143,12 +145,12 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
         }
     };
     // If two answers concern one column, that of the earlier question is merged last and prevails.
-    let layouts = open.iter().rev().filter_map(|it| {
+    let layouts = open.iter().rev().filter(|it| it.is_ranked).filter_map(|it| {
         if let Answer::Layout(layout) = &it.choices.first()?.answer { Some(layout) } else { None }
     });
     // The first of several clocks is no likelier than the others, and a wrong one moves every leg.
     let layouts = layouts.filter(|it| !it.sets_time_mode());
-    let (count, merged) = layouts.fold((0, Layout::default()), |(count, mut merged), layout| {
+    let (count, merged) = layouts.fold((0, given.clone()), |(count, mut merged), layout| {
         merged.merge(layout);
         (count + 1, merged)
     });
@@ -158,7 +160,7 @@ pub(crate) fn asking(questions: &[Question]) -> Option<SqlError> {
                 .to_owned()
         }
         _ => format!(
-            "Nothing was stored. One layout holds several answers. Except for time zones, this one has the first of each: {}",
+            "Nothing was stored. One layout holds several answers. Except for time zones and uncertain tables, this one has the first of each: {}",
             Answer::Layout(Box::new(merged))
         ),
     };

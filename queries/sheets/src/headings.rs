@@ -109,6 +109,8 @@ pub(crate) struct Assignment {
     /// The used fields whose cells could also be something else.
     pub(crate) doubtful: Vec<usize>,
     pub(crate) fit: Fit,
+    /// Whether only the required columns select the table, while the headings suggest another.
+    pub(crate) is_inferred: bool,
 }
 
 impl Assignment {
@@ -150,7 +152,7 @@ impl Matcher<'_> {
         if table.has_legs() {
             self.assign_by_values(table, &mut roles);
         }
-        Assignment { table, roles, ties, doubtful, fit }
+        Assignment { table, roles, ties, doubtful, fit, is_inferred: false }
     }
 
     /// Uses a field whose heading only hints at a missing column, if it is the only one whose cells all confirm that.

@@ -26,6 +26,7 @@
 
 mod complete;
 pub mod csv;
+mod evidence;
 mod field;
 mod findings;
 mod fleet;
@@ -51,11 +52,13 @@ mod rows;
 mod sheet;
 pub mod stamps;
 mod stated_zones;
+mod stored_periods;
 mod suggestions;
 mod suspect_codes;
 pub mod tables;
 mod time_modes;
 mod unused;
+mod used_types;
 mod values;
 mod words;
 mod workbook;
@@ -69,7 +72,7 @@ pub use format::{Format, HEAD_BYTES};
 pub use grid::CSV_BYTES_MAX;
 use grid::Grid;
 pub use layout::{ColumnLayout, Layout};
-pub use options::{DateOrder, Options, Stored, TimeMode};
+pub use options::{DateOrder, Lookup, Options, Stored, TimeMode};
 use recognise::{Recognised, layout_of, recognise};
 pub use report::{
     Answer, Choice, Counts, HeadingReport, Question, Report, SheetReport, Suggestion, Topic,
@@ -82,6 +85,7 @@ use rotabase_values::wording::{counted_plain, date};
 pub use rows::{Rows, Value, flight_dates};
 use sheet::Sheet;
 use tables::Table;
+use used_types::UsedTypes;
 use values::dates::Calendar;
 pub use values::durations::parse_ground_time;
 pub use workbook::WORKBOOK_BYTES_MAX;
@@ -163,6 +167,18 @@ struct Known {
     has_numbered: bool,
     /// The last day of open-ended periods.
     horizon: Option<i64>,
+}
+
+impl Known {
+    /// Returns the choices of the statement that each offered layout repeats.
+    fn given_layout(&self, options: &Options) -> Layout {
+        let mut given = options.layout.clone();
+        // `rotabase check` sets this key for every file.
+        if !self.has_numbered {
+            given.number_flights_from = None;
+        }
+        given
+    }
 }
 
 /// A file in memory, with the layout of each sheet.
@@ -286,12 +302,21 @@ pub fn read(
         });
     }
     found.sort_shared_by_key(|it| it.table().map(Table::rank));
+    let lookup = stored.lookup.as_deref();
+    let types = UsedTypes::find(&found, lookup)?;
+
     let (mut errors, mut names) = (Vec::new(), Vec::new());
     for found in found {
         let Recognised { index, name, is_tentative, .. } = found;
-        let (sheet, rows) = read_sheet(found, options, file.calendar, &mut known, budget)
+        let (sheet, rows) = read_sheet(found, options, &types, file.calendar, &mut known, budget)
             .map_err(|error| in_sheet(name, error))?;
-        if is_tentative && !is_storable(&sheet, &known.fleet) {
+        let may_conflict = match lookup {
+            Some(it) => {
+                stored_periods::check_overlaps(&sheet, &rows, it, budget)? || !it.accepts_periods()
+            }
+            None => false,
+        };
+        if is_tentative && (may_conflict || !sheet.has_only_valid_periods(&rows, &known.fleet)) {
             report.withdraw(index);
             continue;
         }
@@ -308,9 +333,8 @@ pub fn read(
                 .map(|it| in_sheet(name, it)),
         );
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
-        import
-            .messages
-            .extend([summary].into_iter().chain(findings.messages()).map(|it| in_sheet(name, it)));
+        let messages = findings.messages(&known.given_layout(options));
+        import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
         import.sheets.push(Rows { sheet: index, ..rows });
         report
             .sheets
@@ -327,20 +351,19 @@ pub fn read(
     report.flight_dates = flight_dates(&import.sheets).map(|(from, to)| (date(from), date(to)));
     import.messages.extend(skipped);
 
-    let mut given = options.layout.clone();
-    // `rotabase check` sets this key for every file.
-    if !known.has_numbered {
-        given.number_flights_from = None;
-    }
+    let given = known.given_layout(options);
     import.messages.extend(suggestions::finish(&mut report.suggestions, &given));
 
-    findings::combined(findings::asking(&report.questions).into_iter().chain(errors).chain(unread))
-        .map_or(Ok(import), Err)
+    findings::combined(
+        findings::asking(&report.questions, &given).into_iter().chain(errors).chain(unread),
+    )
+    .map_or(Ok(import), Err)
 }
 
 fn read_sheet<'g>(
     mut found: Recognised<'g>,
     options: &'g Options,
+    types: &'g UsedTypes,
     calendar: Calendar,
     known: &mut Known,
     budget: &mut Budget<'_>,
@@ -349,7 +372,8 @@ fn read_sheet<'g>(
         std::mem::replace(&mut found.assignment, Err("")).map_err(SqlError::internal)?;
     let (lacks_rows, is_beside_legs) =
         (found.removed_rows().is_some(), found.edited_rows.is_some());
-    let mut sheet = Sheet::new(found, assignment.table, options, calendar);
+    let is_inferred = assignment.is_inferred || found.is_tentative;
+    let mut sheet = Sheet::new(found, assignment.table, options, types, calendar);
     if sheet.is_whole_schedule() {
         sheet.check_whole_schedule()?;
     }
@@ -367,17 +391,9 @@ fn read_sheet<'g>(
         false if is_complete => plain::read(&sheet, known, budget)?,
         false => Rows::new(sheet.table, Vec::new()),
     };
+    sheet.check_table(&rows, is_inferred);
     (rows.export.lacks_rows, rows.export.is_beside_legs) = (lacks_rows, is_beside_legs);
     Ok((sheet, rows))
-}
-
-/// Returns whether a sheet was read without questions or bad rows, and names only known airplanes.
-fn is_storable(sheet: &Sheet<'_>, fleet: &Fleet) -> bool {
-    let findings = sheet.findings.borrow();
-    let airplanes = sheet.field(tables::ColumnId::Registration);
-    findings.questions.is_empty()
-        && findings.bad_rows == 0
-        && airplanes.is_none_or(|field| field.texts().all(|it| fleet.has(it.text())))
 }
 
 /// Returns the notice that states how a sheet was read.

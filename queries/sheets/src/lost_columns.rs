@@ -8,12 +8,14 @@ use rotabase_values::datetime::{MINUTE, zone};
 use rotabase_values::error::error;
 
 use crate::field::{Field, Role};
-use crate::layout::{CODE_PLACEHOLDER, ColumnLayout};
+use crate::layout::{CODE_PLACEHOLDER, ColumnLayout, IGNORED, Layout};
+use crate::report::Answer;
 use crate::sheet::Sheet;
 use crate::suggestions::{SKIPPING_KEEPS, VALUES_MAX};
 use crate::suspect_codes::is_undecided;
 use crate::tables::{Column, ColumnId, Kind, Usage};
-use crate::values::aircraft_types::{iata_code, is_common_type};
+use crate::used_types::UsedTypes;
+use crate::values::aircraft_types::is_common_type;
 use crate::values::{codes, whole_number};
 use crate::words::folded;
 use crate::{known_airports, parse_ground_time};
@@ -27,8 +29,8 @@ const OTHER_QUANTITIES: &str = "age altitude business cabin capacity config conf
     passengers pax seat seats sitze slots stands weight y zone";
 
 /// The words of headings whose values can resemble airports, such as `MON`.
-const OTHER_CODES: [&str; 8] =
-    ["carrier", "country", "currency", "day", "line", "month", "status", "type"];
+const OTHER_CODES: [&str; 9] =
+    ["carrier", "country", "currency", "day", "line", "month", "planner", "status", "type"];
 
 /// The values of an optional column.
 struct Content {
@@ -91,7 +93,20 @@ impl Sheet<'_> {
         }
 
         match self.field(column.id).filter(|it| !it.is_empty()) {
+            None if column.kind == Kind::Airport => {
+                let is_better = |other: &Field<'_>| {
+                    matches!(other.role, Role::Unused(_) | Role::Unfit(_))
+                        && Place::of(other) > Place::of(field)
+                        && has_airports(other)
+                };
+                has_airports(field) && !self.fields.iter().any(is_better)
+            }
             None => (content.is_in)(field),
+            Some(used) if column.kind == Kind::Airport => {
+                Place::of(used) == Place::Unnamed
+                    && Place::of(field) == Place::Airport
+                    && has_airports(field)
+            }
             // "Type" can also be the kind of a service.
             Some(used) if column.kind == Kind::AircraftType && used.choices.column.is_none() => {
                 !has_common_types(used) && has_common_types(field)
@@ -107,15 +122,23 @@ impl Sheet<'_> {
             .with_detail(format!("Without it, {loss}."));
 
         let choices = ColumnLayout {
-            values: replacements(field, column),
+            values: replacements(field, column, self.types),
             ..ColumnLayout::named(column.name)
         };
-        let choice = if choices.values.values().any(|it| it == CODE_PLACEHOLDER) {
+        let mut choice = if choices.values.values().any(|it| it == CODE_PLACEHOLDER) {
             let text = format!("Fill in each IATA code, and read the column as {noun}");
             self.choice_for(text, &[field], &choices).into_example()
         } else {
             self.choice_for(format!("Read the column as {noun}"), &[field], &choices)
         };
+
+        // The hint repeats the statement's layout, which must not select two fields for one column.
+        if let Some(used) = self.field(column.id).filter(|it| it.choices.column.is_some())
+            && let Answer::Layout(layout) | Answer::LayoutLike(layout) = &mut choice.answer
+        {
+            let ignoring = Layout::of_column(&used.key, ColumnLayout::named(IGNORED));
+            layout.merge(&ignoring.for_sheet(self.name));
+        }
         self.suggest(warning, choice);
     }
 
@@ -166,12 +189,12 @@ impl Sheet<'_> {
 }
 
 /// Returns the replacements without which a field's cells would be refused or misread in a column.
-fn replacements(field: &Field<'_>, column: &Column) -> BTreeMap<String, String> {
+fn replacements(field: &Field<'_>, column: &Column, types: &UsedTypes) -> BTreeMap<String, String> {
     let replacement = |text: &str| match column.kind {
         _ if is_undecided(column, text) => Some(""),
-        Kind::AircraftType => {
-            iata_code(text).or(codes::aircraft_type(text).is_none().then_some(CODE_PLACEHOLDER))
-        }
+        Kind::AircraftType => types
+            .code_for(text)
+            .or(codes::aircraft_type(text).is_none().then_some(CODE_PLACEHOLDER)),
         Kind::Airport => codes::airport(text).is_none().then_some(CODE_PLACEHOLDER),
         _ => None,
     };
@@ -185,9 +208,29 @@ fn is_typical(field: &Field<'_>, test: impl Fn(&str) -> bool) -> bool {
         && field.texts().any(|it| test(it.text()) && !codes::is_unassigned(it.text()))
 }
 
+/// The kind of place that a heading names, from the weakest evidence of airports to the strongest.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    Unnamed,
+    Facility,
+    Airport,
+}
+
+impl Place {
+    fn of(field: &Field<'_>) -> Self {
+        if field.meaning.has_any(&["airport", "location", "base"]) {
+            Self::Airport
+        } else if field.meaning.has_any(&["hangar", "facility", "site"]) {
+            Self::Facility
+        } else {
+            Self::Unnamed
+        }
+    }
+}
+
 fn has_airports(field: &Field<'_>) -> bool {
-    let names_airport = field.meaning.has_any(&["airport", "location", "base"]);
-    let names_place = names_airport || field.meaning.has_any(&["hangar", "facility", "site"]);
+    let names_airport = Place::of(field) == Place::Airport;
+    let names_place = Place::of(field) != Place::Unnamed;
     let is_airport = |text: &str| {
         let Some(code) = codes::airport(text) else {
             return names_airport && text.len() > 3 && !text.contains(char::is_numeric);
@@ -202,7 +245,8 @@ fn has_airports(field: &Field<'_>) -> bool {
 }
 
 fn has_common_types(field: &Field<'_>) -> bool {
-    is_typical(field, is_common_type)
+    let is_quantity = field.meaning.has_any(&["seats", "pax", "price", "distance"]);
+    !is_quantity && is_typical(field, is_common_type)
 }
 
 fn has_types(field: &Field<'_>) -> bool {

@@ -1,8 +1,11 @@
 //! The facts that a caller adds to a file: the options of the statement, and the stored rows that the file refers to.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AirportCode, Registration, TimeZoneName};
+use rotabase_engine::schedule::{
+    AircraftType, AirportCode, MaintenancePeriod, Registration, TimeZoneName,
+};
+use rotabase_values::error::Result;
 
 use crate::layout::Layout;
 
@@ -34,12 +37,28 @@ pub struct Options {
 }
 
 /// The stored rows that complete a file.
-#[derive(Clone, Debug, Default)]
+#[derive(Default)]
 pub struct Stored {
     /// The time zones of the registered airports. They take precedence over all others.
     pub zones: BTreeMap<AirportCode, TimeZoneName>,
     /// The registrations of the fleet, which a file may write without their hyphens.
     pub registrations: Vec<Registration>,
+    /// The source of further rows, or `None` without a database.
+    pub lookup: Option<Box<dyn Lookup>>,
+}
+
+/// Reads the stored rows that only some files need. A table that the role may not read appears empty.
+pub trait Lookup {
+    /// Returns the aircraft types of all legs.
+    fn leg_types(&self) -> Result<BTreeSet<AircraftType>>;
+    /// Returns the aircraft types of all airplanes.
+    fn fleet_types(&self) -> Result<BTreeSet<AircraftType>>;
+    /// Returns the maintenance periods of an airplane.
+    fn periods(&self, airplane: Registration) -> Result<Vec<MaintenancePeriod>>;
+    /// Returns whether the statement may read and write maintenance periods.
+    fn accepts_periods(&self) -> bool;
+    /// Returns whether a row denotes the stored period with its start, even if their ends differ.
+    fn matches_periods_by_start(&self) -> bool;
 }
 
 /// The clock in which times are written.

@@ -192,7 +192,12 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
         let values = translated
             .chain(unknown)
             .take(VALUES_MAX)
-            .map(|it| (it.text().to_owned(), iata_code(it.text()).unwrap_or_default().to_owned()))
+            .map(|it| {
+                (
+                    it.text().to_owned(),
+                    sheet.types.code_for(it.text()).unwrap_or_default().to_owned(),
+                )
+            })
             .collect();
 
         let text = match count {

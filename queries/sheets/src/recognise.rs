@@ -37,7 +37,7 @@ pub(crate) struct Recognised<'g> {
     pub(crate) edited_rows: Option<BTreeSet<usize>>,
     /// The table as which a warning offers to load the skipped sheet.
     pub(crate) offered: Option<&'static Table>,
-    /// Whether the sheet is skipped after all if it would refuse the workbook.
+    /// Whether the sheet is skipped after all unless it only adds valid rows.
     pub(crate) is_tentative: bool,
     /// The likeliest table of a sheet without a clear one.
     reserve: Option<Assignment>,
@@ -123,12 +123,16 @@ fn use_reserves(found: &mut [Recognised<'_>]) {
     let has_no_table = found.iter().all(|it| it.table().is_none());
     let has_no_legs = !found.iter().any(|it| it.table().is_some_and(Table::has_legs));
     let tables: Vec<TableId> = found.iter().filter_map(|it| Some(it.table()?.id)).collect();
+    let mut reserves = found.iter().filter_map(|it| it.reserve.as_ref());
+    let has_likely_table =
+        reserves.any(|it| !it.is_inferred && (it.fit.is_complete || it.lacks_only_flights()));
 
     for sheet in found {
         let Some(reserve) = sheet.reserve.take() else { continue };
         let is_numbered =
             sheet.layout.number_flights_from.is_some() && reserve.lacks_only_flights();
-        if has_no_table || (has_no_legs && is_numbered) {
+        let is_secondary = reserve.is_inferred && has_likely_table;
+        if (has_no_table && !is_secondary) || (has_no_legs && is_numbered) {
             sheet.assignment = Ok(reserve);
         } else if reserve.fit.is_complete && reserve.fit.known > 1 {
             let is_first = !tables.contains(&reserve.table.id);
@@ -289,13 +293,6 @@ fn best_table(
         return (Ok(found), None);
     }
 
-    if let Some(list) = complete_table(matcher)
-        && (name.is_none() || list.fit.known > 1)
-        && !leaves_legs(matcher, &list)
-    {
-        return (Err(UNCERTAIN), Some(list));
-    }
-
     let airports = |field: &Field<'_>| match field.texts().next() {
         Some(_) if field.is_mostly(|it| codes::route(it).is_some()) => 2,
         Some(_) => usize::from(field.is_mostly(|it| codes::airport(it).is_some())),
@@ -309,10 +306,16 @@ fn best_table(
                 .as_ref()
                 .is_none_or(|it| !it.fit.is_complete || legs.fit.known >= it.fit.known)
     });
-    (
-        Err("it has no known headings"),
-        legs.or(unclear.filter(|it| name.is_none() || it.fit.is_complete)),
-    )
+    let likeliest = legs.or(unclear.filter(|it| name.is_none() || it.fit.is_complete));
+
+    if let Some(list) = complete_table(matcher)
+        && (name.is_none() || list.fit.known > 1)
+        && !leaves_legs(matcher, &list)
+    {
+        let is_inferred = likeliest.is_none_or(|it| it.table.id != list.table.id);
+        return (Err(UNCERTAIN), Some(Assignment { is_inferred, ..list }));
+    }
+    (Err("it has no known headings"), likeliest)
 }
 
 /// Returns the best table whose required columns are present, even if another table knows more of the headings. Legs

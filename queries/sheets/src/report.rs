@@ -192,6 +192,8 @@ pub struct Question {
     pub choices: Vec<Choice>,
     /// Whether the reader has taken the first choice, with a warning. Otherwise the question refuses the file.
     pub is_assumed: bool,
+    /// Whether the first choice is the likeliest.
+    pub(crate) is_ranked: bool,
 }
 
 /// A warning about a valid file that probably means something else, with the layout for that meaning.
@@ -250,7 +252,23 @@ pub enum Answer {
     Zones(Vec<AirportCode>),
 }
 
+fn zones_to_fill_in(airports: &[AirportCode]) -> Layout {
+    let zones = airports.iter().map(|it| (it.to_string(), ZONE_PLACEHOLDER.to_owned()));
+    Layout { zones: zones.take(VALUES_MAX).collect(), ..Layout::default() }
+}
+
 impl Answer {
+    /// Formats the answer for a statement with the `given` layout, which a pasted layout replaces.
+    pub(crate) fn added_to(&self, given: &Layout) -> String {
+        let mut whole = given.clone();
+        match self {
+            Self::Layout(layout) | Self::LayoutLike(layout) => whole.merge(layout),
+            Self::Zones(airports) => whole.merge(&zones_to_fill_in(airports)),
+            _ => return self.to_string(),
+        }
+        Self::Layout(Box::new(whole)).to_string()
+    }
+
     pub(crate) fn layout(&self) -> Option<&Layout> {
         match self {
             Self::Layout(layout) | Self::LayoutLike(layout) => Some(layout),
@@ -272,12 +290,7 @@ impl fmt::Display for Answer {
             Self::Carrier => write!(f, "CARRIER '{CODE_PLACEHOLDER}'"),
             Self::Days => f.write_str("DATE 'YYYY-MM-DD' or PERIOD 'YYYY-MM-DD/YYYY-MM-DD'"),
             Self::Horizon => f.write_str("HORIZON 'YYYY-MM-DD'"),
-            Self::Zones(airports) => {
-                let zones = airports.iter().map(|it| (it.to_string(), ZONE_PLACEHOLDER.to_owned()));
-                let layout =
-                    Layout { zones: zones.take(VALUES_MAX).collect(), ..Layout::default() };
-                write!(f, "LAYOUT '{layout}'")
-            }
+            Self::Zones(airports) => write!(f, "LAYOUT '{}'", zones_to_fill_in(airports)),
         }
     }
 }

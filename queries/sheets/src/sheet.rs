@@ -15,6 +15,7 @@ use crate::options::Options;
 use crate::recognise::Recognised;
 use crate::report::{Answer, Choice, Question};
 use crate::tables::{Column, ColumnId, Table, TableId, Usage};
+use crate::used_types::UsedTypes;
 use crate::values::dates::Calendar;
 
 /// The words that begin a row of totals.
@@ -28,6 +29,8 @@ const NOTES_MAX: usize = 100;
 pub(crate) enum First {
     IsCustomary,
     IsNotCustomary,
+    /// It is not even the likeliest, so no hint selects it.
+    IsArbitrary,
 }
 
 /// The reason for which a layout skips a row.
@@ -43,6 +46,7 @@ pub(crate) struct Sheet<'g> {
     pub(crate) name: Option<&'g str>,
     pub(crate) table: &'static Table,
     pub(crate) options: &'g Options,
+    pub(crate) types: &'g UsedTypes,
     pub(crate) layout: &'g Layout,
     pub(crate) grid: &'g Grid,
     pub(crate) fields: Vec<Field<'g>>,
@@ -60,12 +64,24 @@ impl<'g> Sheet<'g> {
         found: Recognised<'g>,
         table: &'static Table,
         options: &'g Options,
+        types: &'g UsedTypes,
         calendar: Calendar,
     ) -> Self {
         let Recognised { name, grid, layout, head_rows, fields, edited_rows, .. } = found;
         let (rows, notes, findings) = Default::default();
-        let mut sheet =
-            Self { name, table, options, layout, grid, fields, rows, notes, calendar, findings };
+        let mut sheet = Self {
+            name,
+            table,
+            options,
+            types,
+            layout,
+            grid,
+            fields,
+            rows,
+            notes,
+            calendar,
+            findings,
+        };
         let (mut rows, mut notes) = (Vec::new(), Vec::new());
         let mut skipped: BTreeMap<Skip, u64> = BTreeMap::new();
         let read: Vec<&Field<'_>> = sheet.read_fields().collect();
@@ -269,8 +285,14 @@ impl<'g> Sheet<'g> {
     /// Records a question. The caller continues with the first choice, to find the other questions.
     pub(crate) fn ask(&self, state: SqlState, text: String, choices: Vec<Choice>, first: First) {
         let is_assumed = first == First::IsCustomary && self.options.assumes_answers;
-        let question =
-            Question { sheet: self.name.map(str::to_owned), state, text, choices, is_assumed };
+        let question = Question {
+            sheet: self.name.map(str::to_owned),
+            state,
+            text,
+            choices,
+            is_assumed,
+            is_ranked: first != First::IsArbitrary,
+        };
         self.findings.borrow_mut().questions.push(question);
     }
 

@@ -27,6 +27,8 @@ struct StatedZone<'s> {
     field: &'s Field<'s>,
     row: usize,
     zone: TimeZone,
+    /// Whether the heading leaves open which end of a leg it describes. Such a zone is compared, but never offered.
+    is_ambiguous: bool,
 }
 
 impl StatedZone<'_> {
@@ -54,6 +56,7 @@ impl<'s> StatedZones<'s> {
                 continue;
             }
             let Some((airports, end)) = airports_of(sheet, field) else { continue };
+            let is_ambiguous = sheet.table.has_legs() && end_of(field).is_none();
 
             let mut seen = BTreeSet::new();
             for &row in &sheet.rows {
@@ -69,7 +72,7 @@ impl<'s> StatedZones<'s> {
 
                 let own = by_airport.entry(airport).or_default();
                 if own.len() < ZONES_PER_AIRPORT_MAX && own.iter().all(|it| it.zone != zone) {
-                    own.push(StatedZone { field, row, zone });
+                    own.push(StatedZone { field, row, zone, is_ambiguous });
                 }
             }
         }
@@ -80,7 +83,9 @@ impl<'s> StatedZones<'s> {
     pub(crate) fn choice(&self, airports: &BTreeSet<AirportCode>) -> Option<Choice> {
         let mut layout = Layout::default();
         for airport in airports {
-            if let Some([only]) = self.by_airport.get(airport).map(Vec::as_slice) {
+            if let Some([only]) = self.by_airport.get(airport).map(Vec::as_slice)
+                && !only.is_ambiguous
+            {
                 layout.zones.insert(airport.to_string(), only.text().to_owned());
             }
         }
@@ -128,11 +133,18 @@ impl<'s> StatedZones<'s> {
         let names = listed(airports.iter());
         let warning = error!(WARNING, "the file's time zone is ignored for {names}")
             .with_detail(lines.detail());
+        let mut stated = airports.iter().filter_map(|it| self.by_airport.get(it)).flatten();
+        let hint = if stated.any(|it| it.is_ambiguous) {
+            "Name the column \"Departure time zone\" or \"Arrival time zone\", or ignore it with LAYOUT."
+        } else {
+            "Correct the file or the table of airports."
+        };
+
         // A layout cannot overrule a stored zone.
         airports.retain(|it| !stored.contains_key(it));
         match self.choice(&airports) {
             Some(choice) => sheet.suggest(warning, choice),
-            None => sheet.warn(warning.with_hint("Correct the file or the table of airports.")),
+            None => sheet.warn(warning.with_hint(hint)),
         }
     }
 }
@@ -144,14 +156,18 @@ fn parse(field: &Field<'_>, text: &str) -> Option<TimeZone> {
     if is_name || is_offset { chosen(text).ok() } else { None }
 }
 
+/// Returns the end of a leg that a heading names.
+fn end_of(zones: &Field<'_>) -> Option<usize> {
+    [["departure", "from"], ["arrival", "to"]].iter().position(|words| zones.meaning.has_any(words))
+}
+
 /// Returns the field of the airports that a field of zones describes, and their position in a route.
 fn airports_of<'s>(sheet: &'s Sheet<'s>, zones: &Field<'_>) -> Option<(&'s Field<'s>, usize)> {
     if !sheet.table.has_legs() {
         return Some((sheet.field(ColumnId::Airport)?, 0));
     }
 
-    let sides = [["departure", "from"], ["arrival", "to"]];
-    let end = sides.iter().position(|words| zones.meaning.has_any(words))?;
+    let end = end_of(zones).unwrap_or(0);
     // The legs have the offsets of such a column, which is checked by itself.
     if sheet.has([ColumnId::DepartureUtcOffset, ColumnId::ArrivalUtcOffset][end]) {
         return None;

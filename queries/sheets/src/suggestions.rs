@@ -53,9 +53,7 @@ pub(crate) fn finish(suggestions: &mut [Suggestion], given: &Layout) -> Vec<SqlE
             choice.answer = Answer::Layout(Box::new(translations.clone()));
         }
 
-        let mut whole = given.clone();
-        whole.merge(choice.answer.layout().unwrap_or(&Layout::default()));
-        warning.hint = Some(format!("{} with {}", choice.text, Answer::Layout(Box::new(whole))));
+        warning.hint = Some(format!("{} with {}", choice.text, choice.answer.added_to(given)));
         warnings.push(warning.clone());
     }
     warnings

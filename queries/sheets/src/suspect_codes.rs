@@ -3,6 +3,7 @@
 use rotabase_values::error::error;
 
 use crate::field::{Distinct, Field};
+use crate::findings::listed;
 use crate::layout::ColumnLayout;
 use crate::report::Suggestion;
 use crate::sheet::Sheet;
@@ -67,16 +68,42 @@ impl Sheet<'_> {
         self.suggest(warning, self.choice_for(action, &[field], &choices));
     }
 
+    /// Offers no layout, because translating only the file would separate the fleet from its legs.
+    fn warn_of_stored_spellings<'c>(
+        &self,
+        field: &Field<'_>,
+        codes: impl Iterator<Item = &'c str>,
+    ) {
+        let changes: Vec<_> =
+            codes.filter_map(|it| Some(format!("{it} to {}", iata_code(it)?))).collect();
+        if changes.is_empty() {
+            return;
+        }
+
+        let (name, changes) = (field.name(), listed(changes.iter()));
+        let hint =
+            format!("Change {changes} in the file, and in legs, airplanes and ground_time_rules.");
+        self.warn(
+            error!(WARNING, "{name} and stored rows have aircraft types that are not IATA codes")
+                .with_detail("They match each other, but an SSIM export omits such legs.")
+                .with_hint(hint),
+        );
+    }
+
     fn check_type_spellings(&self, field: &Field<'_>) {
-        let known = unconfirmed(field).filter_map(|it| Some((it, iata_code(it.text())?)));
-        let known: Vec<_> = known.take(VALUES_MAX).collect();
+        let known = unconfirmed(field).filter_map(|it| Some((it, self.types.code_for(it.text())?)));
+        let (stored, known): (Vec<_>, Vec<_>) =
+            known.take(VALUES_MAX).partition(|(it, code)| it.text().eq_ignore_ascii_case(code));
+        self.warn_of_stored_spellings(field, stored.iter().map(|(_, code)| *code));
         let Some((first, code)) = known.first() else { return };
 
         let (name, example) = (field.name(), self.example(field, first.row));
         let detail = format!(
             "{} and {code} count as different types, and an SSIM export omits the legs of the \
-             former. The fleet, the legs and the ground time rules must use the same codes.",
-            first.text()
+             former. The fleet, the legs and the ground time rules must use the same codes. \
+             The layout changes {}.",
+            first.text(),
+            listed(known.iter().map(|(it, code)| format!("{} to {code}", it.text())))
         );
         let warning =
             error!(WARNING, "{name} has aircraft types that are not IATA codes, such as {example}");

@@ -188,7 +188,7 @@ impl Sheet<'_> {
     }
 
     /// Returns the choice to skip a sheet of a workbook.
-    fn choice_to_skip(&self) -> Option<Choice> {
+    pub(crate) fn choice_to_skip(&self) -> Option<Choice> {
         let layout = Layout { table: Some(IGNORED.to_owned()), ..Layout::default() };
         self.name.map(|_| self.choice("Skip the sheet", layout))
     }

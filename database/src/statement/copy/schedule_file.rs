@@ -26,6 +26,7 @@ use super::conversion::sheets::{complete, next_version};
 use super::formats::encoding::utf8;
 use super::formats::spool::{Spooled, disk_error};
 use super::storing::parts::{CompleteCopy, CopyPart, PartInput, check_privileges};
+use super::storing::sheet_lookup::SheetLookup;
 use crate::state::blocking::blocking_for;
 use crate::state::node::copy_progress::Entry;
 use crate::state::session::running;
@@ -216,10 +217,12 @@ async fn read_sheets(
     let compares_legs = copy.options.on_conflict == CopyConflict::Update
         && context.names.effects().may_read(Target::Legs);
 
+    let lookup = SheetLookup::new(context, copy, snapshot.clone(), statement)?;
     let read = move || {
         let stored = Stored {
             zones: snapshot.time_zone_names()?.into_iter().collect(),
             registrations: snapshot.registrations()?,
+            lookup: Some(Box::new(lookup)),
         };
         let (mut reader, mut report) = (spooled.reader()?, Report::new(format));
         let mut meter = |bytes| cancel.check().and_then(|()| memory.resize(bytes));

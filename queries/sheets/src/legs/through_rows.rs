@@ -162,6 +162,10 @@ fn check_stops(
     let choices = ColumnLayout { skip, ..ColumnLayout::default() };
     sheet.suggest(
         warning.with_detail(format!("{detail} {SKIPPING_KEEPS}")),
-        sheet.choice_for("Skip these rows", &[field], &choices),
+        sheet.choice_for(
+            "Drop these flights (no other rows have all their legs)",
+            &[field],
+            &choices,
+        ),
     );
 }

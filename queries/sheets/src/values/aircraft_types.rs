@@ -25,18 +25,19 @@ const SPELLINGS: &str = "
 343 A343 A340-300; 346 A346 A340-600; 359 A359 A350-900; 351 A35K A350-1000; 388 A388 A380 A380-800;
 717 B712 717-200; 733 B733 737-300; 734 B734 737-400; 735 B735 737-500; 736 B736 737-600;
 73G B737 737-700; 738 B738 737-800; 739 B739 737-900 737-900ER;
-7M7 B37M 737-MAX-7; 7M8 B38M 737-MAX-8 737-8; 7M9 B39M 737-MAX-9 737-9;
+7M7 B37M 737-MAX-7; 7M8 B38M 737-MAX-8 737-8; 7M9 B39M 737-MAX-9 737-9; 7MJ B3XM 737-MAX-10 737-10;
 744 B744 747-400; 74H B748 747-8; 752 B752 757-200; 753 B753 757-300;
 762 B762 767-200; 763 B763 767-300 767-300ER; 764 B764 767-400 767-400ER;
 772 B772 777-200 777-200ER; 77L B77L 777-200LR; 773 B773 777-300; 77W B77W 777-300ER;
 788 B788 787-8; 789 B789 787-9; 781 B78X 787-10;
-AT4 AT43 ATR-42-300; AT5 AT45 ATR-42-500; AT7 AT72 AT75 AT76 ATR-72 ATR-72-500 ATR-72-600;
+AT4 AT43 ATR-42-300; AT5 AT45 AT46 ATR-42-500 ATR-42-600; AT7 AT72 AT75 AT76 ATR-72 ATR-72-500 ATR-72-600;
 DH1 DH8A Dash-8-100; DH2 DH8B Dash-8-200; DH3 DH8C Dash-8-300 Q300;
 DH4 DH8D Dash-8-400 Dash-8-Q400 DHC-8-400 Q400; DHT DHC6 Twin-Otter;
 CR2 CRJ2 CRJ-200; CR7 CRJ7 CRJ-700; CR9 CRJ9 CRJ-900; CRK CRJX CRJ-1000;
 ER3 E135 ERJ-135; ER4 E145 ERJ-145; E70 E170 ERJ-170; E75 E75S E175 ERJ-175; E7W E75L;
 E90 E190 ERJ-190; E95 E195 ERJ-195; 290 E290 E190-E2; 295 E295 E195-E2;
-100 F100 Fokker-100; SF3 SF34 Saab-340; SU9 SU95 SSJ-100";
+100 F100 Fokker-100; SF3 SF34 Saab-340; SU9 SU95 SSJ-100; F50 Fokker-50; F70 Fokker-70;
+AB6 A306 A300-600; 310 A310; BEH B190 Beechcraft-1900D; M82 MD82; M83 MD83; M88 MD88";
 
 /// The words before a model's name, each with the letter that [`SPELLINGS`] may have in its place.
 const PREFIXES: [(&str, &str); 6] = [
@@ -59,13 +60,55 @@ static IATA_CODES: LazyLock<BTreeMap<String, &str>> = LazyLock::new(|| {
 
 /// Returns the IATA code for an ICAO code such as `B738`, or for a name such as `Boeing 737-800`.
 pub(crate) fn iata_code(text: &str) -> Option<&'static str> {
-    let find = |name: &str| IATA_CODES.get(name).copied();
+    let exact = |name: &str| IATA_CODES.get(name).copied();
+    // Without a hyphen, the digits may be a serial number.
+    let find = |name: &str| {
+        exact(name).or_else(|| exact(&series_of(name).filter(|_| text.contains('-'))?))
+    };
     let name = folded(text);
+    let name = name.trim_end_matches("dreamliner").trim_end_matches("xwb");
     let without_prefix = |(prefix, letter): &(&str, &str)| {
         let model = name.strip_prefix(prefix)?;
         find(model).or_else(|| find(&format!("{letter}{model}")))
     };
-    find(&name).or_else(|| PREFIXES.iter().find_map(without_prefix))
+    find(name).or_else(|| PREFIXES.iter().find_map(without_prefix))
+}
+
+/// Returns the series of a folded variant, in which two characters denote the engines or the customer: `a320200` for
+/// `a320214`, and `737800` for `7378as`. A suffix stays, so a freighter matches no passenger type.
+fn series_of(variant: &str) -> Option<String> {
+    let is_airbus = variant.starts_with("a3");
+    if !is_airbus && !variant.starts_with('7') {
+        return None;
+    }
+
+    let (family, rest) = variant.split_at_checked(if is_airbus { 4 } else { 3 })?;
+    let (series, rest) =
+        rest.split_at_checked(if family == "a350" && rest.starts_with("10") { 2 } else { 1 })?;
+    let (version, suffix) = rest.split_at_checked(2)?;
+    match suffix {
+        _ if is_airbus && !is_digits(version) => None,
+        "n" | "nx" | "ny" | "neo" => Some(format!("{family}neo")),
+        _ => Some(format!("{family}{series}00{}", suffix.trim_end_matches("wl"))),
+    }
+}
+
+/// Returns the general IATA code for that of a model with winglets.
+pub(crate) fn without_winglets(code: &str) -> &str {
+    match code {
+        "32A" => "320",
+        "32B" => "321",
+        "73C" => "733",
+        "73E" => "735",
+        "73W" => "73G",
+        "73H" | "7S8" => "738",
+        "73J" => "739",
+        "75W" => "752",
+        "75T" => "753",
+        "76W" => "763",
+        "E7W" => "E75",
+        _ => code,
+    }
 }
 
 /// Returns whether a text resembles a type such as `738`, `A320neo`, `737-800` or `ATR 72`.

@@ -347,10 +347,15 @@ const ICAO_LEGS: &str = "Flight,Date,From,To,STD (UTC),STA (UTC),Type,Reg\nRB1,2
 #[test]
 fn a_sheet_with_an_uncertain_table_does_not_refuse_its_workbook() {
     let (_server, client) = with_airports();
-    let checks = "No,Reg,Type,Start,End\n1,D-RBAA,320,2026-11-03 08:00Z,2026-11-03 18:00Z";
+    let checks =
+        "No,Reg,Type,Start,End,Hangar\n1,D-RBAA,320,2026-11-03 08:00Z,2026-11-03 18:00Z,H2";
     for (rows, table) in [
         ("Airline,Reg,Type\nRB,D-RBAA,320\nRB,D-RBAA,320".to_owned(), "airplanes"),
         (checks.replace('Z', ""), "maintenance_periods"),
+        (checks.replace("Hangar", "Remark"), "maintenance_periods"),
+        (checks.replace("Hangar", "Lessor check"), "maintenance_periods"),
+        (checks.replace("18:00", "07:00"), "maintenance_periods"),
+        (checks.replace("2026-11-03 18", "2036-11-03 18"), "maintenance_periods"),
         (checks.replace("RBAA", "RBAB"), "maintenance_periods"),
     ] {
         let file = workbook(&[("Winter", ICAO_LEGS, &[]), ("Other", &rows, &[])]);

@@ -2,6 +2,7 @@
 
 mod locks;
 pub(super) mod parts;
+pub(super) mod sheet_lookup;
 pub(super) mod store;
 pub(super) mod stream;
 pub(super) mod temporary;

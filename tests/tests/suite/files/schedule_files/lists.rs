@@ -67,7 +67,7 @@ fn a_check_gets_its_airport_under_any_heading() {
     }
 
     for (heading, cell) in
-        [("Confirmed", "YES"), ("Remark", "MLG change"), ("Hangar", "H2"), ("Day", "MON")]
+        [("Confirmed", "YES"), ("Remark", "MLG change"), ("Hangar", "H2"), ("Check day", "MON")]
     {
         let text = list("01-location").replace("Location", heading).replace("VIE", cell);
         assert_loads(&server, &text, "", ASSIGNED, "6");
@@ -153,6 +153,111 @@ fn a_numbered_list_of_checks_is_loaded() {
 }
 
 #[test]
+fn an_uncertain_sheet_needs_no_privilege_and_changes_no_stored_period() {
+    let server = server_with(&["fleet"]);
+    let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
+    let stored = copy("Reg,Start,End,Airport\nOE-XAA,2027-06-07 01:00Z,2027-06-09 01:00Z,ZRH", "");
+    let role = "CREATE ROLE planner; GRANT ALL ON ALL TABLES IN SCHEMA public TO planner; \
+        REVOKE INSERT ON maintenance_periods FROM planner; SET ROLE planner;";
+
+    for (setup, option, airports) in
+        [(role, "", ""), (&stored, "", "ZRH"), ("", "(ON_CONFLICT update)", "ZRH")]
+    {
+        let import = format!("\\copy schedule from '{}' {option}", file.display());
+        let query = "SELECT airport FROM maintenance_periods;";
+        let output = run(&server, &format!("{setup}\nBEGIN;\n{import}\n{query} ROLLBACK;"));
+        assert!(output.success && output.err.contains("rows are skipped"), "{output:?}");
+        assert_eq!(output.out.trim_end(), airports);
+    }
+}
+
+#[test]
+fn a_table_without_evidence_is_a_question() {
+    let server = server_with(&["fleet"]);
+    for text in [
+        "No,Reg,Type,Week\n1,OE-XAA,C1,23",
+        "Airline,Reg,Type,In,Out\nX1,OE-XAA,HMV,2027-06-07 10:00Z,2027-06-08 10:00Z",
+        "Reg,Type,Airline,From,To\nOE-XAA,320,X1,2020-01-01,2030-01-01",
+    ] {
+        let output = load(&server, text, "ON_AMBIGUITY warn, ON_CONFLICT update", "");
+        let tables = ["airplanes", "maintenance_periods"]
+            .map(|it| format!(r#"LAYOUT '{{"table":"{it}"}}'"#));
+        assert!(!output.success && layouts(&output) == tables, "{output:?}");
+    }
+
+    let lease = list("01-location").replace("Location", "Lessor").replace("VIE", "A bank");
+    assert_corrects(&server, &lease, "SELECT count(*) FROM maintenance_periods;", ["1", "1"]);
+    assert_corrects(&server, "Reg,Type\nOE-XAB,C1", TYPES, ["320 C1", "320 C1"]);
+}
+
+#[test]
+fn a_moved_check_is_a_warning() {
+    let server = server_with(&["fleet", "01-location"]);
+    for (old, new, warns) in
+        [("21:00", "22:00", true), ("04:00", "05:00", false), ("-06-", "-07-", false)]
+    {
+        let output =
+            load(&server, &list("01-location").replace(old, new), "ON_CONFLICT update", "");
+        assert!(output.success && output.err.contains("overlap stored") == warns, "{output:?}");
+    }
+}
+
+#[test]
+fn the_best_column_of_airports_is_offered() {
+    let server = server_with(&["fleet"]);
+    let text = list("01-location").replace("Location", "MRO,Location").replace("VIE", "SRT,ZRH");
+    let query = "SELECT airport FROM maintenance_periods;";
+    assert_corrects(&server, &text, query, ["", "ZRH"]);
+
+    let mistaken = load(&server, &text, r#"LAYOUT '{"columns":{"MRO":"airport"}}'"#, "");
+    assert_loads(&server, &text, layouts(&mistaken)[0], query, "ZRH");
+}
+
+#[test]
+fn translations_follow_the_stored_types() {
+    let server = server_with(&["10-icao-flights"]);
+    let output = load(&server, &list("09-icao-fleet"), "", "");
+    assert!(output.err.contains("A320 to 320") && layouts(&output).is_empty(), "{output:?}");
+    assert_corrects(&server, &list("11-model-names"), TYPES, ["", "A320 738"]);
+
+    run(&server, "UPDATE legs SET aircraft_type = '73H';").expect_success();
+    assert_corrects(&server, "Reg,Type\nOE-XAA,B738", ASSIGNED, ["0", "6"]);
+}
+
+#[test]
+fn variants_get_the_code_of_their_series() {
+    let server = Server::start();
+    for (model, code) in [
+        ("Airbus A320-214", "320"),
+        ("A320-251N", "32N"),
+        ("A350-1041", "351"),
+        ("Boeing 737-8AS", "738"),
+        ("777-3DZ(ER)", "77W"),
+        ("787-9 Dreamliner", "789"),
+        ("737-800BCF", "CODE"),
+        ("A330-243F", "CODE"),
+    ] {
+        let output = load(&server, &format!("Reg,Model\nOE-XAA,{model}"), "", "");
+        assert!(output.err.contains(&format!(r#""{model}":"{code}""#)), "{output:?}");
+    }
+}
+
+#[test]
+fn an_answer_keeps_the_layout_of_its_statement() {
+    let server = Server::start();
+    let text = "Kennung,Type\nOE-XAA,320\nOE-XAB,Airbus A321";
+    let asked = load(&server, text, r#"LAYOUT '{"columns":{"Kennung":"registration"}}'"#, "");
+    assert_loads(&server, text, layouts(&asked)[0], TYPES, "320 321");
+}
+
+#[test]
+fn a_time_zone_for_either_end_is_compared_but_not_offered() {
+    let text = list("13-via").replace("Via", "Time zone").replace("SZG", "Europe/Madrid");
+    let output = load(&Server::start(), &text.replace("VIE", "PMB"), "", "");
+    assert!(output.err.contains("ignored for PMB") && layouts(&output).is_empty(), "{output:?}");
+}
+
+#[test]
 fn icao_codes_and_model_names_are_translated_on_request() {
     let server = server_with(&["flights"]);
     assert_corrects(&server, &list("09-icao-fleet"), ASSIGNED, ["0", "6"]);
@@ -213,6 +318,8 @@ fn a_row_with_a_stop_is_a_warning() {
     for (heading, cell) in [("Via", "SZG"), ("Stop 1", "Salzburg"), ("Routing", "VIE-SZG-ZRH")] {
         assert_corrects(&server, &with(heading, cell), ROUTES, ["VIEZRH", ""]);
     }
+    assert!(load(&server, &list("13-via"), "", "").err.contains("Drop these flights"));
+
     for (heading, cell) in [("Via", "Non-stop"), ("Alternate", "BSL"), ("Routing", "VIE-ZRH-GVA")] {
         assert_loads(&server, &with(heading, cell), "", ROUTES, "VIEZRH");
     }
