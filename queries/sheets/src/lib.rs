@@ -57,6 +57,7 @@ mod suggestions;
 mod suspect_codes;
 pub mod tables;
 mod time_modes;
+mod unread;
 mod unused;
 mod used_types;
 mod values;
@@ -219,7 +220,12 @@ impl File {
                 let own = Layout { table: None, ..options.layout.clone() };
                 let reads_hidden =
                     |index, name: &str| layout_of(&own, index, Some(name)).table.is_some();
-                Workbook::read(file, Selection { reads_hidden: &reads_hidden, last_line }, budget)?
+                let selection = Selection {
+                    reads_hidden: &reads_hidden,
+                    inspects_hidden: options.is_complete,
+                    last_line,
+                };
+                Workbook::read(file, selection, budget)?
             }
         };
         let layouts = sheets
@@ -286,7 +292,9 @@ pub fn read(
     let removed = found.iter().filter_map(|it| Some(in_sheet(it.name, it.removed_rows()?)));
     let mut import = Import { sheets: Vec::new(), messages: removed.collect() };
     let skipped: Vec<SqlError> = found.iter().filter_map(Recognised::skip_notice).collect();
-    let unread = found.iter().filter(|_| options.is_complete).find_map(complete::unread_flights);
+    if options.is_complete {
+        report.questions.extend(found.iter().filter_map(unread::skipped_flights));
+    }
     found.retain(|it| it.table().is_some());
     if found.is_empty() {
         let error = if report.format == Format::Csv {
@@ -354,10 +362,8 @@ pub fn read(
     let given = known.given_layout(options);
     import.messages.extend(suggestions::finish(&mut report.suggestions, &given));
 
-    findings::combined(
-        findings::asking(&report.questions, &given).into_iter().chain(errors).chain(unread),
-    )
-    .map_or(Ok(import), Err)
+    findings::combined(findings::asking(&report.questions, &given).into_iter().chain(errors))
+        .map_or(Ok(import), Err)
 }
 
 fn read_sheet<'g>(
@@ -370,12 +376,16 @@ fn read_sheet<'g>(
 ) -> Result<(Sheet<'g>, Rows)> {
     let assignment =
         std::mem::replace(&mut found.assignment, Err("")).map_err(SqlError::internal)?;
+    let head_rows = found.head_rows;
     let (lacks_rows, is_beside_legs) =
         (found.removed_rows().is_some(), found.edited_rows.is_some());
     let is_inferred = assignment.is_inferred || found.is_tentative;
     let mut sheet = Sheet::new(found, assignment.table, options, types, calendar);
     if sheet.is_whole_schedule() {
         sheet.check_whole_schedule()?;
+    }
+    if options.is_complete {
+        sheet.check_unread_rows(head_rows)?;
     }
     let is_complete = sheet.check_required();
     sheet.calendar.order = sheet.date_order();

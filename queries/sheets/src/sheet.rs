@@ -132,6 +132,11 @@ impl<'g> Sheet<'g> {
         }
     }
 
+    /// Returns whether the layout excludes a row.
+    pub(crate) fn is_skipped(&self, row: usize) -> bool {
+        self.reason_to_skip(row).is_some()
+    }
+
     /// Returns whether an imported value of a row is struck through.
     pub(crate) fn is_struck(&self, row: usize) -> bool {
         let (struck, line) = (&self.grid.struck, self.grid.lines[row]);
@@ -172,15 +177,14 @@ impl<'g> Sheet<'g> {
         }
         let is_phrase = has_code_key && first.text().contains(' ');
         if is_single && read.len() > 1 && (has_legs || is_phrase) {
-            let is_bad_row = self.is_whole_schedule() && self.may_be_leg(row, first.text());
-            return (!is_bad_row).then_some("a single value");
+            return Some("a single value");
         }
         let repeats_headings = read.iter().all(|it| it.value(row).text() == it.heading);
         (repeats_headings && self.table.id != TableId::Rotations).then_some("repeated headings")
     }
 
     /// Returns whether the first value of a row begins with one of [`TOTALS`].
-    fn begins_like_total(&self, row: usize) -> bool {
+    pub(crate) fn begins_like_total(&self, row: usize) -> bool {
         let mut texts = self.fields.iter().map(|it| it.value(row).text());
         let label = texts.find(|it| !it.is_empty()).unwrap_or_default();
         TOTALS.iter().any(|total| {

@@ -13,7 +13,8 @@ use crate::tables::Table;
 pub(crate) const VALUES_MAX: usize = 100;
 
 /// Ends the detail of a warning whose layout skips rows.
-pub(crate) const SKIPPING_KEEPS: &str = "An ordinary import deletes no stored rows.";
+pub(crate) const SKIPPING_KEEPS: &str =
+    "Skipping deletes no stored rows, except for the flights of a complete schedule.";
 
 impl Sheet<'_> {
     /// Records a warning, whose hint will offer `choice`.

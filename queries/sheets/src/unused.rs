@@ -141,12 +141,9 @@ impl Sheet<'_> {
                 Layout { hidden_rows: Some(loads), ..Layout::default() },
             )
         };
-        self.ask(
-            SqlState::BAD_COPY_FILE_FORMAT,
-            text,
-            vec![choice("Load", true), choice("Skip", false)],
-            First::IsCustomary,
-        );
+        let mut choices = vec![choice("Load", true)];
+        choices.extend((!self.is_whole_schedule()).then(|| choice("Skip", false)));
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
     }
 
     /// Asks about struck-through rows, which planners use for cancelled flights and for finished work alike.

@@ -69,6 +69,8 @@ pub(crate) struct Worksheet {
 pub(crate) struct Selection<'s> {
     /// Returns whether the hidden sheet with a position and a name is read.
     pub(crate) reads_hidden: &'s dyn Fn(usize, &str) -> bool,
+    /// Whether the cells of the other hidden sheets are loaded too. These sheets still count as hidden.
+    pub(crate) inspects_hidden: bool,
     pub(crate) last_line: u32,
 }
 
@@ -113,7 +115,8 @@ fn worksheets(
     let read = |(position, (at, Sheet { name, visible, .. })): (usize, (usize, &Sheet))| {
         let is_hidden =
             *visible != SheetVisible::Visible && !(selection.reads_hidden)(position, name);
-        let grid = if is_hidden { Ok(Grid::default()) } else { grid(at, name) };
+        let is_wanted = !is_hidden || selection.inspects_hidden;
+        let grid = if is_wanted { grid(at, name) } else { Ok(Grid::default()) };
         let grid = grid.map_err(|error| crate::in_sheet(Some(name), error))?;
         Ok(Worksheet { name: Some(name.clone()), is_hidden, grid })
     };

@@ -49,6 +49,21 @@ fn the_sheets_of_a_workbook_form_one_schedule_in_one_change() {
 }
 
 #[test]
+fn a_skipped_sheet_with_a_flight_needs_the_users_choice() {
+    // {"sheets":{"B":{"table":""}}}
+    const EXCLUSION: &str = "layout=%7B%22sheets%22:%7B%22B%22:%7B%22table%22:%22%22%7D%7D%7D";
+    let (_server, client) = empty();
+    let with = |name: &str, rows: &str| workbook(&[("A", &sheet(&[1]), &[]), (name, rows, &[])]);
+
+    // A name in parentheses hides the sheet.
+    for file in [with("(B)", &sheet(&[2])), with("B", "RB2,2027-11-02,FRA,MUC,08:00,09:00")] {
+        assert_rejected(&upload(&client, COMPLETE, &file), "22P04", "seems to have flights");
+        assert_eq!(upload(&client, &format!("{COMPLETE}&{EXCLUSION}"), &file).status, 200);
+    }
+    assert_eq!(upload(&client, COMPLETE, &with("(B)", "FRA,320\nMUC,321")).status, 200);
+}
+
+#[test]
 fn a_save_without_a_preview_has_the_cancellation_limit() {
     let (server, client) = empty();
     let load = |query: &str, flights: &[u32]| {

@@ -1,0 +1,191 @@
+//! Refuses a complete schedule with an unread row that looks like a flight, because the merge would cancel that flight.
+//!
+//! One test applies to every row that the user has not excluded: titles, headings, notes, totals and skipped sheets.
+
+use rotabase_values::error::{Result, SqlState};
+
+use crate::bad_file;
+use crate::field::Field;
+use crate::findings::quoted;
+use crate::grid::Grid;
+use crate::layout::{IGNORED, Layout};
+use crate::recognise::Recognised;
+use crate::report::{Answer, Choice, Question};
+use crate::sheet::Sheet;
+use crate::tables::{ColumnId, TABLES};
+use crate::values::dates::Calendar;
+use crate::values::times::{TIMES, moment};
+use crate::values::{codes, is_digits};
+
+/// The fewest values that describe a leg: its flight, its route and two times.
+const LEG_VALUES_MIN: usize = 4;
+
+/// The length of the longest cell that counts as a route, as in `EDDF -> EDDM`. A longer one can be a title.
+const ROUTE_CHARS_MAX: usize = 12;
+
+/// The number of lower-case words from which a text is a sentence, as in "retimed from 08:00 to 09:00".
+const SENTENCE_WORDS_MIN: usize = 3;
+
+/// The numbers of a row's values that could be parts of a leg.
+#[derive(Default)]
+struct LegParts {
+    /// Flights with a carrier.
+    designators: usize,
+    airports: usize,
+    /// Times with a colon.
+    clocks: usize,
+    /// Values that can be a flight number or a time in another notation.
+    numbers: usize,
+}
+
+impl LegParts {
+    fn count(values: &[&str]) -> Self {
+        let (mut parts, calendar) = (Self::default(), Calendar::default());
+        for text in values.iter().filter(|it| calendar.date(it).is_none()) {
+            let is_one_case =
+                !text.contains(char::is_lowercase) || !text.contains(char::is_uppercase);
+            if text.contains(':') && moment(text, &calendar).is_some() {
+                parts.clocks += 1;
+            } else if is_digits(text) || TIMES.admits(text, &calendar) {
+                parts.numbers += 1;
+            } else if codes::designator(text).is_some() {
+                parts.designators += 1;
+            } else if text.chars().count() <= ROUTE_CHARS_MAX && codes::route(text).is_some() {
+                parts.airports += 2;
+            } else if (is_one_case || text.contains('(')) && codes::airport(text).is_some() {
+                parts.airports += 1;
+            }
+        }
+        parts
+    }
+}
+
+/// Returns whether separate values have two of a flight, a route and its times. A total has sums beside its route, so it
+/// needs all three.
+fn cells_resemble_leg(cells: &[&str], is_total: bool) -> bool {
+    let LegParts { designators, airports, clocks, numbers } = LegParts::count(cells);
+    let has_times = clocks >= 2 || (airports >= 2 && clocks + numbers >= 3);
+    let found = [designators > 0, airports >= 2, has_times].into_iter().filter(|it| *it).count();
+    cells.len() >= LEG_VALUES_MIN && found >= 2 + usize::from(is_total)
+}
+
+/// Returns whether a text has a flight, a route and two times before it turns into a sentence.
+fn text_resembles_leg(cells: &[&str]) -> bool {
+    let (mut values, mut words) = (Vec::new(), 0);
+    for word in cells.iter().flat_map(|it| it.split_whitespace()) {
+        if word.chars().all(char::is_lowercase) {
+            words += 1;
+        } else if words < SENTENCE_WORDS_MIN && Calendar::default().date(word).is_none() {
+            values.extend(word.split(['-', '–', '/']).filter(|it| !it.is_empty()));
+        }
+    }
+
+    // Times such as 0805 have at most an airport between them. Two numbers such as 2027 are years.
+    let is_time = |text: &&str| {
+        let number = text.split(['+', 'Z', 'L']).next().unwrap_or_default();
+        (3..=5).contains(&number.len()) && is_digits(&number.replacen(['.', 'h'], "", 1))
+    };
+    let parts = LegParts::count(&values);
+    values.retain(|it| codes::airport(it).is_none());
+    let has_bare_times = values
+        .windows(2)
+        .any(|pair| pair.iter().all(is_time) && !pair.iter().all(|it| it.starts_with("20")));
+
+    let has_flight = parts.designators + parts.clocks + parts.numbers >= 3;
+    has_flight && parts.airports >= 2 && (parts.clocks >= 2 || has_bare_times)
+}
+
+/// Returns the texts of a row. A merged cell counts once.
+fn texts(grid: &Grid, row: usize) -> Vec<&str> {
+    let mut texts: Vec<&str> = grid.texts(row).map(|(_, text)| text).collect();
+    texts.dedup();
+    texts
+}
+
+fn resembles_leg(texts: &[&str], is_total: bool) -> bool {
+    let parts = texts.iter().flat_map(|it| it.split([',', ';', '\t', '|']));
+    let cells: Vec<&str> =
+        parts.map(|it| it.trim_matches([' ', '"'])).filter(|it| !it.is_empty()).collect();
+    cells_resemble_leg(&cells, is_total) || (!is_total && text_resembles_leg(&cells))
+}
+
+impl Sheet<'_> {
+    /// Fails if an unread row looks like a flight. `head_rows` counts the rows up to and including the headings.
+    pub(crate) fn check_unread_rows(&self, head_rows: usize) -> Result<()> {
+        let flights = self.field(ColumnId::FlightNumber).filter(|_| self.table.has_legs());
+        let is_flight = |row: usize| {
+            let is_total = self.begins_like_total(row);
+            let has_number = flights.and_then(|it| codes::flight(it.value(row).text())).is_some();
+            (has_number && row >= head_rows && !is_total)
+                || resembles_leg(&texts(self.grid, row), is_total)
+        };
+        let mut unread = (0..self.grid.lines.len())
+            .filter(|row| self.rows.binary_search(row).is_err() && !self.is_skipped(*row));
+        let Some(row) = unread.find(|row| is_flight(*row)) else { return Ok(()) };
+
+        let hint = if row + 1 == head_rows {
+            "Add headings above it, or set \"heading_line\" to 0 in the layout.".to_owned()
+        } else {
+            format!(
+                "Put a flight below the headings of the flights, with each value in its column. \
+                 If the line is no flight, {}.",
+                self.exclusion_of(row)
+            )
+        };
+        let message = format!("line {} looks like a flight, but is not read", self.grid.lines[row]);
+        let detail = format!(
+            "It has {}. A complete schedule cancels the flights that it lacks.",
+            quoted(&texts(self.grid, row).join(" "))
+        );
+        Err(bad_file(message).with_detail(detail).with_hint(hint))
+    }
+
+    /// Returns advice that excludes an unread row, and no data row.
+    fn exclusion_of(&self, row: usize) -> String {
+        let is_distinct = |field: &&Field<'_>| {
+            let text = field.value(row).text();
+            !text.is_empty() && self.rows.iter().all(|it| field.value(*it).text() != text)
+        };
+        let Some(field) = self.fields.iter().find(is_distinct) else {
+            return "delete it".to_owned();
+        };
+
+        let mut choices = field.choices.clone();
+        choices.skip.push(field.value(row).text().to_owned());
+        let mut layout = self.options.layout.clone();
+        layout.merge(&Layout::of_column(&field.key, choices).for_sheet(self.name));
+        format!("delete it, or exclude it with {}", Answer::Layout(Box::new(layout)))
+    }
+}
+
+/// Asks about a workbook's sheet that seems to have flights, but is skipped without the user's choice.
+pub(crate) fn skipped_flights(sheet: &Recognised<'_>) -> Option<Question> {
+    let (name, reason, grid) = (sheet.name?, sheet.assignment.as_ref().err()?, sheet.grid);
+    if sheet.is_derived || sheet.layout.table.as_deref() == Some(IGNORED) {
+        return None;
+    }
+    let row = (0..grid.lines.len()).find(|row| resembles_leg(&texts(grid, *row), false))?;
+
+    let choice = |text: String, table: &str| {
+        let layout = Layout { table: Some(table.to_owned()), ..Layout::default() };
+        Choice { text, answer: Answer::Layout(Box::new(layout.for_sheet(Some(name)))) }
+    };
+    let tables = TABLES.iter().filter(|it| it.has_legs());
+    let loading = tables.map(|it| choice(format!("Load the sheet as {}", it.title), it.name));
+    let skipping = choice(
+        "Skip the sheet, and cancel the flights that no other sheet has".to_owned(),
+        IGNORED,
+    );
+
+    Some(Question {
+        sheet: Some(name.to_owned()),
+        state: SqlState::BAD_COPY_FILE_FORMAT,
+        text: format!(
+            "the sheet seems to have flights, as in line {}, but {reason}",
+            grid.lines[row]
+        ),
+        choices: loading.chain([skipping]).collect(),
+        is_assumed: false,
+        is_ranked: false,
+    })
+}
