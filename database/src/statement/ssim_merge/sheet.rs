@@ -54,8 +54,11 @@ impl CompleteFlights {
         }
 
         let SheetAction::Merge { cancel_limit, .. } = self.action else {
-            let edited = merge.file_as_baseline(&mut MergeOutput::new(output))?;
+            let (edited, warnings) = merge.file_as_baseline(&mut MergeOutput::new(output))?;
             report_baseline(legs, &edited, output);
+            for warning in warnings.into_iter().filter(|_| may_read) {
+                output.notice(Severity::Warning, warning);
+            }
             return Ok(legs);
         };
         if !overwrite {
@@ -90,7 +93,10 @@ impl CompleteFlights {
         });
         let skipped = survey.skipped.message(|legs| {
             error!(WARNING, "skipped {legs} of through flights that begin before the period")
-                .with_hint("To change such a flight, include its first leg and its date.")
+                .with_hint(
+                    "Put all legs of a flight into the file that has its first leg. \
+                     That file cancels the legs that it omits.",
+                )
         });
 
         let mut suspicious = SuspiciousLegs::default();

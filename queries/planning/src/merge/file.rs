@@ -43,15 +43,16 @@ pub fn merge_file(
     let SsimFile { blocks, mut records, legs } = file;
     records.sort_by_key(|record| (record.template().designator.flight, record.number));
     let import = Import::new(snapshot, cancel, options, &blocks, &records)?;
-    merge_flights(&import, legs, threads, output)
+    merge_flights(&import, legs, threads, output, &mut |_, _| Ok(()))
 }
 
-/// Merges all flights of an import with `legs` dated legs.
+/// Merges all flights of an import with `legs` dated legs. `inspect` gets each flight that can replace stored legs.
 pub(super) fn merge_flights(
     import: &Import<'_>,
     legs: u64,
     threads: NonZeroUsize,
     output: &mut dyn MergeSink,
+    inspect: &mut dyn FnMut(FlightId, &MergedFlight) -> Result<()>,
 ) -> Result<MergeReport> {
     let (snapshot, cancel) = (import.snapshot, import.cancel);
     let mut state = ImportState::default();
@@ -60,6 +61,7 @@ pub(super) fn merge_flights(
         cancel.check()?;
         for (flight, merged) in flights.iter().zip(merge_in_parallel(import, flights)?) {
             if import.replaces(*flight) {
+                inspect(*flight, &merged)?;
                 merged.cancelled().for_each(|leg| omissions.cancelled.add(leg));
                 for leg in import.unfiled_legs(*flight, &merged)? {
                     omissions.unfiled.add(&leg);

@@ -49,6 +49,13 @@ pub(super) struct MergedFlight {
 }
 
 impl MergedFlight {
+    pub(super) fn scheduled(&self) -> impl Iterator<Item = &Leg> {
+        self.compared.changes.iter().filter_map(|(_, change)| match change {
+            LegChange::Scheduled(leg) => Some(leg),
+            LegChange::Cancelled(_) | LegChange::Rescheduled(..) => None,
+        })
+    }
+
     pub(super) fn cancelled(&self) -> impl Iterator<Item = &Leg> {
         self.compared.changes.iter().filter_map(|(_, change)| match change {
             LegChange::Cancelled(row) => Some(&row.leg),

@@ -36,6 +36,7 @@ mod report;
 mod retiming;
 mod rotation;
 mod sheet;
+mod sheet_doubts;
 mod sheet_flight;
 #[cfg(test)]
 mod tests;

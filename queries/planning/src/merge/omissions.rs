@@ -6,6 +6,8 @@ use rotabase_engine::schedule::{AggregateId, Carrier, FlightId, Leg};
 use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, date, first_lines};
 
+use super::coverage::FlightDate;
+
 /// The maximum number of flights in a list.
 const FLIGHTS_LISTED_MAX: usize = 50;
 
@@ -15,6 +17,8 @@ struct Span {
     legs: u64,
     first: i32,
     last: i32,
+    /// Whether a leg departs on another UTC date, which a file may show instead.
+    has_other_date: bool,
 }
 
 /// Legs that a message summarises by flight.
@@ -25,9 +29,14 @@ impl FlightList {
     /// Counts a leg.
     pub fn add(&mut self, leg: &Leg) {
         let day = leg.designator.day_of_origin.0;
-        let empty = Span { legs: 0, first: day, last: day };
+        let empty = Span { legs: 0, first: day, last: day, has_other_date: false };
         let span = self.0.entry(leg.designator.flight).or_insert(empty);
-        *span = Span { legs: span.legs + 1, first: span.first.min(day), last: span.last.max(day) };
+        *span = Span {
+            legs: span.legs + 1,
+            first: span.first.min(day),
+            last: span.last.max(day),
+            has_other_date: span.has_other_date || FlightDate::of(leg).utc != day,
+        };
     }
 
     /// Returns the number of legs.
@@ -51,7 +60,8 @@ impl FlightList {
                 format!("from {} to {}", date(span.first), date(span.last))
             };
             let legs = counted(span.legs, "leg", "legs");
-            format!("{}: {legs} {days}", AggregateId::Flight(*flight))
+            let label = if span.has_other_date { " (by local day of origin)" } else { "" };
+            format!("{}: {legs} {days}{label}", AggregateId::Flight(*flight))
         };
         first_lines(self.0.iter().take(FLIGHTS_LISTED_MAX).map(line).collect(), self.0.len())
     }

@@ -6,24 +6,30 @@
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 
-use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
-use rotabase_values::error::Result;
-use rustc_hash::FxHashMap;
+use rotabase_values::error::{Result, SqlError};
+use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::attributes::FiledAttributes;
 use super::commands::{MergeSink, file_flight};
 use super::counts::differs;
-use super::coverage::{Coverage, Period, dates_of};
+use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::file::merge_flights;
 use super::filing::{self, FileLeg, on_day};
-use super::import::Import;
+use super::flight::LegChange;
+use super::import::{Import, MergedFlight};
 use super::known::movement;
 use super::omissions::FlightList;
 use super::options::FileOptions;
 use super::report::MergeReport;
+use super::sheet_doubts::{warn_of_cut_legs, warn_of_new_legs};
 use super::sheet_flight::{SheetFlight, SheetLeg, without_attributes};
+use super::warnings::{Input, LegWarnings};
+
+/// The maximum number of days between a flight's day of origin and the departure of its last leg.
+const FLIGHT_DAYS_MAX: i32 = 2;
 
 /// The whole schedule of some carriers for a period.
 pub struct CompleteSheet {
@@ -33,6 +39,8 @@ pub struct CompleteSheet {
     pub period: (i32, i32),
     /// Whether these are UTC dates. Otherwise they are days of origin.
     pub utc: bool,
+    /// Returns the id that an ordinary sheet gives to a new leg.
+    pub ordinary_id: fn(&FlightDesignator) -> LegId,
 }
 
 /// The relation of a sheet's legs to its period and to the stored legs.
@@ -46,13 +54,15 @@ pub struct SheetSurvey {
     pub unfiled: u64,
     /// The legs of the flights outside the period.
     pub outside: FlightList,
-    /// The legs that continue a filed flight from before the period.
+    /// The legs that continue a flight from before the period.
     pub skipped: FlightList,
 }
 
 /// A complete sheet whose legs have all their values.
 pub struct SheetMerge<'a> {
     import: Import<'a>,
+    period: Period,
+    ordinary_id: fn(&FlightDesignator) -> LegId,
     /// The facts that a caller checks before it merges the sheet.
     pub survey: SheetSurvey,
 }
@@ -72,24 +82,22 @@ impl<'a> SheetMerge<'a> {
 
         let options = FileOptions { overwrite, replace: true };
         let import = Import::covering(snapshot, cancel, options, coverages)?;
-        let mut this = Self { import, survey: SheetSurvey::default() };
+        let mut this =
+            Self { import, period, ordinary_id: sheet.ordinary_id, survey: SheetSurvey::default() };
         let mut attributes = FiledAttributes::new(snapshot, cancel);
         for legs in flights() {
             cancel.check()?;
-            this.add_flight(legs, period, &mut attributes)?;
+            this.add_flight(legs, &mut attributes)?;
         }
         Ok(this)
     }
 
-    fn add_flight(
-        &mut self,
-        legs: &[SheetLeg],
-        period: Period,
-        attributes: &mut FiledAttributes,
-    ) -> Result<()> {
+    fn add_flight(&mut self, legs: &[SheetLeg], attributes: &mut FiledAttributes) -> Result<()> {
         let flight = legs[0].leg.designator.flight;
         let filed = filing::dated(&self.import.snapshot.filing(flight)?)?;
-        let rows = SheetFlight::new(legs, &filed, period);
+        let mut known = self.earlier_through_flights(flight, &filed)?;
+        known.extend_from_slice(&filed);
+        let rows = SheetFlight::new(legs, &known, self.period);
         rows.skipped().for_each(|leg| self.survey.skipped.add(leg));
 
         let provisional = rows.legs(&|_, nearest| nearest.cloned());
@@ -99,12 +107,31 @@ impl<'a> SheetMerge<'a> {
         for (date, leg) in dates_of(&legs).into_iter().zip(&mut legs) {
             leg.record = rows.line_of(leg);
             self.survey.legs += 1;
-            if !period.includes(date) {
+            if !self.period.includes(date) {
                 self.survey.outside.add(&leg.leg);
             }
         }
         self.import.add_dated(flight, legs);
         Ok(())
+    }
+
+    /// Returns the through flights of ordinary sheets that begin just before the period. A row can continue them like
+    /// filed ones.
+    fn earlier_through_flights(&self, flight: FlightId, filed: &[FileLeg]) -> Result<Vec<FileLeg>> {
+        let days = self.period.from - FLIGHT_DAYS_MAX..=self.period.from;
+        let stored = self.import.snapshot.legs_of_flight(flight)?;
+        let legs = stored.iter().map(|row| &row.leg).filter(|leg| {
+            days.contains(&leg.designator.day_of_origin.0)
+                && leg.id == (self.ordinary_id)(&leg.designator)
+                && filed.iter().all(|it| it.leg.id != leg.id)
+        });
+
+        let dated: Vec<_> = legs.clone().zip(flight_dates(legs)).collect();
+        let earlier = dated.iter().filter(|(_, date)| {
+            !self.period.includes(*date)
+                && dated.iter().any(|(leg, other)| other == date && leg.leg_sequence > 1)
+        });
+        Ok(earlier.map(|(leg, _)| without_attributes(**leg)).collect())
     }
 
     /// Returns the merge base or else the stored leg for each leg of `file` that matches one, by its `record`.
@@ -152,15 +179,31 @@ impl<'a> SheetMerge<'a> {
 
     /// Sends the commands that merge the sheet into the schedule.
     pub fn merge(&self, threads: NonZeroUsize, output: &mut dyn MergeSink) -> Result<MergeReport> {
-        merge_flights(&self.import, self.survey.legs, threads, output)
+        let mut doubts = LegWarnings::default();
+        let mut inspect = |flight: FlightId, merged: &MergedFlight| {
+            warn_of_cut_legs(self.period, merged, &mut doubts);
+            warn_of_new_legs(self.import.snapshot, self.period, flight, merged, &mut doubts)
+        };
+
+        let mut report =
+            merge_flights(&self.import, self.survey.legs, threads, output, &mut inspect)?;
+        report.warnings.splice(0..0, doubts.into_errors(Input::File));
+        Ok(report)
     }
 
-    /// Sends only the filings of the merge. Returns the legs that then count as edited, deleted or entered by a planner.
-    pub fn file_as_baseline(&self, output: &mut dyn MergeSink) -> Result<FlightList> {
-        let mut edited = FlightList::default();
+    /// Sends only the filings of the merge. Returns the legs that then count as edited, deleted or entered by a planner,
+    /// and warnings that reveal stored legs.
+    pub fn file_as_baseline(
+        &self,
+        output: &mut dyn MergeSink,
+    ) -> Result<(FlightList, Vec<SqlError>)> {
+        let (mut edited, mut doubts) = (FlightList::default(), LegWarnings::default());
         for flight in self.import.flights()? {
             self.import.cancel.check()?;
-            let merged = self.import.flight(flight)?;
+            let mut merged = self.import.flight(flight)?;
+            self.match_by_id(&mut merged)?;
+            warn_of_new_legs(self.import.snapshot, self.period, flight, &merged, &mut doubts)?;
+
             merged.cancelled().for_each(|leg| edited.add(leg));
             for leg in self.import.unfiled_legs(flight, &merged)? {
                 edited.add(&leg);
@@ -177,6 +220,33 @@ impl<'a> SheetMerge<'a> {
                 output.send(0, file_flight(flight, &merged.before, filing))?;
             }
         }
-        Ok(edited)
+        Ok((edited, doubts.into_errors(Input::File).collect()))
+    }
+
+    /// Files each unmatched row of a baseline for the leg that it once created, whose airports a planner has edited since.
+    fn match_by_id(&self, merged: &mut MergedFlight) -> Result<()> {
+        let mut taken: FxHashSet<LegId> =
+            merged.compared.filed.iter().map(|it| it.leg.id).collect();
+        let mut matches = FxHashMap::default();
+        for new in merged.scheduled() {
+            let id = (self.ordinary_id)(&new.designator);
+            let stored = self.import.snapshot.leg(id)?;
+            if stored.is_some_and(|it| it.leg.has_flight_and_day_of(new)) && taken.insert(id) {
+                matches.insert(new.id, id);
+            }
+        }
+        if matches.is_empty() {
+            return Ok(());
+        }
+
+        for FileLeg { leg, .. } in &mut merged.compared.filed {
+            leg.id = matches.get(&leg.id).copied().unwrap_or(leg.id);
+        }
+        merged.compared.changes.retain(|(_, change)| match change {
+            LegChange::Scheduled(leg) => !matches.contains_key(&leg.id),
+            LegChange::Rescheduled(..) | LegChange::Cancelled(_) => true,
+        });
+        merged.filing = Some(filing::of(&merged.compared.filed));
+        Ok(())
     }
 }

@@ -64,6 +64,12 @@ pub(super) enum LegWarning {
     DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
     SharesAdHocDay(Leg),
+    /// A sheet has a leg that resembles an unfiled one, but does not match it.
+    Unmatched { added: Leg, other: Leg },
+    /// Two legs of a through flight come from the sheets of adjacent periods, and form two flights.
+    Split { previous: Leg, next: Leg },
+    /// A sheet omits only the part of a through flight that departs after its period.
+    CutOff { cancelled: Leg, previous: Leg },
     /// An ASM takes precedence over a change.
     Suppressed(SuppressedChange),
 }
@@ -77,6 +83,8 @@ enum Topic {
     Displacement,
     Doubling,
     Precedence,
+    Unmatched,
+    ThroughFlight,
 }
 
 impl LegWarning {
@@ -96,6 +104,8 @@ impl LegWarning {
             Self::Displaced { .. } | Self::Revived { .. } => Topic::Displacement,
             Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
+            Self::Unmatched { .. } => Topic::Unmatched,
+            Self::Split { .. } | Self::CutOff { .. } => Topic::ThroughFlight,
         }
     }
 
@@ -174,21 +184,34 @@ impl LegWarning {
             Self::SharesAdHocDay(leg) => {
                 (leg, "shares its day with an ASM, which suppresses later changes".to_owned())
             }
+            Self::Unmatched { added, other } => {
+                (other, format!("stays, and does not match the file's {}", without_id(added)))
+            }
+            Self::Split { previous, next } => {
+                (next, format!("begins a flight instead of continuing {}", without_id(previous)))
+            }
+            Self::CutOff { cancelled, previous } => (
+                cancelled,
+                format!("is cancelled, because the file ends with {}", previous.label()),
+            ),
             Self::Suppressed(change) => return change.to_string(),
         };
 
-        // A leg of the input has a provisional id, which can belong to another stored leg.
-        if matches!(
+        let leg = if self.names_input() { without_id(leg) } else { describe(leg) };
+        format!("{leg} {result}.")
+    }
+
+    /// Returns whether the line can begin with a leg of the input, whose provisional id can belong to another stored leg.
+    fn names_input(&self) -> bool {
+        matches!(
             self,
             Self::Straddling(_)
                 | Self::Doubled { .. }
                 | Self::Incomplete { .. }
                 | Self::DoubledByAsm { .. }
+                | Self::Split { .. }
                 | Self::Displaced { carried: Carried::Asm, .. }
-        ) {
-            return format!("{} {result}.", without_id(leg));
-        }
-        format!("{} {result}.", describe(leg))
+        )
     }
 }
 
@@ -238,6 +261,16 @@ impl Topic {
                 "an ASM adds a flight that already departs on the other side of local midnight",
                 "If the ASM was meant as a retiming, delete one of the legs, \
                  or undo the import and apply a TIM or an RPL instead.",
+            ),
+            Self::Unmatched => (
+                "legs of the file may duplicate stored legs that have no filing",
+                "If both are the same leg, undo the import, give the stored leg the file's \
+                 day of origin and airports, and repeat the import.",
+            ),
+            Self::ThroughFlight => (
+                "the boundary of the period cuts through flights",
+                "If these flights still continue, undo the import. Put all legs of a flight \
+                 into the file that has its first leg, even if they depart after the period.",
             ),
             Self::Precedence if input == Input::Messages => (
                 "ASMs take precedence over changes in the SSMs",

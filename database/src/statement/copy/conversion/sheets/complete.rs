@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{Leg, LegField};
+use rotabase_engine::schedule::{Leg, LegField, LegId};
 use rotabase_queries::error::{Remedy, Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::merge::{CompleteSheet, SheetLeg};
@@ -11,6 +11,8 @@ use rotabase_queries::tables::{Target, command, legs};
 use rotabase_sheets::tables::ColumnId;
 use rotabase_sheets::{Counts, Format, Import, Options, Report, Rows, Value, given_days, in_sheet};
 use uuid::Uuid;
+
+use crate::statement::copy::conversion::identity::leg_id;
 
 /// The memory for one leg: as read, and with its missing values.
 pub(crate) const LEG_BYTES: usize = 2 * size_of::<SheetLeg>();
@@ -88,7 +90,12 @@ pub(crate) fn take_flights(
     };
 
     sort_distinct(&mut legs)?;
-    Ok(CompleteSheet { legs, period: (day(from)?, day(to)?), utc })
+    Ok(CompleteSheet {
+        legs,
+        period: (day(from)?, day(to)?),
+        utc,
+        ordinary_id: |designator| LegId(leg_id(designator, 0)),
+    })
 }
 
 /// Orders legs by flight and departure. Fails if two rows have the same leg, as overlapping periods do.

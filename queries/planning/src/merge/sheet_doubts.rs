@@ -1,0 +1,79 @@
+//! Finds the legs that a complete sheet probably doubles, or cuts from their through flight. The merge stays as it is.
+
+use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use rotabase_projection::Snapshot;
+use rotabase_ssim::is_far_apart;
+use rotabase_values::datetime::HOUR;
+use rotabase_values::error::Result;
+use rustc_hash::FxHashSet;
+
+use super::coverage::{FlightDate, Period};
+use super::filing::on_day;
+use super::import::MergedFlight;
+use super::warnings::{LegWarning, LegWarnings};
+
+/// The longest stop across which the reader of sheets joins two rows into a through flight.
+const STOP_MAX: i64 = 6 * HOUR;
+
+fn departs_in(period: Period, leg: &Leg) -> bool {
+    period.includes(FlightDate::of_departure(leg))
+}
+
+/// Warns about the cancelled legs that a file would also lack if its rows were selected by their date of departure.
+pub(super) fn warn_of_cut_legs(period: Period, merged: &MergedFlight, warnings: &mut LegWarnings) {
+    for cancelled in merged.cancelled().filter(|it| !departs_in(period, it)) {
+        let stated = on_day(&merged.compared.filed, cancelled.designator.day_of_origin.0);
+        let previous = stated.iter().filter(|it| it.record > 0).map(|it| it.leg).find(|it| {
+            it.leg_sequence < cancelled.leg_sequence
+                && it.arrival_airport == cancelled.designator.departure_airport
+        });
+        if let Some(previous) = previous.filter(|it| departs_in(period, it)) {
+            warnings.push(&LegWarning::CutOff { cancelled: *cancelled, previous });
+        }
+    }
+}
+
+/// Warns about the new legs that resemble or continue a stored leg which the file lacks.
+pub(super) fn warn_of_new_legs(
+    snapshot: &Snapshot,
+    period: Period,
+    flight: FlightId,
+    merged: &MergedFlight,
+    warnings: &mut LegWarnings,
+) -> Result<()> {
+    if merged.scheduled().next().is_none() {
+        return Ok(());
+    }
+    let effective = || merged.compared.filed.iter().filter(|it| it.layer().is_effective());
+    let filed: FxHashSet<LegId> = effective().map(|it| it.leg.id).collect();
+    let stated = effective().filter(|it| it.record > 0).map(|it| &it.leg);
+    let settled: FxHashSet<LegId> = stated.chain(merged.cancelled()).map(|it| it.id).collect();
+
+    let stored = snapshot.legs_of_flight(flight)?;
+    for other in stored.iter().map(|row| row.leg).filter(|it| !settled.contains(&it.id)) {
+        for &added in merged.scheduled() {
+            if resembles(&added, &other) && !filed.contains(&other.id) {
+                warnings.push(&LegWarning::Unmatched { added, other });
+            }
+            for (previous, next) in [(other, added), (added, other)] {
+                if is_split(&previous, &next) && !departs_in(period, &other) {
+                    warnings.push(&LegWarning::Split { previous, next });
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn resembles(one: &Leg, other: &Leg) -> bool {
+    !is_far_apart(one, other)
+        && (one.designator.departure_airport == other.designator.departure_airport
+            || one.arrival_airport == other.arrival_airport)
+}
+
+/// Returns whether `next` begins a flight, although it would continue `previous` within one file.
+fn is_split(previous: &Leg, next: &Leg) -> bool {
+    (next.leg_sequence == 1 || !next.has_flight_and_day_of(previous))
+        && previous.arrival_airport == next.designator.departure_airport
+        && (0..=STOP_MAX).contains(&(next.block.departure().0 - previous.block.arrival().0))
+}
