@@ -128,7 +128,11 @@ fn refused(error: LockError<Schedule>) -> SqlError {
     match error {
         LockError::Deadlock => error!(DEADLOCK_DETECTED, "deadlock detected")
             .with_detail("The transactions wait for each other's row locks.")
-            .with_hint("The transaction might succeed if retried."),
+            .with_hint(
+                "The transaction might succeed if retried. To prevent deadlocks, lock the rows \
+                 first, with SELECT … ORDER BY … FOR UPDATE. Assignments and maintenance periods \
+                 share the lock of their airplane.",
+            ),
         LockError::Full => error!(OUT_OF_MEMORY, "out of shared memory").with_hint(
             "Too many rows are locked, or too many transactions are waiting for row locks.",
         ),

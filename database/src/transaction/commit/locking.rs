@@ -26,7 +26,13 @@ impl CommitRequest {
         let no_reads = ReadSet::default();
         let writes = Footprint { events: &events, reads: &no_reads, ..self.footprint() };
         if let Some(found) = writes.conflict(newest, cancel)? {
-            return Err(conflict_error(found, newest));
+            let error = conflict_error(found, newest);
+            return Err(match writes.references.dangling(newest)?.first() {
+                Some((rotation, airplane)) => error.with_detail(format!(
+                    "The deleted rotation {rotation} has been assigned to airplane {airplane}."
+                )),
+                None => error,
+            });
         }
 
         // The only recorded reads are those of locking clauses.

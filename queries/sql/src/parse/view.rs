@@ -95,7 +95,7 @@ pub(crate) fn unsupported_statement(cursor: &TokenCursor<'_>) -> SqlError {
         }
         "lock" => {
             return cursor.unsupported("LOCK TABLE is not supported").with_hint(
-                "Add a condition on the column \"version\" to the UPDATE or DELETE instead. \
+                "Lock the rows with SELECT … FOR UPDATE instead. \
                  A temporary table needs no lock.",
             );
         }
