@@ -160,7 +160,7 @@ async fn run_text(request: &AuthenticatedRequest, asked: &PageParams) -> Result<
 
                 let results = with_rows(replies, session);
                 let is_open = session.transaction_status() != b'I';
-                Ok(Given { results, committed, took, is_open, error, ..Given::default() })
+                Ok(Given { results, took, is_open, committed, error, ..Given::default() })
             })
         })
         .await?;

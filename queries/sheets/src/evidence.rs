@@ -134,7 +134,7 @@ impl Sheet<'_> {
         let choices = TABLES.iter().filter(is_offered).map(|it| self.choice_of_table(it));
         let choices = choices.chain(self.choice_to_skip()).collect();
         let text = "the table of the rows is not certain".to_owned();
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsArbitrary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Arbitrary);
     }
 
     fn choice_of_table(&self, table: &Table) -> Choice {

@@ -150,7 +150,7 @@ fn ask_for_carrier(sheet: &Sheet<'_>, flights: Option<&Field<'_>>, row: usize) {
         ),
         None => format!("the leg in line {} has no carrier", sheet.grid.lines[row]),
     };
-    sheet.ask(SqlState::NOT_NULL_VIOLATION, text, choices, First::IsNotCustomary);
+    sheet.ask(SqlState::NOT_NULL_VIOLATION, text, choices, First::NotCustomary);
 }
 
 /// Returns an example of a layout that gives codes to the airlines, if a column has their names.

@@ -297,17 +297,7 @@ pub fn read(
     }
     found.retain(|it| it.table().is_some());
     if found.is_empty() {
-        let error = if report.format == Format::Csv {
-            unrecognised()
-        } else {
-            bad_file("the workbook has no sheet that can be imported")
-        };
-        let skipped: Vec<String> = skipped.into_iter().map(|it| it.message).collect();
-        let hint = "Add known headings, or select the table and its columns with LAYOUT.";
-        return Err(SqlError {
-            detail: Some(skipped.join("\n")).filter(|it| !it.is_empty()),
-            ..error.with_hint(hint).with_remedy(Remedy::SetLayout)
-        });
+        return Err(nothing_recognised(report.format, skipped));
     }
     found.sort_shared_by_key(|it| it.table().map(Table::rank));
     let lookup = stored.lookup.as_deref();
@@ -334,21 +324,17 @@ pub fn read(
         }
         names.push(name);
         let findings = sheet.findings.take();
-        errors.extend(
-            findings
-                .error()
-                .filter(|_| !options.skips_errors && !findings.has_open_questions())
-                .map(|it| in_sheet(name, it)),
-        );
+        if !options.skips_errors && !findings.has_open_questions() {
+            errors.extend(findings.error().map(|it| in_sheet(name, it)));
+        }
         let summary = summary(&sheet, &rows, &findings.readings, report.format);
         let messages = findings.messages(&known.given_layout(options));
         import.messages.extend([summary].into_iter().chain(messages).map(|it| in_sheet(name, it)));
         import.sheets.push(Rows { sheet: index, ..rows });
-        report
-            .sheets
-            .iter_mut()
-            .filter(|it| it.index == index)
-            .for_each(|it| it.counts.skipped = findings.bad_rows);
+
+        for described in report.sheets.iter_mut().filter(|it| it.index == index) {
+            described.counts.skipped = findings.bad_rows;
+        }
         report.questions.extend(findings.questions);
         report.suggestions.extend(findings.suggestions);
         report.time_modes.extend(findings.time_modes);
@@ -364,6 +350,21 @@ pub fn read(
 
     findings::combined(findings::asking(&report.questions, &given).into_iter().chain(errors))
         .map_or(Ok(import), Err)
+}
+
+/// Returns the error for a file all of whose sheets are `skipped`.
+fn nothing_recognised(format: Format, skipped: Vec<SqlError>) -> SqlError {
+    let error = if format == Format::Csv {
+        unrecognised()
+    } else {
+        bad_file("the workbook has no sheet that can be imported")
+    };
+    let skipped: Vec<String> = skipped.into_iter().map(|it| it.message).collect();
+    let hint = "Add known headings, or select the table and its columns with LAYOUT.";
+    SqlError {
+        detail: Some(skipped.join("\n")).filter(|it| !it.is_empty()),
+        ..error.with_hint(hint).with_remedy(Remedy::SetLayout)
+    }
 }
 
 fn read_sheet<'g>(

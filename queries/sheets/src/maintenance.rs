@@ -187,7 +187,7 @@ fn covers_last_day(
         SqlState::INVALID_DATETIME_FORMAT,
         format!("the dates in {} have no time", field.name()),
         choices,
-        First::IsCustomary,
+        First::Customary,
     );
     Ok(true)
 }

@@ -341,7 +341,7 @@ impl<'s> Sheet<'s> {
             state_of(field),
             text,
             choices,
-            if is_customary { First::IsCustomary } else { First::IsNotCustomary },
+            if is_customary { First::Customary } else { First::NotCustomary },
         );
         Some(if is_mixed { MIXED } else { best.name })
     }
@@ -428,7 +428,7 @@ impl<'s> Sheet<'s> {
                 _ if is_only_year => format!("{date} can begin or end with the year"),
                 _ => format!("{date} can begin with the day or with the month"),
             };
-            let first = if is_only_year { First::IsCustomary } else { First::IsNotCustomary };
+            let first = if is_only_year { First::Customary } else { First::NotCustomary };
             self.ask(
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,

@@ -216,7 +216,7 @@ fn aircraft_types<'s>(sheet: &'s Sheet<'s>, column: &'static Column) -> Parsed<'
             field.name(),
             sheet.example(field, first.row)
         );
-        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::IsNotCustomary);
+        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::NotCustomary);
     }
     parsed
 }

@@ -195,7 +195,7 @@ impl Sheet<'_> {
         let Some(column) = self.table.get(id) else { return };
         let text = format!("{} is not used, but has values that may be {content}", field.name());
         let choices = vec![self.choice_to_ignore(field), self.choice_to_use(field, column)];
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     /// Asks which of two columns is meant, if their cells `disagree` in a row.
@@ -214,6 +214,6 @@ impl Sheet<'_> {
         };
         let text = format!("{} and {} can both be {}", used.name(), other.name(), column.title());
         let choices = vec![choice(used, other), choice(other, used)];
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 }

@@ -27,10 +27,10 @@ const NOTES_MAX: usize = 100;
 /// Whether the first choice of a question is the customary answer, which [`Options::assumes_answers`] takes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum First {
-    IsCustomary,
-    IsNotCustomary,
+    Customary,
+    NotCustomary,
     /// It is not even the likeliest, so no hint selects it.
-    IsArbitrary,
+    Arbitrary,
 }
 
 /// The reason for which a layout skips a row.
@@ -288,14 +288,14 @@ impl<'g> Sheet<'g> {
 
     /// Records a question. The caller continues with the first choice, to find the other questions.
     pub(crate) fn ask(&self, state: SqlState, text: String, choices: Vec<Choice>, first: First) {
-        let is_assumed = first == First::IsCustomary && self.options.assumes_answers;
+        let is_assumed = first == First::Customary && self.options.assumes_answers;
         let question = Question {
             sheet: self.name.map(str::to_owned),
             state,
             text,
             choices,
             is_assumed,
-            is_ranked: first != First::IsArbitrary,
+            is_ranked: first != First::Arbitrary,
         };
         self.findings.borrow_mut().questions.push(question);
     }

@@ -242,6 +242,6 @@ impl Sheet<'_> {
                 .collect();
             (format!("the times in {} can be in UTC or in local time", names(fields)), choices)
         };
-        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::Customary);
     }
 }

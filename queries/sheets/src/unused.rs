@@ -72,7 +72,7 @@ impl Sheet<'_> {
             }
             choices.extend(self.choice_to_skip());
             let text = format!("{} needs the column {}", self.table.title, column.title());
-            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsNotCustomary);
+            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
         }
         if self.options.skips_errors && self.rows.len() >= JUDGED_ROWS_MIN {
             self.read_fields().for_each(|field| self.check_kind(field));
@@ -96,7 +96,7 @@ impl Sheet<'_> {
             .extend(self.fields_for(column, &[]).iter().map(|it| self.choice_to_use(it, column)));
         let text =
             format!("most values in {} are not of the kind {}", field.name(), column.title());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     /// Returns the unused fields whose values fit a column, with the likeliest first and those at the positions `taken` last.
@@ -119,7 +119,7 @@ impl Sheet<'_> {
         choices[0].text.push_str(", and register the unknown airplanes");
         choices[1].text.push_str(", because it has aircraft types");
         let text = format!("{} can have registrations or aircraft types", field.name());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     pub(crate) fn check_hidden_rows(&self) {
@@ -143,7 +143,7 @@ impl Sheet<'_> {
         };
         let mut choices = vec![choice("Load", true)];
         choices.extend((!self.is_whole_schedule()).then(|| choice("Skip", false)));
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     /// Asks about struck-through rows, which planners use for cancelled flights and for finished work alike.
@@ -160,7 +160,7 @@ impl Sheet<'_> {
         };
         let choices = vec![choice("Load", true), choice("Skip", false)];
         let text = format!("{rows} struck-through values");
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
     }
 
     /// Asks whether to load a sheet whose name marks its rows as not operating.
@@ -181,7 +181,7 @@ impl Sheet<'_> {
         let layout = Layout { table: Some(self.table.name.to_owned()), ..Layout::default() };
         let choices =
             [self.choice("Load the sheet", layout)].into_iter().chain(self.choice_to_skip());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices.collect(), First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices.collect(), First::Customary);
     }
 
     /// Returns the choice to skip a sheet of a workbook.
@@ -286,7 +286,7 @@ impl Sheet<'_> {
             field.name(),
             self.example(field, groups[0][0].row)
         );
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsCustomary);
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
         true
     }
 
@@ -364,7 +364,7 @@ impl Sheet<'_> {
             SqlState::BAD_COPY_FILE_FORMAT,
             text,
             self.choices_among(field, kinds),
-            First::IsCustomary,
+            First::Customary,
         );
     }
 

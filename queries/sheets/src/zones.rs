@@ -99,6 +99,6 @@ impl Sheet<'_> {
             text: choice.to_owned(),
             answer: Answer::Zones(airports.into_iter().collect()),
         });
-        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::IsNotCustomary);
+        self.ask(SqlState::INVALID_DATETIME_FORMAT, text, choices, First::NotCustomary);
     }
 }

@@ -324,7 +324,7 @@ async fn lock_in_autocommit(
         let locks = rows.iter().map(|row| RowLock { row: *row, shared: false }).collect();
         match Box::pin(lock_rows(context, locks, true, statement)).await {
             Err(error) if error.state == SqlState::DEADLOCK_DETECTED => {
-                context.transaction.unlock_rows()
+                context.transaction.unlock_rows();
             }
             locked => return locked.map(drop),
         }

@@ -218,7 +218,7 @@ impl<'s> Checks<'s> {
                         SqlState::BAD_COPY_FILE_FORMAT,
                         text,
                         vec![sheet.choice_to_ignore(field), timetable],
-                        First::IsCustomary,
+                        First::Customary,
                     );
                 }
                 tests(readings, |stated, leg| {
@@ -280,7 +280,7 @@ impl<'s> Checks<'s> {
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,
                 vec![choice(leg.cells.base(0)), choice(&other)],
-                First::IsCustomary,
+                First::Customary,
             );
         }
     }
@@ -334,7 +334,7 @@ impl<'s> Checks<'s> {
                 SqlState::BAD_COPY_FILE_FORMAT,
                 format!("{text}, as in {first}"),
                 choices,
-                First::IsCustomary,
+                First::Customary,
             );
         }
     }

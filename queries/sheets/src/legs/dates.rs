@@ -123,7 +123,7 @@ impl<'s> Dates<'s> {
                 SqlState::INVALID_DATETIME_FORMAT,
                 text,
                 vec![Choice { text: choice.to_owned(), answer: Answer::Days }],
-                First::IsNotCustomary,
+                First::NotCustomary,
             );
         };
         match (sheet.calendar.period, yearless, sheet.field(ColumnId::DepartureTime)) {
@@ -185,7 +185,7 @@ impl<'s> Dates<'s> {
                 &one_day,
             )
         });
-        let first = if one_day.is_some() { First::IsCustomary } else { First::IsNotCustomary };
+        let first = if one_day.is_some() { First::Customary } else { First::NotCustomary };
         let horizon = Choice {
             text: format!("The period that begins with {example} runs to a last day"),
             answer: Answer::Horizon,

@@ -84,22 +84,16 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         dates.of(row, &mut days)?;
         let timings: Vec<_> =
             days.iter().map(|date| times.timing(row, &cells, *date)).collect::<Result<_>>()?;
-        if legs.len() + timings.len() > LEGS_MAX {
-            let message = format!("the file describes more than {LEGS_MAX} legs");
-            return Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message)
-                .with_hint("Split the file."));
-        }
+        check_count(legs.len() + timings.len())?;
         budget
             .charge(size_of_val(values.as_slice()) + timings.len() * 2 * size_of::<DatedLeg>())?;
         for (timing, date) in timings.into_iter().zip(&days) {
             checks.check(&ReadLeg { row, date: *date, cells: &cells, timing: &timing });
             rows.has_utc_dates &= timing.origin.is_none()
                 && *times.date_base.as_ref().unwrap_or(cells.base(0)) == UTC;
-            without_zone.extend(
-                Some(cells.places[0])
-                    .filter(|it| timing.origin.is_none() && !it.has_zone())
-                    .map(|it| it.airport),
-            );
+            if timing.origin.is_none() && !cells.places[0].has_zone() {
+                without_zone.insert(cells.places[0].airport);
+            }
             legs.push(DatedLeg {
                 row: u32::try_from(rows.lines.len()).unwrap_or(u32::MAX),
                 flight,
@@ -132,6 +126,14 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     arrange(&mut legs, &rows, numbering(sheet));
     leg_order::check(sheet, &legs, &rows);
     Ok(Rows { order: Order::Legs(legs), ..rows })
+}
+
+fn check_count(legs: usize) -> Result<()> {
+    if legs <= LEGS_MAX {
+        return Ok(());
+    }
+    let message = format!("the file describes more than {LEGS_MAX} legs");
+    Err(SqlError::new(SqlState::PROGRAM_LIMIT_EXCEEDED, message).with_hint("Split the file."))
 }
 
 /// Returns the row of the grid from which a leg was read.
@@ -292,7 +294,7 @@ fn check_airplanes(sheet: &Sheet<'_>, rows: &Rows) {
                 SqlState::INVALID_TEXT_REPRESENTATION,
                 text,
                 choices,
-                First::IsNotCustomary,
+                First::NotCustomary,
             );
         }
     }

@@ -53,12 +53,12 @@ impl<'s> Weekdays<'s> {
         {
             let choices = vec![on("The flights operate on the days in that name", name), daily];
             let text = "only the name of the sheet has days of operation".to_owned();
-            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::IsNotCustomary);
+            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
         } else if let Some(field) =
             sheet.field(ColumnId::PeriodFrom).filter(|_| !sheet.rows.is_empty())
         {
             let text = format!("a timetable needs the column Days beside {}", field.name());
-            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, vec![daily], First::IsNotCustomary);
+            sheet.ask(SqlState::BAD_COPY_FILE_FORMAT, text, vec![daily], First::NotCustomary);
         } else if sheet.calendar.period.is_some_and(|(first, last)| first < last) {
             check_daily(sheet);
         }
@@ -160,7 +160,7 @@ fn check_numbering(sheet: &Sheet<'_>, field: &Field<'_>) {
         is_count.then(|| sheet.choice("Ignore the column, and operate all flights daily", daily));
     let choices: Vec<_> = choices.chain(daily).collect();
     if choices.len() > 1 {
-        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::IsCustomary);
+        sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::Customary);
     }
 }
 
@@ -236,5 +236,5 @@ fn ask_about_sign(sheet: &Sheet<'_>, cells: &[(&Field<'_>, &Distinct<'_>)]) {
     let text =
         format!("the mark {} in {} can mean a flight or none", quoted(value.text()), field.name());
     let choices = vec![choice("a flight", "yes"), choice("no flight", "no")];
-    sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::IsCustomary);
+    sheet.ask(SqlState::INVALID_TEXT_REPRESENTATION, text, choices, First::Customary);
 }
