@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{MaintenancePeriod, Registration};
+use rotabase_engine::schedule::{AirportCode, MaintenancePeriod, Registration};
 use rotabase_values::Datum;
 use rotabase_values::error::{Result, SqlState};
 
@@ -18,6 +18,8 @@ pub(crate) struct ListedPeriod<'r> {
     line: u32,
     airplane: Registration,
     id: Option<&'r Datum>,
+    airport: Option<&'r Value>,
+    description: Option<&'r Value>,
     pub(crate) start: i64,
     pub(crate) end: i64,
 }
@@ -25,6 +27,20 @@ pub(crate) struct ListedPeriod<'r> {
 impl ListedPeriod<'_> {
     fn overlaps(&self, stored: &MaintenancePeriod) -> bool {
         self.start < stored.time.arrival().0 && stored.time.departure().0 < self.end
+    }
+
+    /// Returns whether storing the row in place of `stored` changes nothing.
+    fn repeats(&self, stored: &MaintenancePeriod) -> bool {
+        let keeps = |value: Option<&Value>, stored: Option<&str>| match value {
+            None | Some(Value::Absent) => true,
+            Some(Value::Empty) => stored.is_none(),
+            Some(Value::Stated(Datum::Text(text))) => stored == Some(&**text),
+            Some(_) => false,
+        };
+        self.denotes(stored, true)
+            && (self.start, self.end) == (stored.time.departure().0, stored.time.arrival().0)
+            && keeps(self.airport, stored.airport.as_ref().map(AirportCode::as_str))
+            && keeps(self.description, stored.description.as_deref())
     }
 
     fn denotes(&self, stored: &MaintenancePeriod, by_start: bool) -> bool {
@@ -39,7 +55,8 @@ impl ListedPeriod<'_> {
 pub(crate) fn listed_periods(rows: &Rows) -> impl Iterator<Item = ListedPeriod<'_>> {
     let lines = rows.lines.iter().take_while(|_| rows.table.id == TableId::MaintenancePeriods);
     (0..).zip(lines).filter_map(move |(row, &line)| {
-        let stated = |id| match &rows.own(row)[rows.position(id)?] {
+        let value = |id| Some(&rows.own(row)[rows.position(id)?]);
+        let stated = |id| match value(id)? {
             Value::Stated(datum) => Some(datum),
             _ => None,
         };
@@ -48,12 +65,13 @@ pub(crate) fn listed_periods(rows: &Rows) -> impl Iterator<Item = ListedPeriod<'
         let &Datum::TimestampTz(end) = stated(ColumnId::EndsAt)? else { return None };
 
         let (airplane, id) = (airplane.parse().ok()?, stated(ColumnId::Id));
-        Some(ListedPeriod { line, airplane, id, start, end })
+        let (airport, description) = (value(ColumnId::Airport), value(ColumnId::Description));
+        Some(ListedPeriod { line, airplane, id, airport, description, start, end })
     })
 }
 
 /// Warns about the rows that overlap a stored period which the sheet does not list, as a moved check does.
-/// Returns whether any row overlaps a stored period, listed or not.
+/// Returns whether any row overlaps a stored period, unless `ON_CONFLICT` finds that period unchanged.
 pub(crate) fn check_overlaps(
     sheet: &Sheet<'_>,
     rows: &Rows,
@@ -72,7 +90,7 @@ pub(crate) fn check_overlaps(
         for stored in lookup.periods(airplane)? {
             budget.charge(0)?;
             let Some(row) = listed.iter().find(|it| it.overlaps(&stored)) else { continue };
-            has_overlap = true;
+            has_overlap |= !(by_start && listed.iter().any(|it| it.repeats(&stored)));
             if !listed.iter().any(|it| it.denotes(&stored, by_start)) {
                 lines.add(|| format!("line {}: period {} of {airplane}", row.line, stored.id.0));
             }

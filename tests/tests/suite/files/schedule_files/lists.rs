@@ -153,6 +153,14 @@ fn a_numbered_list_of_checks_is_loaded() {
 }
 
 #[test]
+fn an_uncertain_sheet_may_repeat_its_checks() {
+    let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
+    let import = format!("\\copy schedule from '{}' (ON_CONFLICT update)\n", file.display());
+    let output = run(&Server::start(), &import.repeat(2));
+    assert!(output.success && !output.err.contains("rows are skipped"), "{output:?}");
+}
+
+#[test]
 fn an_uncertain_sheet_needs_no_privilege_and_changes_no_stored_period() {
     let server = server_with(&["fleet"]);
     let file = in_repository("tests/data/lists/08-numbered-checks.xlsx");
