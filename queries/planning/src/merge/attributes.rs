@@ -78,6 +78,11 @@ impl FiledAttributes {
         Ok(self.former.of(leg)?.map(|it| it.base).filter(|it| !it.has_flight_and_day_of(leg)))
     }
 
+    /// Returns whether a leg keeps the details that it has brought along to a place that is filed as `place`.
+    pub(super) fn keeps_own(&mut self, leg: &Leg, place: &Leg) -> Result<bool> {
+        Ok(self.former.kept_in(leg, place)?.is_some())
+    }
+
     /// Returns the run whose values apply to a leg, if any.
     pub fn run_of(&mut self, leg: &Leg) -> Result<Option<&FiledRun>> {
         Ok(self.source_of(leg)?.map(|it| it.run))

@@ -8,12 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_projection::LegRow;
 use rotabase_ssim as ssim;
+use rotabase_values::error::Result;
 use rustc_hash::{FxHashMap, FxHashSet};
 
+use super::attributes::FiledAttributes;
 use super::boundary::straddling_legs;
 use super::counts::{ImportCounts, agrees_with_edit, differs};
 use super::coverage::{FlightDate, dates_of};
-use super::filed_runs::has_same_route;
+use super::filed_runs::{Fit, has_same_route};
 use super::filing::FileLeg;
 use super::known::{KnownLeg, Reach, StoredFlight, known_legs, movement};
 use super::matching::{Itinerary, matches};
@@ -45,6 +47,8 @@ pub(super) struct FlightMerge {
     pub(super) filed: Vec<FileLeg>,
     /// The legs of the file that a planner has deleted, moved or renumbered, and that do not return.
     pub(super) kept_deleted: Vec<Leg>,
+    /// The merged legs whose place gets new attributes, but does not fit them, each with the leg that is filed there.
+    misfits: Vec<(Leg, Leg)>,
     pub(super) tally: ImportCounts,
 }
 
@@ -223,6 +227,9 @@ impl Merger<'_> {
                     agrees_with_edit(&filed.leg, &now.leg, &file.leg)
                         || (has_new_attributes && file.adds_seats_or_terminal_to(filed))
                 });
+            if has_new_attributes {
+                self.result.note_new_attributes(&now.leg, &leg, &file.leg);
+            }
             if known.is_retimed && differs(&leg, &file.leg) {
                 self.result.warn_redated(known.leg(), &file.leg, Carried::Edit);
             }
@@ -317,6 +324,24 @@ impl FlightMerge {
         if day != old.designator.day_of_origin {
             self.tally.warnings.push(&LegWarning::Redated { leg: *old, day, carried });
         }
+    }
+
+    /// Records that the input files new attributes with `filed`, and changes its stored leg from `now` to `merged`.
+    pub(super) fn note_new_attributes(&mut self, now: &Leg, merged: &Leg, filed: &Leg) {
+        if merged.has_flight_and_day_of(filed) && Fit::of(merged, filed) != Fit::FULL {
+            let revision = now.revision + i64::from(merged != now);
+            self.misfits.push((Leg { revision, ..*merged }, *filed));
+        }
+    }
+
+    /// Adds a warning for each leg that does not take the new attributes of its place.
+    pub(super) fn warn_misfits(&mut self, attributes: &mut FiledAttributes) -> Result<()> {
+        for (now, filed) in std::mem::take(&mut self.misfits) {
+            if attributes.keeps_own(&now, &filed)? {
+                self.tally.warnings.push(&LegWarning::Misfit { now, filed });
+            }
+        }
+        Ok(())
     }
 
     /// Adds a warning if a `filed` leg that a planner has deleted, or edited to `now`, moves by over 12 hours to `new`.

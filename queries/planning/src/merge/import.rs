@@ -211,6 +211,7 @@ impl<'a> Import<'a> {
             &|id| agreed.contains_key(&id),
             &mut compared.tally.warnings,
         );
+        compared.warn_misfits(&mut self.origins.lock())?;
         separate_ids(&inputs.stored, &mut compared);
 
         // A file that only repeats the flight leaves each moved leg its own filed attributes.

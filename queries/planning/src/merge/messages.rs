@@ -20,6 +20,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::attributes::FiledAttributes;
 use super::commands::{ImportState, MergeSink};
 use super::counts::differs;
+use super::filed_runs::has_same_route;
 use super::filing::{self, FileLeg};
 use super::flight::{FlightMerge, LegChange, free_id};
 use super::import::MergedFlight;
@@ -110,7 +111,8 @@ pub fn merge_messages(
     let mut state = ImportState::default();
     let changes: Vec<_> = flights.values().flat_map(|it| it.changes.iter().cloned()).collect();
     state.tally.count_designators(&merge.stored.values().copied().collect::<Vec<_>>(), &changes);
-    for (flight, compared) in flights {
+    for (flight, mut compared) in flights {
+        compared.warn_misfits(&mut merge.renumbered)?;
         let before = merge.filings.remove(&flight).unwrap_or_default();
         let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
         state.take(flight, MergedFlight { compared, before, filing }, output)?;
@@ -370,6 +372,12 @@ impl MessageMerge<'_> {
                         .set_for_moved_leg(&leg, source.attributes.is_for_moved_leg(&source.leg));
                     let has_new_attributes = attributes != source.attributes;
                     let result = self.continue_leg(source, &leg, has_new_attributes, merge);
+                    // An ASM's details apply to any leg with its route.
+                    if let Some(now) = self.stored(source).filter(|_| has_new_attributes)
+                        && (layer == FilingLayer::Basic || !has_same_route(&result, &leg))
+                    {
+                        merge.note_new_attributes(&now.leg, &result, &leg);
+                    }
                     if layer == FilingLayer::Basic && leg.flight() == source.leg.flight() {
                         let now = self.stored(source).map(|row| row.leg);
                         merge.warn_displaced(&source.leg, now.as_ref(), &result);

@@ -31,6 +31,24 @@ pub(super) enum Carried {
     Asm,
 }
 
+impl Carried {
+    fn as_state(self) -> &'static str {
+        match self {
+            Self::Edit => "has an edit",
+            Self::Deletion => "is deleted",
+            Self::Asm => "has an ASM",
+        }
+    }
+
+    fn as_kept(self) -> &'static str {
+        match self {
+            Self::Edit => "keeps its edits",
+            Self::Deletion => "stays deleted",
+            Self::Asm => "keeps its ASM",
+        }
+    }
+}
+
 /// A result that a planner should review. `now` is the stored leg before the import.
 #[derive(Clone, Debug)]
 pub(super) enum LegWarning {
@@ -40,6 +58,8 @@ pub(super) enum LegWarning {
     ChangeSkipped { now: Leg, filed: Leg, new: Leg },
     /// The file changes only the seats, terminals or other attributes of the flight and day that a leg has left.
     DetailsSkipped { now: Leg, filed: Leg },
+    /// The input changes the attributes of a place to which a leg with another route, type or time has come.
+    Misfit { now: Leg, filed: Leg },
     /// The file agrees with a leg's new day, but the former day is still filed.
     DayVacant { now: Leg, filed: Leg },
     /// The file cancels the day to which a leg has moved.
@@ -77,6 +97,7 @@ pub(super) enum LegWarning {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Topic {
     Move,
+    Misfit,
     Boundary,
     Deletion,
     Midnight,
@@ -95,6 +116,7 @@ impl LegWarning {
             | Self::DetailsSkipped { .. }
             | Self::DayVacant { .. }
             | Self::CancelledOnNewDay { .. } => Topic::Move,
+            Self::Misfit { .. } => Topic::Misfit,
             Self::KeptOutside(_)
             | Self::Straddling(_)
             | Self::Doubled { .. }
@@ -110,16 +132,6 @@ impl LegWarning {
     }
 
     fn line(&self) -> String {
-        let day = |leg: &Leg| date(leg.designator.day_of_origin.0);
-        let former = |now: &Leg, filed: &Leg| {
-            if now.flight() == filed.flight() {
-                format!("the flight of {}", day(filed))
-            } else if has_same_route(now, filed) {
-                format!("its former flight {}", filed.label())
-            } else {
-                format!("{}, which has its former number", filed.label())
-            }
-        };
         let (leg, result) = match self {
             Self::CancellationSkipped { now, filed } => {
                 (now, format!("stays, although the file cancels {}", former(now, filed)))
@@ -132,6 +144,7 @@ impl LegWarning {
                 let kept = "keeps its terminals, seats and other details";
                 (now, format!("{kept}, although the file changes those of {}", former(now, filed)))
             }
+            Self::Misfit { now, filed } => (now, format!("differs from {}", without_id(filed))),
             Self::DayVacant { now, filed } => {
                 (now, format!("matches the file, so the filed flight of {} has no leg", day(filed)))
             }
@@ -154,26 +167,11 @@ impl LegWarning {
                 (changed, format!("follows the file, but {} stays deleted", deleted.label()))
             }
             Self::Redated { leg, day, carried } => {
-                let result = match carried {
-                    Carried::Edit => "keeps its edits",
-                    Carried::Deletion => "stays deleted",
-                    Carried::Asm => "keeps its ASM",
-                };
-                (leg, format!("{result} as the flight of {}", date(day.0)))
+                (leg, format!("{} as the flight of {}", carried.as_kept(), date(day.0)))
             }
             Self::Displaced { leg, new, carried } => {
-                let deviation = match carried {
-                    Carried::Edit => "has an edit",
-                    Carried::Deletion => "is deleted",
-                    Carried::Asm => "has an ASM",
-                };
-                (
-                    leg,
-                    format!(
-                        "{deviation}, and matches the departure at {}",
-                        utc(new.block.departure().0)
-                    ),
-                )
+                let departure = utc(new.block.departure().0);
+                (leg, format!("{}, and matches the departure at {departure}", carried.as_state()))
             }
             Self::Revived { deleted, new } => {
                 (deleted, format!("is deleted, but {} operates that night", without_id(new)))
@@ -215,6 +213,21 @@ impl LegWarning {
     }
 }
 
+fn day(leg: &Leg) -> String {
+    date(leg.designator.day_of_origin.0)
+}
+
+/// Names the `filed` flight whose place the leg `now` has left.
+fn former(now: &Leg, filed: &Leg) -> String {
+    if now.flight() == filed.flight() {
+        format!("the flight of {}", day(filed))
+    } else if has_same_route(now, filed) {
+        format!("its former flight {}", filed.label())
+    } else {
+        format!("{}, which has its former number", filed.label())
+    }
+}
+
 fn without_id(leg: &Leg) -> String {
     let (departure, arrival) = (utc(leg.block.departure().0), utc(leg.block.arrival().0));
     format!("{} ({departure} to {arrival})", leg.label())
@@ -231,6 +244,11 @@ impl Topic {
                 "the file conflicts with legs that a planner has moved to another day or flight",
                 "A moved leg belongs to its new day and flight number. \
                  Compare these flights with filed_legs, and edit the legs that should follow the file.",
+            ),
+            Self::Misfit => (
+                "new seats, terminals or code shares do not apply to moved legs",
+                "A moved leg keeps its details while another route, aircraft type or time is filed \
+                 in its place. Give the leg the values in filed_legs, or apply an RPL with its own.",
             ),
             Self::Boundary if input == Input::Messages => (
                 "flights may have been retimed across the boundary of the messages' periods",
