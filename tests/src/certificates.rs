@@ -25,7 +25,7 @@ pub fn make(directory: &Path, authority: &str, node: &str) {
         "ec_paramgen_curve:P-256",
         "-nodes",
         "-days",
-        "2",
+        "365",
     ];
     openssl(directory, &[&made[..], &["-subj", &subject, "-keyout", &key, "-out", &root]].concat());
     let (node_key, request, certificate) =

@@ -9,11 +9,11 @@ use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::{ClientConfig, ServerConfig};
 
-use super::fields::{Fields, utc};
+use super::fields::utc;
 use super::files::{Authority, KeyPair, NO_CLIENT_USAGE, TlsError, unusable};
 use super::handshakes::explain;
 use super::verifier::{PinnedName, ServerVerifier, client_builder};
-use super::{NODE_PROTOCOL, host_of, provider};
+use super::{NODE_PROTOCOL, host_of, path, provider};
 
 /// The remaining validity from which the log announces the expiry.
 const EXPIRY_WARNING_SECONDS: u64 = 14 * 24 * 3600;
@@ -90,14 +90,15 @@ impl Credentials {
         &self.pair.pem
     }
 
-    /// Returns the earliest expiry in the chain, in seconds since 1970.
+    /// Returns the earliest expiry on the path from the certificate to its authority, in seconds since 1970.
     pub fn expires_at(&self) -> Option<u64> {
-        self.pair.chain().iter().filter_map(|it| Fields::of(it)).map(|it| it.not_after).min()
+        let roots = self.authority.as_ref().map(|it| it.certificates.as_slice());
+        path::expiry(self.pair.chain(), roots.unwrap_or_default())
     }
 
     /// Fails if these credentials would be rejected for a kind of reason that does not apply to the `current` ones.
     pub fn check_replaces(&self, current: &Self) -> Result<(), TlsError> {
-        for problem in [Self::date_problem, Self::problem] {
+        for problem in [Self::date_problem, Self::path_problem, Self::problem] {
             if let (Some(reason), None) = (problem(self), problem(current)) {
                 return Err(unusable(&self.files.certificate, reason));
             }
@@ -109,9 +110,10 @@ impl Credentials {
     pub(super) fn warning(&self) -> Option<String> {
         let soon = UnixTime::now().as_secs() + EXPIRY_WARNING_SECONDS;
         let expiry = self.expires_at().filter(|expiry| *expiry < soon);
-        let expiry = expiry.map(|at| format!("the certificate expires at {}: renew it", utc(at)));
+        let expiry =
+            expiry.map(|at| format!("{} expires at {}: renew it", self.first_to_expire(), utc(at)));
 
-        let reason = self.problem().or(expiry)?;
+        let reason = self.problem().or_else(|| self.path_problem()).or(expiry)?;
         Some(format!("\"{}\": {reason}", self.files.certificate.display()))
     }
 
@@ -121,6 +123,29 @@ impl Credentials {
 
     fn date_problem(&self) -> Option<String> {
         self.pair.date_problem()
+    }
+
+    /// Like [`Self::date_problem`], but also for an expired issuer.
+    fn path_problem(&self) -> Option<String> {
+        self.date_problem().or_else(|| {
+            let expiry = self.expires_at().filter(|at| *at < UnixTime::now().as_secs())?;
+            Some(format!("{} expired at {}: renew it", self.first_to_expire(), utc(expiry)))
+        })
+    }
+
+    /// Names the certificate that decides [`Self::expires_at`].
+    fn first_to_expire(&self) -> String {
+        let (chain, expiry) = (self.pair.chain(), self.expires_at());
+        if path::expiry(&chain[..1], &[]) == expiry {
+            return "the certificate".to_owned();
+        }
+
+        match &self.authority {
+            Some(authority) if path::expiry(chain, &[]) != expiry => {
+                format!("the certificate authority \"{}\"", authority.path.display())
+            }
+            _ => "an intermediate certificate".to_owned(),
+        }
     }
 
     /// Verifies the certificate as another node with the same certificate authority would.

@@ -5,13 +5,16 @@ use der::{Reader as _, SliceReader, Tagged as _};
 
 /// Encoded object identifiers.
 const COMMON_NAME: &[u8] = &[0x55, 4, 3];
+const SUBJECT_KEY_ID: &[u8] = &[0x55, 29, 14];
+const AUTHORITY_KEY_ID: &[u8] = &[0x55, 29, 35];
 const ALTERNATIVE_NAMES: &[u8] = &[0x55, 29, 17];
 const EXTENDED_KEY_USAGE: &[u8] = &[0x55, 29, 37];
 const CLIENT_AUTH: &[u8] = &[0x2b, 6, 1, 5, 5, 7, 3, 2];
 
-/// The tags of the optional fields `version` and `extensions`.
+/// The tags of the optional fields `version`, `extensions` and `keyIdentifier`.
 const VERSION_TAG: u8 = 0xa0;
 const EXTENSIONS_TAG: u8 = 0xa3;
+const KEY_ID_TAG: u8 = 0x80;
 
 /// The seconds between 1970 and 2000.
 const UNIX_TO_2000_SECONDS: i64 = 946_684_800;
@@ -46,6 +49,19 @@ impl<'c> Fields<'c> {
 
     pub(super) fn is_self_issued(&self) -> bool {
         self.issuer == self.subject
+    }
+
+    /// Returns whether `other` names this certificate as its issuer. Key identifiers distinguish authorities with equal
+    /// names. The signature is not checked.
+    pub(super) fn has_issued(&self, other: &Fields<'_>) -> bool {
+        let own_key = find(&self.extensions, SUBJECT_KEY_ID).and_then(first_content);
+        let keys = own_key.zip(other.issuer_key_id());
+        self.subject == other.issuer && keys.is_none_or(|(own, named)| own == named)
+    }
+
+    fn issuer_key_id(&self) -> Option<&'c [u8]> {
+        let fields = items(first_content(find(&self.extensions, AUTHORITY_KEY_ID)?)?);
+        fields.iter().find(|it| it.tag().octet() == KEY_ID_TAG).map(|it| it.value())
     }
 
     pub(super) fn has_extensions(&self) -> bool {

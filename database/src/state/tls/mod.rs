@@ -5,6 +5,7 @@ mod fields;
 mod files;
 mod handshakes;
 mod loader;
+mod path;
 mod verifier;
 
 use std::sync::Arc;

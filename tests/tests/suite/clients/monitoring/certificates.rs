@@ -42,6 +42,23 @@ impl Site {
         ));
     }
 
+    /// Replaces the certificate `node` with a chain through an intermediate that is valid for some days.
+    fn issue_chain(&self, days: i32) {
+        fs::write(self.path("extensions"), "basicConstraints=critical,CA:true").unwrap();
+        self.openssl(&format!("req {NEW_KEY} -subj /CN=middle -keyout middle.key -out middle.csr"));
+        self.openssl(&format!(
+            "x509 -req -in middle.csr -CA ca.crt -CAkey ca.key -days {days} \
+             -extfile extensions -out middle.crt"
+        ));
+        self.issue("middle", 90, LOOPBACK);
+        self.append("node.crt", "middle.crt");
+    }
+
+    fn append(&self, file: &str, other: &str) {
+        let contents = [file, other].map(|it| fs::read(self.path(it)).unwrap());
+        fs::write(self.path(file), contents.concat()).unwrap();
+    }
+
     fn start(&self, data: &str, more: &[&str]) -> Result<Server, String> {
         let tls = ["--set", "tls_certificate=../node.crt", "--set", "tls_key=../node.key"];
         Server::try_start_on(&self.path(data), &[&tls, more].concat())
@@ -113,6 +130,41 @@ fn a_working_certificate_outlasts_bad_renewals() {
     wait_for_expiry(&server, "peer_certificate", 2.0);
     assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
     wait_for_expiry(&server, "peer_certificate", 30.0);
+}
+
+#[test]
+fn the_expiry_is_that_of_the_issuing_authority() {
+    let site = Site::new();
+    for (name, days) in [("former", 1), ("issuing", 10)] {
+        site.openssl(&format!(
+            "req -x509 {NEW_KEY} -days {days} -subj /CN=ca -keyout {name}.key -out {name}.crt"
+        ));
+        site.append("ca.crt", &format!("{name}.crt"));
+    }
+    site.issue("issuing", 30, &format!("{LOOPBACK}\nauthorityKeyIdentifier=keyid"));
+    site.append("node.crt", "former.crt");
+
+    rotabase_tests::command::init(&site.path("data"), 1);
+    let server = site.start_member("data", &["--peer", "127.0.0.1:0"]);
+    wait_for_expiry(&server, "peer_certificate", 10.0);
+    wait_for_expiry(&server, "tls_certificate", 30.0);
+    server.wait_for_log("ca.crt\" expires at");
+}
+
+#[test]
+fn an_expired_intermediate_does_not_replace_a_working_chain() {
+    let (site, renewed) = (Site::new(), Site::new());
+    site.issue_chain(40);
+    let server = site.start("data", &[]).unwrap();
+
+    renewed.issue_chain(-1);
+    for file in ["node.crt", "node.key"] {
+        fs::copy(renewed.path(file), site.path(file)).unwrap();
+    }
+
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "f\n");
+    server.wait_for_log("an intermediate certificate expired at");
+    wait_for_expiry(&server, "tls_certificate", 40.0);
 }
 
 #[test]

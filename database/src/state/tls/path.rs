@@ -1,0 +1,34 @@
+//! Finds the expiry of the path from a certificate to its authority. Files often have further certificates, such as a
+//! former authority, on which no connection depends.
+
+use rustls_pki_types::CertificateDer;
+
+use super::fields::Fields;
+
+/// The maximum number of issuers on a path. It also ends a cycle of authorities that have signed each other.
+const ISSUERS_MAX: usize = 6;
+
+/// Returns the time until which the first certificate of a `chain` has a valid path, in seconds since 1970. The path ends
+/// at one of the `roots`, or where the chain has no further issuer.
+pub(super) fn expiry(chain: &[CertificateDer<'_>], roots: &[CertificateDer<'_>]) -> Option<u64> {
+    let (leaf, intermediates) = chain.split_first()?;
+    let intermediates: Vec<_> = intermediates.iter().filter_map(|it| Fields::of(it)).collect();
+    let roots: Vec<_> = roots.iter().filter_map(|it| Fields::of(it)).collect();
+    Some(expiry_from(&Fields::of(leaf)?, &intermediates, &roots, ISSUERS_MAX))
+}
+
+fn expiry_from(
+    certificate: &Fields<'_>,
+    intermediates: &[Fields<'_>],
+    roots: &[Fields<'_>],
+    issuers_left: usize,
+) -> u64 {
+    let trusted = roots.iter().filter(|it| it.has_issued(certificate));
+    let mut latest = trusted.map(|it| it.not_after).max();
+
+    if latest.is_none() && issuers_left > 0 && !certificate.has_issued(certificate) {
+        let issuers = intermediates.iter().filter(|it| it.has_issued(certificate));
+        latest = issuers.map(|it| expiry_from(it, intermediates, roots, issuers_left - 1)).max();
+    }
+    certificate.not_after.min(latest.unwrap_or(u64::MAX))
+}
