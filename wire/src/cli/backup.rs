@@ -13,7 +13,7 @@ use rotabase_queries::types::wording::counted_plain;
 use super::directory::TemporaryDirectory;
 use super::error::CliError;
 use super::signals::stop_signal;
-use super::{directory, logging, maintain, print, runtime};
+use super::{announce, directory, logging, maintain, print, runtime};
 use crate::backup::{
     Backup, BackupError, BackupState, BackupSummary, FOLLOW_INTERVAL, Location, RecoveryTarget,
     RestoreOptions, RestoreTarget, RestoredDatabase, Source, describe_effect, take_offline,
@@ -100,7 +100,7 @@ pub(super) fn backup(arguments: &BackupArguments) -> Result<(), CliError> {
         }
         if let Some(data) = data {
             let saved = take_offline(data, maintain::archive_of(data)?.as_ref(), &place).await?;
-            print(&format!("backup: {}", described(&saved)))?;
+            announce(&format!("backup: {}", described(&saved)));
         }
         if arguments.verify {
             verify(&place).await?;
@@ -145,10 +145,7 @@ async fn take(
     follows: bool,
     reread: Reread,
 ) -> Result<(), CliError> {
-    let report = |saved: &BackupState| {
-        // Standard output may have been closed.
-        let _ = print(&format!("backup: {}", described(saved)));
-    };
+    let report = |saved: &BackupState| announce(&format!("backup: {}", described(saved)));
     Ok(take_and_reread(source, place, follows, reread, report).await?)
 }
 
@@ -168,7 +165,7 @@ async fn verify(place: &Location) -> Result<(), CliError> {
     let mut failure = None;
     for backup in &backups {
         if backups.len() > 1 {
-            print(&format!("database {}", backup.database))?;
+            announce(&format!("database {}", backup.database));
         }
         if let Err(error) = verify_database(place, &backup.database).await
             && let Some(earlier) = failure.replace(error)
@@ -194,9 +191,10 @@ async fn verify_database(place: &Location, database: &str) -> Result<(), CliErro
     let files = counted_plain(found.files, "file", "files");
     let bytes = size(found.bytes);
     let state = if done.repairs.is_empty() { "all intact" } else { "restorable with repairs" };
-    print(&format!(
+    announce(&format!(
         "backup: {events} events in {rows} log entries up to {at}, {files} of {bytes}, {state}"
-    ))
+    ));
+    Ok(())
 }
 
 async fn delete_old(
@@ -214,14 +212,14 @@ async fn delete_old(
     let removed = place.keep_since(since).await?;
     let files = counted_plain(files + removed.files, "unneeded file", "unneeded files");
     let bytes = size(bytes + removed.bytes);
-    print(&format!("backup: deleted {files} of {bytes}"))?;
+    announce(&format!("backup: deleted {files} of {bytes}"));
     let mut earlier = place.backups().await?;
     earlier.pop();
     for backup in earlier.iter().filter(|backup| backup.at.is_some_and(|end| end < since)) {
         let backup = summary(backup);
-        print(&format!(
+        announce(&format!(
             "backup: kept {backup}; if that database is retired, pass its ID to --retire"
-        ))?;
+        ));
     }
     Ok(())
 }

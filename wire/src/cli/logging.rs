@@ -28,6 +28,9 @@ pub(super) fn start_for_errors(config: &Config) {
 
 fn start_with(config: &Config, filter: EnvFilter) {
     let builder = tracing_subscriber::fmt().with_env_filter(filter).with_writer(std::io::stderr);
+    // The subscriber would report a failed write with `eprintln!`, which panics if it fails too.
+    let builder = builder.log_internal_errors(false);
+
     let (refilter, started): (Refilter, _) = match config.log_format {
         LogFormat::Text => {
             let builder = builder.with_ansi(false).with_filter_reloading();

@@ -14,7 +14,7 @@ use super::error::CliError;
 use super::reload::Source;
 use super::serve::{Probes, Serving, listen, listen_in};
 use super::signals::{hangups, stop_signal_or_end_of_input};
-use super::{StartArguments, directory, logging, print, runtime};
+use super::{StartArguments, announce, directory, logging, runtime};
 use crate::address;
 use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
@@ -84,7 +84,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
             Serving::start(opened, listeners, &config, &source, certificates, random).await?;
         addresses = Some(serving.addresses());
         let endpoints = serving.endpoints();
-        print(&if arguments.json { endpoints.to_json() } else { endpoints.to_string() })?;
+        announce(&if arguments.json { endpoints.to_json() } else { endpoints.to_string() });
         let served = serving.run(asked_to_stop.as_mut(), Some(hangups)).await;
         // A stop signal that arrived while the database closed cancels the restart. The next start repairs the data.
         if served.is_err() && tokio::time::timeout(Duration::ZERO, asked_to_stop).await.is_ok() {

@@ -19,6 +19,29 @@ fn lines(log: &str, text: &str) -> Vec<String> {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn a_full_disk_for_the_output_ends_neither_a_server_nor_a_backup() {
+    let redirected = |redirection: &str| {
+        let mut shell = Command::new("sh");
+        shell
+            .arg("-c")
+            .arg(format!("exec \"$0\" \"$@\" {redirection}"))
+            .arg(rotabase_tests::server::binary());
+        shell
+    };
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("data");
+
+    let server = Server::try_launch(redirected("2>/dev/full"), "127.0.0.1", 0, &data, &[]).unwrap();
+    assert!(server.psql("SELECT 1 / 0;").err.contains("division by zero"));
+    server.run("INSERT INTO airports (code) VALUES ('FRA');");
+
+    let mut backup = redirected(">/dev/full 2>&1");
+    backup.args(["backup", "--verify", "--keep", "1 day", "--from", &server.conninfo(), "--to"]);
+    tool::run(backup.arg(directory.path().join("backup")), "").expect_success();
+}
+
+#[test]
 fn log_statement_selects_the_logged_statements() {
     let server = Server::start();
     for (level, expected) in [("none", 0), ("ddl", 1), ("mod", 3), ("all", 4)] {

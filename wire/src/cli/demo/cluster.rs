@@ -19,7 +19,7 @@ use crate::cli::serve::{free_port, reachable};
 use crate::cli::signals::{restart_requests, stop_signal_or_hangup};
 use crate::cli::start::database_config;
 use crate::cli::workload::{VALIDATION_SCRIPT, script_argument, shell_word};
-use crate::cli::{demo_schedule, directory, notify, print};
+use crate::cli::{announce, demo_schedule, directory, notify};
 use crate::config::Config;
 use crate::database::DatabaseConfig;
 use crate::env::SystemRandom;
@@ -231,7 +231,8 @@ impl DemoCluster<'_> {
         });
         lines.push("When a server stops, the demo prints the command that restarts it.".to_owned());
         lines.push(format!("The servers' logs are in {}.\n{ROLES_AND_EXIT}", self.root.display()));
-        print(&lines.join("\n"))
+        announce(&lines.join("\n"));
+        Ok(())
     }
 
     /// Writes the pgbench scripts, and returns the instructions for running them.
@@ -270,29 +271,24 @@ impl DemoCluster<'_> {
             let is_restart = tokio::time::timeout(POLL_INTERVAL, restarts.recv()).await.is_ok();
             for server in &mut self.servers {
                 match server.poll()? {
-                    Some(Transition::Ready) => report(&server.description().unwrap_or_default()),
+                    Some(Transition::Ready) => announce(&server.description().unwrap_or_default()),
                     Some(Transition::Exited(status)) => {
                         if status.code().is_some_and(|code| code != 0) {
-                            report(&server.log_excerpt());
+                            announce(&server.log_excerpt());
                         }
                         let (name, demo) = (&server.name, std::process::id());
-                        report(&format!(
+                        announce(&format!(
                             "{name} stopped ({status}). Restart it with: kill -USR1 {demo}"
                         ));
                     }
                     None => {}
                 }
                 if is_restart && let Err(error) = server.start() {
-                    report(&error.to_string());
+                    announce(&error.to_string());
                 }
             }
         }
     }
-}
-
-/// Prints an event. The cluster keeps running if a script has read the addresses and closed the pipe.
-fn report(event: &str) {
-    let _ = print(event);
 }
 
 /// Runs a query that waits for all committed writes.

@@ -23,7 +23,7 @@ use super::reload::Source;
 use super::serve::{Serving, free_port, listen};
 use super::signals::stop_signal_or_hangup;
 use super::start::database_config;
-use super::{ServerArguments, demo_schedule, directory, logging, print, runtime};
+use super::{ServerArguments, announce, demo_schedule, directory, logging, runtime};
 use crate::database::{Database, DatabaseConfig};
 use crate::descriptors::DescriptorBudget;
 use crate::env::SystemRandom;
@@ -121,8 +121,8 @@ pub(super) fn run(demo: &DemoArguments) -> Result<(), CliError> {
         let certificates = super::certificates::Certificates::load(&config)?;
         let serving =
             Serving::start(database, listeners, &config, &source, certificates, random).await?;
-        print(&serving.endpoints().to_string())?;
-        print(&format!("{SUGGESTIONS}\n{ROLES_AND_EXIT}"))?;
+        announce(&serving.endpoints().to_string());
+        announce(&format!("{SUGGESTIONS}\n{ROLES_AND_EXIT}"));
         serving.run(asked_to_stop, None).await
     })
 }
