@@ -100,7 +100,8 @@ pub fn log_refused_login(
         application,
         client = client.map(tracing::field::display),
         sqlstate = error.state.0,
-        reason = %in_one_entry(&error.message),
+        // The message can quote the user's name.
+        reason = %without_controls(&in_one_entry(&error.message)),
         "connection refused"
     );
 }
@@ -194,6 +195,19 @@ fn in_one_entry(text: &str) -> Cow<'_, str> {
         return Cow::Owned(text.replace('\r', "").replace('\n', "\n\t"));
     }
     text
+}
+
+/// Escapes control characters, which a terminal that shows the log would execute.
+fn without_controls(text: &str) -> String {
+    let mut escaped = String::with_capacity(text.len());
+    for character in text.chars() {
+        if character.is_control() {
+            escaped.extend(character.escape_debug());
+        } else {
+            escaped.push(character);
+        }
+    }
+    escaped
 }
 
 #[cfg(test)]

@@ -42,6 +42,15 @@ fn a_full_disk_for_the_output_ends_neither_a_server_nor_a_backup() {
 }
 
 #[test]
+fn a_refused_user_name_is_logged_without_control_characters() {
+    let server = Server::start();
+    assert!(!as_user(&server, "'a\u{1b}[2J\nb'", "", "SELECT 1").success);
+
+    let log = server.wait_for_log("connection refused");
+    assert!(log.contains("a\\u{1b}[2J") && !log.contains(['\u{1b}', '\t']), "{log:?}");
+}
+
+#[test]
 fn log_statement_selects_the_logged_statements() {
     let server = Server::start();
     for (level, expected) in [("none", 0), ("ddl", 1), ("mod", 3), ("all", 4)] {
