@@ -64,13 +64,13 @@ impl<'a> TableBuilder<'a> {
         }
     }
 
-    /// Appends a row and sets its null numeric columns to zero, as statistics views need.
+    /// Appends a row and sets the numeric columns that it does not supply to zero, as statistics views need.
     pub(crate) fn push_counts(&mut self, row: Vec<Datum>) {
         let start = self.values.len();
         self.push_row(row);
-        for (value, column) in self.values[start..].iter_mut().zip(&self.schema.columns) {
-            if value.is_null() && column.ty.category() == b'N' {
-                *value = cell::nothing(column.ty);
+        for (place, column) in self.schema.columns.iter().enumerate() {
+            if column.ty.category() == b'N' && !self.places.contains(&place) {
+                self.values[start + place] = cell::nothing(column.ty);
             }
         }
     }

@@ -118,6 +118,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         "Application name reported in logs and in event metadata.",
     ),
     accepted("array_nulls", "on", SettingKind::Word(&["on"]), ALWAYS_MET),
+    accepted("autovacuum_max_workers", "0", SettingKind::Fixed, ALWAYS_MET),
     accepted(
         "backslash_quote",
         "safe_encoding",

@@ -34,7 +34,7 @@ fn statements(scope: &Scope<'_>, rows: &mut TableBuilder<'_>) {
 
     for statement in scope.state.statement_statistics() {
         let is_visible = sees_all || statement.role == own;
-        rows.push([
+        rows.push_counts(vec![
             oid(statement.role),
             oid(DATABASE_OID),
             bool(true),

@@ -12,11 +12,18 @@ use super::{first_token, gap};
 /// The length in bytes beyond which a text without literals is truncated.
 const TEXT_BYTES_MAX: usize = 4 << 10;
 
-/// Recognises the literals among consecutive tokens.
+/// The first words of the statements that name a savepoint or a cursor.
+const NAMING_COMMANDS: [&str; 7] =
+    ["savepoint", "release", "rollback", "declare", "fetch", "move", "close"];
+
+/// Recognises the literals among consecutive tokens. The numbered name of a savepoint or a cursor counts as one, because
+/// frameworks generate a new name for each use.
 #[derive(Default)]
 struct Literals {
     /// Whether a number is the position of a column, as in `ORDER BY 2 DESC, 1`.
     in_positions: bool,
+    /// Whether a name is that of a savepoint or a cursor. `None` before a statement's first token.
+    in_naming_command: Option<bool>,
 }
 
 impl Literals {
@@ -30,7 +37,19 @@ impl Literals {
             _ => false,
         };
 
+        self.in_naming_command = match (self.in_naming_command, token) {
+            (_, Token::SemiColon) => None,
+            (None, Token::Word(word)) => {
+                Some(NAMING_COMMANDS.iter().any(|it| word.value.eq_ignore_ascii_case(it)))
+            }
+            (Some(true), Token::Word(word)) => Some(word.keyword != Keyword::FOR),
+            (current, _) => current.or(Some(false)),
+        };
+
         match token {
+            Token::Word(word) if self.in_naming_command == Some(true) => {
+                word.value.contains(|it: char| it.is_ascii_digit())
+            }
             Token::Number(..) => !self.in_positions,
             Token::SingleQuotedString(_)
             | Token::EscapedStringLiteral(_)

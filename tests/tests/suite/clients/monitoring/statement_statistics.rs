@@ -42,6 +42,37 @@ async fn executions_are_grouped_without_their_literals() {
 }
 
 #[test]
+fn numbered_savepoints_and_cursors_share_their_entries() {
+    let server = Server::start();
+    for n in 1..=3 {
+        server.run(&format!(
+            r#"BEGIN; SAVEPOINT "s14_x{n}"; ROLLBACK TO s14_x{n}; RELEASE s14_x{n};
+            DECLARE c{n} CURSOR FOR SELECT 1 AS a1; FETCH FORWARD 9 FROM c{n}; CLOSE c{n};"#
+        ));
+    }
+
+    assert_eq!(
+        server.run("SELECT query FROM pg_stat_statements WHERE calls = 3 ORDER BY query;"),
+        "BEGIN\nCLOSE $1\nDECLARE $1 CURSOR FOR SELECT $2 AS a1\nFETCH FORWARD $1 FROM $2\n\
+         RELEASE $1\nROLLBACK TO $1\nSAVEPOINT $1\n"
+    );
+}
+
+#[test]
+fn monitoring_tools_find_the_function_and_the_unmeasured_columns() {
+    let server = Server::start();
+    assert_eq!(server.rows("SHOW autovacuum_max_workers;"), "0");
+
+    for (source, has_texts) in [("", "t"), ("(true)", "t"), ("(false)", "f")] {
+        let query = format!(
+            "SELECT max(calls), sum(blk_read_time + total_plan_time + wal_bytes), count(query) > 0
+            FROM pg_stat_statements{source};"
+        );
+        assert_eq!(server.rows(&query), format!("1|0|{has_texts}"));
+    }
+}
+
+#[test]
 fn only_superusers_see_and_reset_the_statements_of_others() {
     let server = Server::start();
     server.run("CREATE EXTENSION IF NOT EXISTS pg_stat_statements; CREATE ROLE anna;");
