@@ -15,7 +15,7 @@ use crate::sheet::Sheet;
 use crate::tables::{ColumnId, TABLES};
 use crate::values::dates::Calendar;
 use crate::values::times::{TIMES, moment};
-use crate::values::{codes, is_digits};
+use crate::values::{aircraft_types, codes, is_digits};
 
 /// The fewest values that describe a leg: its flight, its route and two times.
 const LEG_VALUES_MIN: usize = 4;
@@ -49,7 +49,7 @@ impl LegParts {
             } else if is_digits(text) || TIMES.admits(text, &calendar) {
                 parts.numbers += 1;
             } else if codes::designator(text).is_some() {
-                parts.designators += 1;
+                parts.designators += usize::from(aircraft_types::iata_code(text).is_none());
             } else if text.chars().count() <= ROUTE_CHARS_MAX && codes::route(text).is_some() {
                 parts.airports += 2;
             } else if (is_one_case || text.contains('(')) && codes::airport(text).is_some() {
@@ -69,13 +69,17 @@ fn cells_resemble_leg(cells: &[&str], is_total: bool) -> bool {
     cells.len() >= LEG_VALUES_MIN && found >= 2 + usize::from(is_total)
 }
 
-/// Returns whether a text has a flight, a route and two times before it turns into a sentence.
+/// Returns whether a text has a flight, a route, and two times or a date, before it turns into a sentence.
 fn text_resembles_leg(cells: &[&str]) -> bool {
-    let (mut values, mut words) = (Vec::new(), 0);
+    let has_capitals = cells.iter().any(|it| it.contains(char::is_uppercase));
+    let (mut values, mut words, mut has_date) = (Vec::new(), 0, false);
     for word in cells.iter().flat_map(|it| it.split_whitespace()) {
-        if word.chars().all(char::is_lowercase) {
+        if word.chars().all(char::is_lowercase) && (has_capitals || codes::airport(word).is_none())
+        {
             words += 1;
-        } else if words < SENTENCE_WORDS_MIN && Calendar::default().date(word).is_none() {
+        } else if Calendar::default().date(word).is_some() {
+            has_date = true;
+        } else if words < SENTENCE_WORDS_MIN {
             values.extend(word.split(['-', '–', '/']).filter(|it| !it.is_empty()));
         }
     }
@@ -86,6 +90,12 @@ fn text_resembles_leg(cells: &[&str]) -> bool {
         (3..=5).contains(&number.len()) && is_digits(&number.replacen(['.', 'h'], "", 1))
     };
     let parts = LegParts::count(&values);
+    let begins_with_flight =
+        values.first().is_some_and(|it| LegParts::count(&[it]).designators > 0);
+    if begins_with_flight && words == 0 && has_date && parts.airports == 2 {
+        return true;
+    }
+
     values.retain(|it| codes::airport(it).is_none());
     let has_bare_times = values
         .windows(2)
