@@ -1,9 +1,12 @@
 # A cluster of three nodes and a read replica on one host:
 #   packaging/release "$(packaging/build-portable)" dist
 #   head -c 18 /dev/urandom | base64 > packaging/rotabase-password
-#   docker compose -f packaging/compose.yaml up --build --detach
+#   INITIAL_SHARDS=1 docker compose -f packaging/compose.yaml up --build --detach
 #   psql "host=127.0.0.1 port=7432 user=rotabase dbname=rotabase"
 # The console is at http://127.0.0.1:7480, for the role rotabase with that password.
+#
+# The first start fixes the shard count. One shard is fastest for three nodes. Omit INITIAL_SHARDS to get 16, which
+# write nodes need to share the load.
 #
 # `--profile write-nodes` adds three write nodes and turns the three full nodes into query nodes. Send INSERTs to
 #   psql "host=127.0.0.1,127.0.0.1,127.0.0.1 port=7632,7642,7652 user=rotabase dbname=rotabase"
@@ -15,7 +18,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 90s
   secrets: [rotabase-password]
-  environment:
+  environment: &environment
     # Browsers on this host connect through Docker's bridge networks.
     ROTABASE_CONSOLE_PLAIN_NETWORKS: 172.16.0.0/12,192.168.0.0/16
 
@@ -35,6 +38,9 @@ services:
       context: ..
       dockerfile: packaging/container/Containerfile
     command: [start, --peer, "node1:7433"]
+    environment:
+      <<: *environment
+      INITIAL_SHARDS: ${INITIAL_SHARDS:-16}
     ports: ["127.0.0.1:7432:7432", "127.0.0.1:7480:7480"]
     volumes: ["node1:/var/lib/rotabase"]
   node2:

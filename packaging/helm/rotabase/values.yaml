@@ -7,10 +7,16 @@ image:
 # The number of full nodes. Shards have three voters, or five after `rotabase cluster voters 5`.
 nodes: 3
 
+# The shard count of a new database. It cannot be changed later: upgrades, added nodes and restores keep the stored count.
+# If null, it is 1 for at most three nodes without write nodes, and otherwise 16. One shard needs the least CPU, but one
+# node then processes all writes. Choose 16 if you may add full nodes to spread the writes, or 12 if you may add write
+# nodes. Images of 0.1.4 and older ignore this value and create 16.
+shards: null
+
 # Write nodes accept INSERTs at the service RELEASE-rotabase-write. The full nodes (`nodes`) serve all statements at
 # RELEASE-rotabase. Before you lower `count`, drain and remove the nodes of the last pods.
 writeNodes:
-  # 0, or at least 3.
+  # 0, or at least 3. They share the writes only if the database was created with several `shards`.
   count: 0
   # The volume size of each write node. Defaults to `storage.size`.
   storageSize: ""
@@ -44,7 +50,7 @@ settings:
 # `tls_certificate: /etc/rotabase/certificates/tls.crt`. Use absolute paths. A peer certificate must be valid for the
 # nodes' names, `*.RELEASE-rotabase-nodes.NAMESPACE.svc`. With write nodes, it must also be valid for
 # `*.RELEASE-rotabase-write-nodes.NAMESPACE.svc`. Read replicas and the jobs present it too.
-# Running servers load a renewed certificate. A changed certificate authority needs `SELECT pg_reload_conf()` in each pod.
+# Running servers load a renewed certificate. To change the certificate authority, follow docs/operations/security.md.
 certificatesSecret: ""
 
 logArchive:

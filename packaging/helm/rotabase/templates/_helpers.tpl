@@ -13,6 +13,12 @@
 {{ include "rotabase.hosts" (dict "root" . "suffix" ":7433") | splitList "," | first }}
 {{- end }}
 
+{{/* The shard count of a new database. */}}
+{{- define "rotabase.shards" -}}
+{{- $isSmall := and (le (int .Values.nodes) 3) (not (.Values.writeNodes).count) -}}
+{{ .Values.shards | default (ternary 1 16 $isSmall) }}
+{{- end }}
+
 {{- define "rotabase.secret" -}}
 {{ .Values.existingSecret | default (include "rotabase.name" .) }}
 {{- end }}

@@ -38,4 +38,6 @@ data:
     fi
     # The node listens on its DNS name, which resolves shortly after the pod starts.
     until getent hosts "$(host "$number")" > /dev/null; do sleep 1; done
+    # The default changes with the number of nodes. In the pod template, such a change would restart every node.
+    export INITIAL_SHARDS={{ include "rotabase.shards" . }}
     exec /usr/lib/rotabase/entrypoint start --peer "$(address "$number")" ${join:+--join "$join"} "$@"

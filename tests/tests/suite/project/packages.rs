@@ -154,12 +154,13 @@ fn container_sets_its_password_and_reports_readiness() {
     let ask = |password: &str| {
         let conninfo = format!("host=127.0.0.1 port={} user=rotabase dbname=rotabase", ports.0);
         let mut psql = Command::new("psql");
-        psql.args(["-X", "-w", "-Atc", "SELECT count(*) FROM legs"]).arg(conninfo);
+        psql.args(["-X", "-w", "-Atc", "SELECT count(*) FROM rotabase.shards"]).arg(conninfo);
         tool::run(psql.env("PGPASSWORD", password), "")
     };
-    // The second start reuses the database that the first created.
-    for _ in 0..2 {
+    // The second start reuses the database that the first created, with its shard count.
+    for shards in ["2", "3"] {
         let mut start = script("entrypoint", directory.path(), ports);
+        start.env("INITIAL_SHARDS", shards);
         start.arg("start").stdout(Stdio::null()).stderr(Stdio::null());
         let server = Contained(start.spawn().expect("sh is there"));
         let began = Instant::now();
@@ -167,7 +168,7 @@ fn container_sets_its_password_and_reports_readiness() {
             assert!(began.elapsed() < DEADLINE, "it is not ready");
             std::thread::sleep(Duration::from_millis(100));
         }
-        assert_eq!(ask(password).expect_success(), "0\n");
+        assert_eq!(ask(password).expect_success(), "2\n");
         let refused = ask("another");
         assert!(refused.err.contains("password authentication failed"), "{refused:?}");
         drop(server);
