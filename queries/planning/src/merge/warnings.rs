@@ -144,7 +144,9 @@ impl LegWarning {
                 let kept = "keeps its terminals, seats and other details";
                 (now, format!("{kept}, although the file changes those of {}", former(now, filed)))
             }
-            Self::Misfit { now, filed } => (now, format!("differs from {}", without_id(filed))),
+            Self::Misfit { now, filed } => {
+                (now, format!("has another route, type or time than {}", without_id(filed)))
+            }
             Self::DayVacant { now, filed } => {
                 (now, format!("matches the file, so the filed flight of {} has no leg", day(filed)))
             }
