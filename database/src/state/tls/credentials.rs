@@ -125,10 +125,15 @@ impl Credentials {
         self.pair.date_problem()
     }
 
-    /// Like [`Self::date_problem`], but also for an expired issuer.
+    /// Like [`Self::date_problem`], but also for the issuers.
     fn path_problem(&self) -> Option<String> {
         self.date_problem().or_else(|| {
-            let expiry = self.expires_at().filter(|at| *at < UnixTime::now().as_secs())?;
+            let now = UnixTime::now().as_secs();
+            if self.authority.is_none() {
+                return path::issuer_problem(self.pair.chain(), now);
+            }
+
+            let expiry = self.expires_at().filter(|at| *at < now)?;
             Some(format!("{} expired at {}: renew it", self.first_to_expire(), utc(expiry)))
         })
     }

@@ -47,6 +47,14 @@ impl<'c> Fields<'c> {
         })
     }
 
+    /// Describes why the certificate is not valid at `now`, without naming it.
+    pub(super) fn date_problem(&self, now: u64) -> Option<String> {
+        if now > self.not_after {
+            return Some(format!("expired at {}: renew it", utc(self.not_after)));
+        }
+        (now < self.not_before).then(|| format!("is not valid before {}", utc(self.not_before)))
+    }
+
     pub(super) fn is_self_issued(&self) -> bool {
         self.issuer == self.subject
     }

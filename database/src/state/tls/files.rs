@@ -8,7 +8,7 @@ use rustls_pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
 use tokio_rustls::rustls::sign::{CertifiedKey, SigningKey, SingleCertAndKey};
 use tokio_rustls::rustls::{Error, InconsistentKeys, RootCertStore};
 
-use super::fields::{Fields, utc};
+use super::fields::Fields;
 use super::handshakes::explain;
 use super::provider;
 
@@ -110,16 +110,8 @@ impl KeyPair {
 
     /// Describes why the certificate is not valid now.
     pub(super) fn date_problem(&self) -> Option<String> {
-        let now = UnixTime::now().as_secs();
-        // Clients ignore a further certificate that they do not need, such as an expired cross-signed root.
-        let leaf = Fields::of(self.chain().first()?);
-        let invalid = leaf.filter(|it| !(it.not_before..=it.not_after).contains(&now))?;
-
-        Some(if now > invalid.not_after {
-            format!("the certificate expired at {}: renew it", utc(invalid.not_after))
-        } else {
-            format!("the certificate is not valid before {}", utc(invalid.not_before))
-        })
+        let problem = Fields::of(self.chain().first()?)?.date_problem(UnixTime::now().as_secs())?;
+        Some(format!("the certificate {problem}"))
     }
 
     /// Fails if the certificate has expired or is not valid yet.

@@ -11,10 +11,27 @@ const ISSUERS_MAX: usize = 6;
 /// Returns the time until which the first certificate of a `chain` has a valid path, in seconds since 1970. The path ends
 /// at one of the `roots`, or where the chain has no further issuer.
 pub(super) fn expiry(chain: &[CertificateDer<'_>], roots: &[CertificateDer<'_>]) -> Option<u64> {
-    let (leaf, intermediates) = chain.split_first()?;
-    let intermediates: Vec<_> = intermediates.iter().filter_map(|it| Fields::of(it)).collect();
+    let (leaf, intermediates) = parse(chain)?;
     let roots: Vec<_> = roots.iter().filter_map(|it| Fields::of(it)).collect();
-    Some(expiry_from(&Fields::of(leaf)?, &intermediates, &roots, ISSUERS_MAX))
+    Some(expiry_from(&leaf, &intermediates, &roots, ISSUERS_MAX))
+}
+
+/// Describes why the intermediate that has issued the first certificate of a `chain` is not valid at `now`. Every client
+/// needs that one, whereas a later one can be a cross-signed copy of a root that clients trust directly.
+pub(super) fn issuer_problem(chain: &[CertificateDer<'_>], now: u64) -> Option<String> {
+    let (leaf, intermediates) = parse(chain)?;
+    let issuers = intermediates.iter().filter(|it| it.has_issued(&leaf));
+
+    // One valid issuer suffices.
+    let problems: Option<Vec<_>> = issuers.map(|it| it.date_problem(now)).collect();
+    Some(format!("an intermediate certificate {}", problems?.first()?))
+}
+
+/// Returns the leaf and the intermediates of a chain. It omits roots, because clients use their own copies.
+fn parse<'c>(chain: &'c [CertificateDer<'_>]) -> Option<(Fields<'c>, Vec<Fields<'c>>)> {
+    let (leaf, others) = chain.split_first()?;
+    let others = others.iter().filter_map(|it| Fields::of(it));
+    Some((Fields::of(leaf)?, others.filter(|it| !it.has_issued(it)).collect()))
 }
 
 fn expiry_from(
@@ -26,7 +43,7 @@ fn expiry_from(
     let trusted = roots.iter().filter(|it| it.has_issued(certificate));
     let mut latest = trusted.map(|it| it.not_after).max();
 
-    if latest.is_none() && issuers_left > 0 && !certificate.has_issued(certificate) {
+    if latest.is_none() && issuers_left > 0 {
         let issuers = intermediates.iter().filter(|it| it.has_issued(certificate));
         latest = issuers.map(|it| expiry_from(it, intermediates, roots, issuers_left - 1)).max();
     }

@@ -168,6 +168,20 @@ fn an_expired_intermediate_does_not_replace_a_working_chain() {
 }
 
 #[test]
+fn a_chain_may_end_with_an_expired_cross_signed_root() {
+    let site = Site::new();
+    site.issue_chain(40);
+    let server = site.start("data", &[]).unwrap();
+
+    certificates::make(site.0.path(), "other", "unused");
+    site.openssl("req -new -key ca.key -subj /CN=ca -out ca.csr");
+    site.openssl("x509 -req -in ca.csr -CA other.crt -CAkey other.key -days -1 -out cross.crt");
+    site.append("node.crt", "cross.crt");
+
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
+}
+
+#[test]
 fn backups_and_replicas_accept_exactly_the_trusted_self_signed_certificate() {
     let site = Site::new();
     let sign_itself = |name: &str, days: u8| {
