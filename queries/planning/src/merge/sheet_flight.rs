@@ -148,7 +148,12 @@ impl Row<'_> {
         if lacks_sequence && is_as_filed {
             self.leg.leg_sequence = filed.leg_sequence;
         }
-        if self.read.derives_origin && is_as_filed {
+
+        // Another UTC offset can give the same departure another local date.
+        let keeps_offset = self.read.lacks(LegField::DepartureUtcOffset)
+            || !self.read.has_offsets[0]
+            || self.leg.departure_utc_offset_minutes == filed.departure_utc_offset_minutes;
+        if self.read.derives_origin && is_as_filed && keeps_offset {
             self.leg.designator.day_of_origin = filed.designator.day_of_origin;
         } else if self.read.derives_origin && !self.read.has_offsets[0] {
             // The filing is the only evidence of the airport's local time.

@@ -95,6 +95,12 @@ async fn the_laws_hold_for_a_few_seeds() {
     check_seeds(2..4, Formats::InTurn).await;
 }
 
+/// The seed moves a night flight across the clock change, onto the departure that was filed for the day before.
+#[tokio::test]
+async fn a_new_utc_offset_gives_an_equal_departure_another_day() {
+    check_seeds(292..293, Formats::Sheets).await;
+}
+
 #[tokio::test]
 #[ignore = "slow"]
 async fn many_seeds_obey_the_laws_with_sheets() {
