@@ -4,6 +4,9 @@
 //! A database opens under its [`Supervisor`]. Supervised tasks and threads run under the same one, so the work that they
 //! start inherits it. A statement runs under none, and its panic fails only that statement. A component that a statement
 //! can call therefore keeps the supervisor under which it was created.
+//!
+//! A panic hook cannot replace the supervisor, because the hook belongs to the embedding program. It would also need a
+//! mark on every thread that works for a statement, and a missing mark would let a client end the server.
 
 use std::any::type_name;
 use std::cell::RefCell;

@@ -14,6 +14,8 @@
 //! ```
 //!
 //! Public positions sort in log order, and equal the internal positions on the original timeline.
+//!
+//! A cluster ID in the position token would not do, because existing parsers would reject it.
 
 use crate::position::{ENTRY_EVENTS_MAX, Position};
 

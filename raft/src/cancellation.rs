@@ -2,6 +2,10 @@
 //!
 //! A cancellation acts as if [`Timeouts::started`] had expired. A write that is still waiting fails and can never be
 //! stored. A write on which a leader has started returns its real outcome.
+//!
+//! A cancel request withdraws a write from its queue under the lock with which the leader takes it, so only one of them
+//! succeeds. The coordinator infers nothing from sending a withdrawal. It returns 57014 only in place of an error that
+//! proves that the write can never be stored. A two-phase commit can be cancelled until it starts to commit.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -10,6 +10,8 @@
 //!
 //! The head lists codes, rotations and violations. Columns refer to codes and rotations by index. [`LEG_COLUMNS`] and
 //! [`DAY_COLUMNS`] define the columns.
+//!
+//! The board receives its legs as columns, because JSON rows are large and slow to parse.
 
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;

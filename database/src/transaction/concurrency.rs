@@ -1,4 +1,7 @@
 //! Applies `rotabase.concurrency` to a session's transactions, and recommends it after avoidable conflicts.
+//!
+//! The queries of a locking session take a read barrier. A client that alternates between members would otherwise lose
+//! its own updates. `strong` would also confirm the catalog, and add two round trips to each UPDATE.
 
 use rotabase_queries::error::{SqlError, SqlState, error};
 

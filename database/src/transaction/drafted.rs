@@ -7,6 +7,10 @@
 //! Later parts find the effects of earlier ones in that transaction's view. Decisions are deterministic, so the leaders
 //! emit the same events if the versions are unchanged. Otherwise the [open write](super::open_write) reserves the
 //! aggregates and runs the statement again.
+//!
+//! The commands go to the shards even after an error, so that the statement waits for locked rows first. Repeating a
+//! COMMIT under row locks could starve, because those locks do not keep new legs out of a rotation. Plain INSERTs look
+//! no earlier rows up, so they skip the private transaction, which would decide each command twice.
 
 use rotabase_engine::schedule::Schedule;
 use rotabase_queries::error::{Result, SqlError};

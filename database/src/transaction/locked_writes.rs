@@ -8,6 +8,14 @@
 //!
 //! Locks only grow. A repeated run is the last unless a row that it has newly locked has changed, or its events are no
 //! longer valid. A failed run also locks its rows, because their holder may remove the cause of the error.
+//!
+//! A first run is repeated if its aggregates have changed, or another aggregate has gained one of its new leg ids.
+//! Comparing aggregates in later runs would never end beside steady inserts, and invalid events cause only a limited
+//! number of runs. Optimistic implicit transactions do the same, except for COPY and CALL.
+//!
+//! A filing is its flight's own row, so the leader also stops imports that take no locks. A transaction never requests
+//! an exclusive lock again for a later statement. That statement still takes the barrier, because a lock does not cover
+//! the leg's neighbours.
 
 use std::collections::BTreeSet;
 

@@ -1,5 +1,18 @@
 //! Enforces the primary key of `legs` at COMMIT. A transaction does not lock the ids of its new legs while it runs, so
 //! only this check detects a concurrent insert of the same id. It also covers the ids that the transaction did not find.
+//!
+//! # Absent ids
+//!
+//! An absent leg has no version, so a commit also locks and looks up the ids that it did not find. Its position in the
+//! serial order is the moment at which it has all its key locks. Its reservations are valid then, because their shards
+//! confirm them afterwards. If T inserts an id that U did not find, either U waits and finds the leg, or T gets its
+//! lock after U's outcome. Sentinels would not suffice, because T takes none.
+//!
+//! A commit that does not insert such an id also shares one sentinel. A holder of all sentinels validates its reads
+//! before it locks its keys, so it would otherwise miss a commit between those two steps. Releases up to 0.1.3 hold all
+//! sentinels to validate absent ids, so this rule also orders a commit with theirs. Below SERIALIZABLE, a commit that
+//! inserts and keeps all its absent ids needs no sentinel, because the second of two inserters finds the leg of the
+//! first.
 
 use std::collections::BTreeSet;
 

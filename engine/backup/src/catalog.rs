@@ -2,6 +2,9 @@
 //!
 //! A file stores its newest version whole, and each earlier one as the difference from its successor. No version
 //! depends on another file.
+//!
+//! One lost file therefore cannot make later roles unreadable. If a backup lacks a token's catalog revision, a restore
+//! takes the next one, because the previous one could revive a dropped role.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;

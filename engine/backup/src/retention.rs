@@ -6,6 +6,8 @@
 //! A backup is deleted by replacing its manifest with an empty one that keeps `next_number`. A node writes the archive
 //! marker before it reads the manifest, and pruning reads the marker after it reads the empty manifest. Therefore either
 //! the node sees the empty manifest and keeps its entries, or pruning sees the marker and keeps the files.
+//!
+//! A lock would be simpler, but a store without conditional writes cannot provide one.
 
 use object_store::ObjectStoreExt as _;
 

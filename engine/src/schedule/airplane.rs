@@ -1,4 +1,6 @@
 //! The airplane aggregate: an airplane's type, minimum ground time, assigned rotations and maintenance periods.
+//!
+//! An airplane has a set of rotations, so that a week can move as a unit and one aggregate sees all its assignments.
 
 use smallvec::SmallVec;
 

@@ -1,5 +1,8 @@
 //! Child rows: the maintenance periods of an airplane and the ground time rules of an airport. They belong to their
 //! owner's aggregate, and are removed with it.
+//!
+//! One shard decides the keys and cascading deletes of child rows. In return, changes to two periods of one airplane
+//! conflict.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,4 +1,8 @@
 //! A leg and its designator.
+//!
+//! A version belongs to an aggregate, so the cost of a command does not grow with its rotation. ORMs need a counter per
+//! row, so each leg event also has a `revision`. The projections could not count it, because the two events of a move
+//! arrive in either order.
 
 use std::fmt;
 

@@ -2,6 +2,9 @@
 //!
 //! A period cannot describe every selection: the flights of one day of origin have up to three UTC dates, and a range of
 //! departure times can divide a flight. The remark is free text in the carrier record's general information.
+//!
+//! Without the remark, a shorter period would make the file invalid, and a complete one would need legs that the user
+//! did not select.
 
 use super::record::{Line, Record};
 use super::value;

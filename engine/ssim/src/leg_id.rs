@@ -17,6 +17,8 @@
 //! ```
 //!
 //! Older databases contain hashed ids (UUID version 5), which [`LegIds::named`] computes.
+//!
+//! While such ids remain, COPY looks for both forms.
 
 use rotabase_engine::schedule::{
     DayOfOrigin, FlightDesignator, FlightId, FlightNumber, Leg, LegId,

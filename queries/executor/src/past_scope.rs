@@ -1,4 +1,8 @@
 //! Determines the part of a past snapshot that a plan reads, so that a lookup by key needs no replay of the log.
+//!
+//! The keys of `AS OF` must be known before execution. If one scan of a timestamp has no keys, all its scans get a
+//! whole snapshot. Building past rows during a scan would also serve joins. However, a join can switch to a full scan,
+//! and would then replay the log on a thread that must not block.
 
 use std::str::FromStr;
 use std::sync::Arc;

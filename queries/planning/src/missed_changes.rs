@@ -1,6 +1,10 @@
 //! Finds the carrier's changes that a leg has missed while it had another flight or day.
 //!
 //! The filing advances in the meantime. After the leg's return, its former values would therefore count as edits.
+//!
+//! The import applies the missed changes, except for values that another leg brought. It ignores the ids in the current
+//! filing, because the first load changes them, and a second load would then differ. Holding the filing back would fail
+//! for a series.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,10 @@
 //! Warns about a reading that is valid but probably wrong, and offers the layout that corrects it.
 //!
 //! A question would refuse files that earlier releases load.
+//!
+//! For the same reason, the console's routes only warn of ambiguity. Its import form asks, because planners confirm a
+//! preselected choice without reading it. Aircraft types are translated only on request, because the stored rows may
+//! use the file's spelling.
 
 use rotabase_values::error::{SqlError, error};
 

@@ -1,4 +1,19 @@
 //! The two uses of the search: repairing a window, and fitting open flights into a window of any length.
+//!
+//! # Choices of the model
+//!
+//! - Delays need no time grid, because the cheapest route at an airport also takes the flights that it has just missed.
+//!   That search starts from the plan without delays, and so never costs more.
+//! - A tolerated short turn is an extra connection. Joining its legs would make a day of such turns inseparable.
+//! - If a breakdown at its stop leaves a through flight without an airplane, the flight is split there, and the fleet
+//!   is solved again. Splitting it at once would separate legs that could move together.
+//! - An airplane that gives up its first legs stays where it is. Reaching its next leg costs a ferry flight, although
+//!   no violation shows that.
+//! - The search ignores whether a ferry flight has enough time, because moving a check is usually better than losing
+//!   flights.
+//! - Fitting limits the moves of assigned legs, because planners reject swapping a season for one flight.
+//! - A part is skipped if the flow of a season shows that no further leg fits. The search is slowest on such legs,
+//!   because their prices keep rising.
 
 mod bridge;
 

@@ -3,6 +3,10 @@
 //! Drivers such as psycopg2 write their arguments into the statement text. A template replaces these literals with
 //! parameters, called slots, so that a text with other literals needs neither parsing nor binding. The binder chooses
 //! the slots ([`super::bind::slots`]). Every other literal is fixed: the template fits only texts that repeat it.
+//!
+//! An invalid literal takes the usual path, so errors keep their positions. Caching syntax trees would save only the
+//! cheapest step. Only the binder can replace literals, because one may be a column number or a type modifier. Texts
+//! with several statements, a locking clause or changing literals in the select list have no usable template.
 
 use std::sync::Arc;
 

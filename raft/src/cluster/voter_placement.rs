@@ -4,6 +4,9 @@
 //! It changes as little as possible. It drops ineligible voters and fills the vacancies with the members that vote in
 //! the fewest data shards. It then moves votes from the most to the least loaded member until their loads differ by at
 //! most one. That last step is skipped while too few members limit the shards to one voter each.
+//!
+//! Balancing can revert a manual `move-shard`. A cluster that grows to two nodes keeps one voter, because a second only
+//! adds a point of failure. One that shrinks to two keeps both, because its users rely on two copies.
 
 use std::collections::{BTreeMap, BTreeSet};
 

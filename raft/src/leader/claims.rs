@@ -6,6 +6,9 @@
 //! task takes. A claim belongs to its part, so it cannot end before the part does.
 //!
 //! Several parts may check the version of one aggregate. No other write changes it while they exist.
+//!
+//! Without claims, comparing versions before each proposal would miss prepared drafts. Voiding a wrong entry would come
+//! after its acknowledgement.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -13,6 +13,10 @@
 //!
 //! A remote leader also loses the locks if it restarts or their connection closes. A holder that has found it unreachable
 //! therefore asks again, even if the same node still leads. A request for locks that are still held has no effect.
+//!
+//! Relocking does not wait, so a lock stays lost if a rival was first or the lock table is full. It can also stay
+//! lost after a reconnection that the holder's polling misses, or that precedes the leader's closing of the old
+//! connection. The client is not notified.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Weak};

@@ -2,6 +2,13 @@
 //!
 //! The events keep their order, time and author. An event that does not [fit](Domain::fits) the state before it is
 //! replaced, and the caller chooses the replacement. A skipped version means that an event is lost, so it is an error.
+//!
+//! Two writes with one version can have added overlapping legs. Both were acknowledged, so the history keeps both, and
+//! an ordinary change then makes the later leg open. Rewriting its insert instead would falsify the history, and move
+//! the event to another shard's log.
+//!
+//! Until the repair, leaders reject the aggregate's commands. An older node treats that error as a lost response.
+//! Leaders still log the outcome of a committed prepare, because its decision is final.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

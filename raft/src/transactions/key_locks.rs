@@ -19,6 +19,9 @@
 //!
 //! Key locks are the last locks that a write takes, so their holders never wait for aggregates or rows. They are reservations
 //! of aggregates that have no events: they need no log entry and no message of their own.
+//!
+//! One lock in a key's home shard could be lost while the write commits elsewhere. An aggregate per key would double
+//! the events of an import. Probing under a lease would let a paused node accept a duplicate.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

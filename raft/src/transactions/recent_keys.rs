@@ -3,6 +3,11 @@
 //! A write's probes reach its own node and all nodes that lead a shard. These can therefore rule out, without a message,
 //! that another write has locked a key since some time. The record is only a hint: it misses the locks that are taken
 //! while the node leads no shard, and it relies on the wall clock.
+//!
+//! Generated leg ids take no locks, but a client can insert one in another session before COMMIT. If the coordinator
+//! saw its probe during the transaction, COMMIT looks the ids up after a barrier. It does not lock them, because
+//! those locks would trigger this check in other transactions. A full node that leads no shard receives no probes, so
+//! it looks up the ids of every explicit transaction that may have shown them to its client.
 
 use std::hash::BuildHasher as _;
 use std::sync::atomic::{AtomicI64, Ordering};

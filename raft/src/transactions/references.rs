@@ -9,6 +9,8 @@
 //! 2. The remover reserves the aggregate, and then *probes* all other shards: it waits until they have no such fence.
 //!
 //! A confirmed reservation precedes the remover's, so its fences precede the probes.
+//!
+//! Logging the referring write's reservation instead would cost a sync.
 
 use futures::future::try_join_all;
 use rotabase_engine::domain::Domain;

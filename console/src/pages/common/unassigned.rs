@@ -1,5 +1,8 @@
 //! The unassigned legs on all pages. Queries name the schema `rotabase`, because any role's view can hide the one in
 //! `public`.
+//!
+//! Both relations ignore grants on their name, because the owner of such a view could otherwise open the legs to other
+//! roles.
 
 use maud::{Markup, html};
 

@@ -1,4 +1,7 @@
 //! Brings the roles and views of a cluster member or read replica up to date, and keeps its catalog file current.
+//!
+//! The catalog's *revision* rises with each change, and a replica waits for its upstream's. A session's position token
+//! carries the revision only after that session has changed the catalog.
 
 use std::time::Duration;
 

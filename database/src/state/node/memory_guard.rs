@@ -2,6 +2,12 @@
 //!
 //! This covers the allocations that the [`MemoryPool`] does not count. The guard divides each growth of the resident
 //! memory among the statements, by the page faults of their threads.
+//!
+//! It does not attribute parallel scans. It evicts neither the aggregate cache nor the block caches. Under `ulimit`, an
+//! allocation can fail first and abort the process, so `rotabase check` then uses a child process.
+//!
+//! Counting in the allocator would need `unsafe`. Resizing caches would follow a poor signal, because freed memory
+//! returns to the system late.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -6,6 +6,15 @@
 //! Before a change is acknowledged, its positions are stored in the system shard, so every later lease includes them.
 //! They are then sent to all members. If one does not confirm them, the change waits until that member's lease is over.
 //! "Time zones" in `docs/internals/replication.md` gives the reasons and the limits.
+//!
+//! The first stored positions include a barrier of all shards, which covers older changes. Until they are stored, a
+//! starting node takes that barrier itself. The lease does not depend on the data shards, so lagging projections delay
+//! no INSERT. A committed but unacknowledged change spreads only by replication. A retry announces it, unless a used
+//! idempotency key ends the retry first.
+//!
+//! Checking the airports' versions would make most INSERTs need two-phase commit. Waiting for all members would block
+//! changes while one is down. A zone revision in each shard needs no clock, but must survive its leaders, and would
+//! reject an offset only after `RETURNING` has shown it.
 
 use std::sync::Arc;
 use std::time::Duration;

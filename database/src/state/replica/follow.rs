@@ -1,5 +1,11 @@
 //! The replication task of a read replica. It streams log entries from an upstream, and fails over to the next one when
 //! the connection breaks.
+//!
+//! An upstream that was restored or promoted can have other entries at the replica's positions. Each stream therefore
+//! repeats every shard's entries from the last one with events, and the replica compares them. Later entries have no
+//! timestamp, and can be equal in two histories. Positions from a new connection count only once such a stream has
+//! delivered a message after that connection was opened. Greetings and heartbeats list the replicas through which the
+//! log has passed, so a replica detects a ring by its own random id.
 
 use std::convert::Infallible;
 use std::sync::Arc;

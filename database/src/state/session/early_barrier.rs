@@ -1,6 +1,11 @@
 //! The read barrier that a `strong` query takes before it is bound, at the same time as the catalog's barrier.
 //!
 //! "Read barriers" in `docs/internals/replication.md` has the safety argument.
+//!
+//! One message for both barriers would still need the check for a newer catalog, because their leaders can differ.
+//! Writes and locking queries take the rows' barrier after binding, because they may first wait for other transactions.
+//! `EXECUTE`, cursors and COPY use that order too. The extended protocol's Parse has its own catalog barrier, because
+//! it returns errors and column types.
 
 use std::sync::Arc;
 

@@ -9,6 +9,12 @@
 //!
 //! Correctness does not depend on [`refusal`]. The snapshots of a write node fail every read with the same error
 //! ([`rotabase_queries::projection::Projections::absent`]).
+//!
+//! A write node never archives, so a new full node can be built from it. Requests and announcements carry the sender's
+//! hybrid clock, because a write node does not see the timestamps of all shards.
+//!
+//! Nodes that only store logs would leave all parsing to the full nodes. Forwarding reads would require moving a
+//! transaction between nodes.
 
 pub(crate) mod refusal;
 pub(crate) mod startup;

@@ -2,6 +2,8 @@
 //! export.
 //!
 //! Nothing is stored. A scan reads and groups one flight at a time, so its cost follows the flights that it selects.
+//!
+//! A series therefore has no stable id, and filed data without a column can split it into rows that look alike.
 
 mod columns;
 

@@ -1,4 +1,6 @@
 //! The procedures that create, merge and drop scenarios. They run in the plan, unlike [`replay`].
+//!
+//! Concurrent calls can slightly exceed the limit on scenarios.
 
 use rotabase_engine::schedule::{AggregateId, Command, Event, NewScenario, ScenarioId};
 use rotabase_queries::catalog::PUBLIC;

@@ -3,6 +3,9 @@
 //! As in PostgreSQL, a session that finds a row locked waits and then reads the row again. The shard leaders keep the
 //! locks ([`rotabase_raft::HeldRows`]) until the transaction ends. A lock can be lost with its leader, so COMMIT also
 //! checks that no other transaction has changed a locked row.
+//!
+//! The executor cannot wait in the middle of a plan, so the session runs each nested locking query first. A locking
+//! clause that reaches the executor raises 0A000.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

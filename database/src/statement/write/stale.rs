@@ -1,4 +1,7 @@
 //! Distinguishes a violated constraint from a refusal that only an outdated snapshot has caused.
+//!
+//! A missing or duplicate row can also be the client's error, so the refusing shard then checks the version that was
+//! read.
 
 use rotabase_engine::schedule::Refusal;
 use rotabase_raft::WriteError;

@@ -1,5 +1,9 @@
 //! Moves a READ COMMITTED transaction to a newer snapshot. If its own writes prevent that, an optimistic transaction stays
 //! on the old one, and the statement of a locking transaction fails.
+//!
+//! A run of a locking statement keeps its snapshot from its first write, because its rows are not locked yet. Between
+//! runs, only the aggregates with concurrent events are decided again. An UPDATE by id of an unchanged leg applies no
+//! own events, so a large transaction stays cheap.
 
 use rotabase_engine::planted::{self, Bug};
 use rotabase_queries::error::{Result, SqlError};

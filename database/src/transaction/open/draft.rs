@@ -3,6 +3,9 @@
 //! Each command is decided on the aggregate's state in the base snapshot plus the transaction's own events. The events
 //! are authoritative. Aggregate states are only a cache, limited by [`HELD_BYTES_MAX`], and are rebuilt from the base
 //! and the events when they are missing. They hold only the parts that the commands need ([`super::partial`]).
+//!
+//! After `BEGIN`, an assignment is decided as an addition, as at COMMIT, so the airplane's other assignments do not
+//! stop the snapshot.
 
 use std::collections::{BTreeMap, BTreeSet};
 

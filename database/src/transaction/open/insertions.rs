@@ -1,5 +1,8 @@
 //! The rows that a locking transaction inserts. No lock protects them, so the first transaction to commit wins, and the
 //! other one violates a constraint.
+//!
+//! COMMIT validates the stored rows before these, so that a lost lock is not reported as a violation. A taken key of an
+//! upsert returns 40001, because its retry succeeds.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -8,6 +8,9 @@
 //!
 //! - A part that has not been looked up still has its value from the base snapshot.
 //! - No leg in a rotation's state overlaps a leg that has not been looked up.
+//!
+//! A transaction cannot share the leader's state, which is newer than its snapshot. Deciding on its own view of the
+//! tables would make a COPY apply every chunk there, at several times the memory.
 
 use rotabase_engine::domain::{Domain as _, Events};
 use rotabase_engine::index::DAMAGE_HINT;

@@ -3,6 +3,8 @@
 //! Below SERIALIZABLE, the reads of queries are recorded apart from those of statements that write or lock. Only the
 //! client has seen their results, so it can replace them by locking the rows, or turn off `rotabase.validate_reads`.
 //! A query's read of a row that the transaction writes is validated in any case, which prevents lost updates.
+//!
+//! `rotabase.validate_reads` defaults to `on`, because programs may rely on it against write skew.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

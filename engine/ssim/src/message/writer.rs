@@ -11,6 +11,10 @@
 //! first. Next are the changes that need UTC although their date is only [`Identity::Initial`], in an order in which no
 //! flight moves onto a date that a later message names. The order of the remaining changes does not matter. FLT adds
 //! dates to another flight, so it follows all other actions.
+//!
+//! The round trip matters more than a uniform time mode. Once a day has had several UTC dates, the receiver's scheduled
+//! date depends on its earlier inputs, but the day of origin does not. The writer prefers narrow actions to RPL, which
+//! erases every value that it does not repeat.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,8 @@
 //! Recognises a lateral subquery that finds the next or previous row of the same table, such as the next leg of a
 //! rotation, and replaces it with `lead` or `lag`. One sort is then enough for all rows.
+//!
+//! The planning views find neighbouring legs with `LATERAL … LIMIT 1`, because a filter could not pass below a window
+//! function. If many legs remain, the optimiser substitutes `lead` or `lag`.
 
 use std::sync::Arc;
 

@@ -3,6 +3,9 @@
 //! They share a timestamp, and the log orders only those of one aggregate. The order between aggregates follows from
 //! the events themselves, so it does not depend on the shards: one aggregate holds the leg at a time, and a move adds 1
 //! to the leg's revision.
+//!
+//! Most readers use only a transaction's final state. `leg_history` shows its steps, but omits ambiguous ones, because
+//! a guess could show a move that never happened. Numbering the events would not correct existing logs.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,6 +7,9 @@
 //!
 //! The old slots never overlap each other, and neither do the new slots of a valid statement. A sweep over both in time
 //! order thus finds all dependencies, and there are few of them.
+//!
+//! Checking each command keeps invalid states out of the log. One event for many legs would need no order, but it would
+//! be unbounded, and every reader would have to support it.
 
 use std::collections::{BTreeMap, VecDeque};
 

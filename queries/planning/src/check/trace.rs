@@ -1,4 +1,7 @@
 //! The facts about an imported file that a check of the schedule needs, and that are not stored.
+//!
+//! These are line numbers and overlapping legs, which no rotation can store. Finding overlaps with `ON_ERROR ignore`
+//! would also skip invalid rows.
 
 use std::collections::BTreeSet;
 

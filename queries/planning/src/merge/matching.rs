@@ -3,6 +3,8 @@
 //! The passes run from the strictest likeness to the loosest, and each leg matches at most once. A known leg offers both
 //! its filed and its current values, because a file can repeat the former or agree with the latter. The itinerary
 //! variation only separates duplicates, because exporters renumber variations in each file.
+//!
+//! Matching by UTC date would let a retiming move a whole series out of its rotations.
 
 use std::collections::BTreeSet;
 

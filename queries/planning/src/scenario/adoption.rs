@@ -6,6 +6,9 @@
 //!
 //! A leg that a scenario has imported and then deleted has no entry, and remains only in the scenario's filing. It is
 //! adopted too if the plan imports it, and then gets the entry of a deletion.
+//!
+//! The plan's id wins, because later files know only that one. Entries have no timestamps, so a concurrently added leg
+//! looks like a deliberate duplicate, and a merge only warns of it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

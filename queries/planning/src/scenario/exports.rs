@@ -3,6 +3,9 @@
 //! A scenario adds its own edits to the plan's revision, so one revision can denote several rows: the plan's, and those
 //! that scenarios have shown. An imported row counts as an export of the one that it differs from in the fewest columns.
 //! That can be wrong for an edited row, so an overwrite that any other source would forbid is reported too.
+//!
+//! An export outlasts its scenario, so the projections keep former entries, which grow with the log. Carrying the
+//! scenario's revisions into the plan at a merge would not help, because a dropped scenario leaves the same doubt.
 
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{ChildRow, RowKey, RowState};

@@ -7,6 +7,9 @@
 //! Applying an entry is undoing the change from the scenario's row to the plan's earlier row, so this module shares the
 //! comparison of fields and the commands with [`crate::undo`]. Unlike an undo, it accepts a field that already has its
 //! target value, merges a leg's route and times as one unit, and skips each entry that is in conflict.
+//!
+//! A filing merges by day and variation, or later files would treat merged values as edits. A deletion ignores rotation
+//! and variation, because repairs and files change them without changing the flight.
 
 mod adoption;
 mod conflict;

@@ -2,6 +2,8 @@
 //!
 //! The last bits of such a leg's id are a checksum of its fields. An edit therefore ends the mark, and undoing the edit
 //! restores it. Stored legs depend on the checksum, so **it must never change**.
+//!
+//! A flag would need a new event, and every kind of edit would have to clear it.
 
 use rotabase_engine::schedule::{AircraftType, Leg, LegId};
 use uuid::Uuid;

@@ -1,4 +1,6 @@
 //! Field-level undo: lists the fields of each kind of subject, and reverts only those that a change set.
+//!
+//! Undo compares a leg's times separately, because a user can want to revert only a departure.
 
 use std::collections::BTreeSet;
 

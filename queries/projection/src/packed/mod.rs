@@ -7,6 +7,11 @@
 //!
 //! The result of a search and its order never depend on the segments or indexes that exist. This module is independent
 //! of both storage and the operators.
+//!
+//! Indexes span many chunks, because a nested loop makes thousands of probes. Updates in place would make writers pay
+//! for readers, and need versioned entries. Too many changes without a reader discard the copy, and a load briefly
+//! needs memory for two. A larger table needs more memory for this copy, since a second cache would need its own
+//! invalidation and operators.
 
 mod column;
 mod cursor;

@@ -7,6 +7,8 @@
 //! rotations that an airplane ever had on some days.
 //!
 //! Every loop checks for cancellation, and all memory that grows with the input is reserved ([`limits`]).
+//!
+//! Searching the recent log instead of those indexes would make a verdict change over time.
 
 mod airports;
 mod causes;

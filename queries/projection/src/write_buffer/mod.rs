@@ -15,6 +15,9 @@
 //! The active runs are frozen when they reach the size limit, which one batch may exceed. At most one flush is in
 //! flight. If the active runs fill up during a flush, the next write waits. A [`View`] releases the frozen runs when
 //! their flush ends, but keeps the runs that were active when a later batch replaced it.
+//!
+//! An open transaction or cursor pins its runs. Smaller ingestions would add syncs and level-0 files. Insert hints or a
+//! concurrent map would still search once per row.
 
 mod flush;
 mod key_filter;

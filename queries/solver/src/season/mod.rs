@@ -15,6 +15,9 @@
 //! Otherwise the problem is NP-hard. Steps 2 to 4 then count their work instead of their time, and so stay deterministic.
 //!
 //! `upkeep` builds on these steps to add ferry flights and to move assigned legs.
+//!
+//! The plan ends an existing violation if it can, even where that costs legs. If no flights lead to a check that is
+//! already missed, the airplane keeps flying.
 
 mod bound;
 mod connect;

@@ -1,4 +1,8 @@
 //! Computes the text that a view stores, and the columns of a stored view.
+//!
+//! The text must not depend on its reader, so date literals get an unambiguous spelling, and relations outside the
+//! default search path get their schema. Relative literals such as `'today'` keep following the clock, because released
+//! scripts rely on that.
 
 use std::sync::Arc;
 

@@ -3,6 +3,9 @@
 //! It holds the members and their addresses, the target voters of each shard ([`super::voter_placement`]) and the
 //! catalog's revision. It does not hold the shards' actual memberships. Each Raft group tracks its own, and its leader
 //! moves it toward the target ([`super::manager`]).
+//!
+//! This state has its own shard. Files would give no consensus, and a data shard would show these events to every
+//! reader of the feed.
 
 mod codec;
 

@@ -9,6 +9,10 @@
 //! | Single node | Its own log |
 //! | Cluster member | Periodic read barriers ([`member`]) |
 //! | Read replica | The heartbeats of its upstream, which are that node's proofs |
+//!
+//! A member stays ready while it obtains proofs and advances toward them. Requiring more would let a bulk load remove
+//! all nodes from a load balancer. Without a recent proof, a wait for data fails unless the missing entries are
+//! arriving, and a replica changes its upstream.
 
 pub(crate) mod member;
 mod proofs;

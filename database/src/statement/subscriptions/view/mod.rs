@@ -3,6 +3,10 @@
 //! Each [round](super::rounds) runs the view's [`query`] to its end on one snapshot, and compares the result with the
 //! [`rows`] of the previous run. The next run waits until the client has consumed the differences and the [`pacing`]
 //! allows it. A slow client therefore skips states, and pins no snapshot.
+//!
+//! A run per transaction could fall behind without bound. Subscribers share no runs, because their roles and settings
+//! differ. Views also run without writes, because they can depend on the clock. An analysis of the plan could miss such
+//! a dependency, and leave a subscriber with stale rows.
 
 mod pacing;
 mod query;

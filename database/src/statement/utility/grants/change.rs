@@ -1,4 +1,8 @@
 //! Applies a resolved GRANT or REVOKE to the catalog: chooses the grantor, and follows dependent grants.
+//!
+//! After a REVOKE, each entry needs a chain of grant options from the owner. Unlike in PostgreSQL, an inherited option
+//! does not continue the chain, so a change of membership never leaves a grant without a source. Some of PostgreSQL's
+//! errors are warnings, for the sake of released scripts.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,9 @@
 //! Conflict detection at COMMIT: compares concurrent changes with a transaction's reads and writes.
+//!
+//! Below SERIALIZABLE, only the columns that were read can conflict. A column that changed back counts, because a later
+//! statement may have read it in between. A moved leg counts in all columns, because COMMIT reserves only the
+//! aggregates that it knows. A write of a row's current values emits no event, but is validated too. Two such writes do
+//! not conflict.
 
 mod predicates;
 

@@ -11,6 +11,11 @@
 //!
 //! A leg's `before` depends only on the set of delivered events, which a position token describes exactly. Any node can
 //! therefore resume the feed, although two nodes may order independent transactions differently.
+//!
+//! A deletion and a later insertion of one id can share no aggregate, so the feed also takes a read barrier. Without
+//! one, the pair may appear as one update. A move that a log holds as several commits can appear as a deletion and an
+//! insertion. A condition cannot use `legs.version` or a volatile function, because a leg could stop matching without a
+//! change.
 
 mod changes;
 mod delivered;

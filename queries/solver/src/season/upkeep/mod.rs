@@ -8,6 +8,10 @@
 //! - `parts` runs the search of repairs on each week that costs more than the flow requires.
 //!
 //! The last two only know some ferry flights, so `reroute` finishes their proposals.
+//!
+//! An idle airplane's checks count as missed although no violation shows that, or grounding it would look like a
+//! repair. The search spends up to four moves to keep an onward flight, which partners have already received. It spends
+//! none to restore one.
 
 mod cost;
 mod draft;

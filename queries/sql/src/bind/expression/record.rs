@@ -1,5 +1,8 @@
 //! Binds row constructors, whole-row references and field access, and infers the field names and types of record
 //! expressions.
+//!
+//! The binder tracks the field names of records, so that values need not store them. An expression therefore has one
+//! set of names.
 
 use std::sync::Arc;
 
