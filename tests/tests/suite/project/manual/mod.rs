@@ -4,6 +4,7 @@
 
 mod applications;
 mod examples;
+mod excerpts;
 mod links;
 mod lists;
 mod page;
