@@ -1,8 +1,10 @@
 """Times the queries of the `scans` part in DuckDB, in this process and with one thread per core.
 
-The argument is a directory with legs.csv, airports.csv and airplanes.csv. Each input line is a JSON list of equivalent
-queries. When a list first appears, each query is tried on each layout of the data, with each kind of aggregation. The
-fastest candidate then serves that list. Each output line has the milliseconds of one execution, and its rows as text.
+The argument is a directory with legs.csv, airports.csv and airplanes.csv. Each input line is a JSON object with a list
+of equivalent `queries`, and the flag `tuned`. Without it, the first query runs on one table with default settings. With
+it, each query is first tried on each layout of the data, with each kind of aggregation, and the fastest candidate runs.
+
+Each output line has the milliseconds of one execution, and its rows as text.
 """
 
 import datetime
@@ -41,6 +43,9 @@ ORDERS = {
 
 # A checkpoint compresses only the tables of a database file.
 LAYOUTS = [f"{storage}.{order}" for storage in ("memory", "compressed") for order in ORDERS]
+
+# A user's only table is checkpointed, and has the order of an SSIM file.
+PLAIN_LAYOUT = "compressed.by_flight"
 
 # Values of `perfect_ht_threshold`. The first groups by carrier and flight number without hashing. The second always
 # hashes, which is faster on long runs of one compressed value.
@@ -131,11 +136,18 @@ def fastest(database: duckdb.DuckDBPyConnection, queries: list[str]) -> Candidat
 
 def main() -> None:
     database = load(Path(sys.argv[1]))
+    [(default_bits,)] = database.execute("SELECT current_setting('perfect_ht_threshold')").fetchall()
+    chosen: dict[str, Candidate] = {}
     prepared = None
 
     for line in sys.stdin:
+        if line not in chosen:
+            request = json.loads(line)
+            plain = Candidate(request["queries"][0], PLAIN_LAYOUT, default_bits)
+            chosen[line] = fastest(database, request["queries"]) if request["tuned"] else plain
+
         if line != prepared:
-            prepare(database, fastest(database, json.loads(line)))
+            prepare(database, chosen[line])
             prepared = line
 
         milliseconds, rows = execute(database)

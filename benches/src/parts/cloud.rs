@@ -2,7 +2,7 @@
 //! round trips that requests cannot share.
 
 use crate::options::Options;
-use crate::rates::{Contest, Lineup, Request, THREE_NODES};
+use crate::rates::{Contest, Lineup, ONE_NODE, Request, THREE_NODES};
 use crate::report::figures::spread;
 use crate::report::{Headline, Section, table};
 use crate::statistics::median;
@@ -15,13 +15,26 @@ const CLIENTS: usize = 16;
 const ROUNDS_MAX: usize = 2;
 
 /// INSERTs are last, so that the other requests find equally many legs in all systems.
-const REQUESTS: [Request; 4] =
-    [Request::SelectAndUpdate, Request::List, Request::UnvalidatedList, Request::Insert];
+const REQUESTS: [Request; 5] = [
+    Request::SelectAndUpdate,
+    Request::List,
+    Request::UnvalidatedList,
+    Request::LockingList,
+    Request::Insert,
+];
 
-/// The deployments that share one PostgreSQL, and the titles of their columns.
-const LINEUPS: [&[Topology]; 2] =
-    [&[Topology::Single], &[THREE_NODES, Topology::Full { nodes: 3, shards: 1 }]];
-const COLUMNS: [&str; 3] = ["One node", "Three nodes, 16 shards", "Three nodes, 1 shard"];
+/// The deployments that share one PostgreSQL, with the number of their clients' zones.
+const LINEUPS: [(&[Topology], usize); 3] = [(ONE_NODE, 1), (THREE_NODES, 1), (THREE_NODES, 3)];
+
+/// After the first title, one for each deployment.
+const TITLES: [&str; 6] = [
+    "Request",
+    "1 node",
+    "3 nodes, 1 shard",
+    "3 nodes, 16 shards",
+    "3 nodes, 1 shard, spread clients",
+    "3 nodes, 16 shards, spread clients",
+];
 
 /// The ratios of one request on each deployment.
 struct Row {
@@ -34,8 +47,8 @@ pub(super) fn run(options: &Options) -> Section {
     let path = library.path();
 
     let mut rows = REQUESTS.map(|request| Row { request, cells: Vec::new() });
-    for topologies in LINEUPS {
-        let lineup = Lineup { topologies, with_triggers: false, delays: Some(&path) };
+    for (topologies, client_zones) in LINEUPS {
+        let lineup = Lineup { topologies, with_triggers: false, delays: Some(&path), client_zones };
         let mut contest = Contest::start(options, &lineup);
         for row in &mut rows {
             let rates = contest.measure(row.request, CLIENTS, options.rounds.min(ROUNDS_MAX));
@@ -44,27 +57,25 @@ pub(super) fn run(options: &Options) -> Section {
         contest.finish();
     }
 
-    let headlines = best_and_worst(&rows).into();
+    let headlines = vec![worst(&rows)];
     let rows = rows.map(|Row { request, cells }| {
-        [request.label().to_owned(), spread(&cells[0]), spread(&cells[1]), spread(&cells[2])]
+        std::array::from_fn(|column| match column {
+            0 => request.label().to_owned(),
+            _ => spread(&cells[column - 1]),
+        })
     });
-    let markdown = table(["Request", COLUMNS[0], COLUMNS[1], COLUMNS[2]], &rows);
-    Section { markdown, chart: None, headlines }
+    Section { markdown: table(TITLES, &rows), chart: None, headlines }
 }
 
-fn best_and_worst(rows: &[Row]) -> [Headline; 2] {
-    let mut cells = Vec::new();
-    for row in rows {
-        for (ratios, column) in row.cells.iter().zip(COLUMNS) {
-            cells.push((ratios, format!("{}, {}", row.request.label(), column.to_lowercase())));
-        }
-    }
-    cells.sort_by(|a, b| median(b.0).total_cmp(&median(a.0)));
+fn worst(rows: &[Row]) -> Headline {
+    let cells = rows.iter().flat_map(|row| {
+        row.cells.iter().zip(&TITLES[1..]).map(|(ratios, title)| (ratios, row.request, title))
+    });
+    let (ratios, request, title) =
+        cells.min_by(|a, b| median(a.0).total_cmp(&median(b.0))).expect("there are requests");
 
-    [("Best", &cells[0]), ("Worst", &cells[cells.len() - 1])].map(|(rank, (ratios, label))| {
-        Headline {
-            workload: format!("{rank} with cloud delays: {label}"),
-            ratios: [spread(ratios), String::new()],
-        }
-    })
+    Headline {
+        workload: format!("Worst with cloud delays: {}, {title}", request.label()),
+        ratios: [spread(ratios), String::new()],
+    }
 }

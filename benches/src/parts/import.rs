@@ -10,7 +10,7 @@ use crate::connection::Connection;
 use crate::options::Options;
 use crate::process;
 use crate::report::figures::{count, quantity, spread};
-use crate::report::{Headline, RELATIVE, Section, WITH_TRIGGERS, table};
+use crate::report::{RELATIVE, Section, WITH_TRIGGERS, table};
 use crate::statistics::{median, quotients};
 use crate::systems::postgres;
 use crate::systems::rules::{POSTGRES_VIOLATIONS, ROTABASE_VIOLATIONS};
@@ -47,15 +47,14 @@ pub(super) fn run(options: &Options) -> Section {
     let ratios = [plain, validated].map(|theirs| spread(&quotients(&theirs, &ours)));
     let uncompared = |label, seconds| [label, quantity(seconds), String::new(), String::new()];
     let rows = [
-        [workload.clone(), quantity(median(&ours)), ratios[0].clone(), ratios[1].clone()],
+        [workload, quantity(median(&ours)), ratios[0].clone(), ratios[1].clone()],
         uncompared("The same season from SSIM and CSV files".to_owned(), ssim_seconds),
         uncompared(
             format!("Rebuilding the projections from {} events", count(events)),
             replay_seconds,
         ),
     ];
-    let markdown = table(["Operation", "Time (s)", RELATIVE, WITH_TRIGGERS], &rows);
-    Section { markdown, chart: None, headlines: vec![Headline { workload, ratios }] }
+    table(["Operation", "Time (s)", RELATIVE, WITH_TRIGGERS], &rows).into()
 }
 
 /// A season in COPY's text format.

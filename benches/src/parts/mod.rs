@@ -32,7 +32,7 @@ pub(crate) const PARTS: [Part; 16] = [
     Part::new("transactions", "transactions", Alone(transactions::run)),
     Part { name: "locking", anchor: None, measure: Alone(locking::run) },
     Part::new("cloud", "cloud-delays", Alone(cloud::run)),
-    Part::new("validation", "validation", OnSeason(validation::run)),
+    Part::new("validation", "validation", Alone(validation::run)),
     Part { name: "random", anchor: None, measure: OnSeason(random_selects::run) },
     Part::new("statements", "everyday-statements", OnSeason(statements::run)),
     Part::new("import", "import-and-replay", Alone(import::run)),

@@ -10,7 +10,9 @@ use crate::process;
 use crate::report::figures::{count, quantity, ratio, spread};
 use crate::report::{Section, table};
 use crate::statistics::{geometric_mean, median, median_during, quotients};
-use crate::systems::duckdb::DuckDb;
+use crate::systems::duckdb::{DuckDb, Tuning};
+
+const TUNINGS: [Tuning; 2] = [Tuning::Plain, Tuning::Best];
 
 pub(super) fn run(options: &Options, server: &mut Server) -> Section {
     let rotabase = Connection::open(&server.conninfo());
@@ -23,22 +25,29 @@ pub(super) fn run(options: &Options, server: &mut Server) -> Section {
         let forms: Vec<_> = entry.timed_statements().chain(&entry.alternatives).collect();
         let expected = rotabase.query(forms[0]).rows;
         process::settle(server.pid());
-        assert_eq!(duckdb.timed(&forms).0, expected, "{}", entry.name);
+        for tuning in TUNINGS {
+            assert_eq!(duckdb.timed(&forms, tuning).0, expected, "{}", entry.name);
+        }
 
         let call = Call::without_arguments(forms[0]);
-        let round = |_| {
-            let ours = median_during(turn, || rotabase.call_milliseconds(&call));
-            (ours, median_during(turn, || duckdb.timed(&forms).1))
-        };
-        let (ours, theirs): (Vec<_>, Vec<_>) = (0..options.rounds).map(round).unzip();
+        let (mut ours, mut theirs) = (Vec::new(), [Vec::new(), Vec::new()]);
+        for _ in 0..options.rounds {
+            ours.push(median_during(turn, || rotabase.call_milliseconds(&call)));
+            for (times, tuning) in theirs.iter_mut().zip(TUNINGS) {
+                times.push(median_during(turn, || duckdb.timed(&forms, tuning).1));
+            }
+        }
 
-        let ratios = quotients(&theirs, &ours);
-        medians.push(median(&ratios));
-        rows.push([entry.name, quantity(median(&ours)), spread(&ratios)]);
+        let [plain, best] = theirs.map(|times| quotients(&times, &ours));
+        medians.push((median(&plain), median(&best)));
+        rows.push([entry.name, quantity(median(&ours)), spread(&plain), spread(&best)]);
     }
 
-    let mean = geometric_mean(&medians).expect("there are queries");
-    rows.push(["Geometric mean".to_owned(), String::new(), ratio(mean)]);
+    let (plain, best): (Vec<_>, Vec<_>) = medians.into_iter().unzip();
+    let mean = |medians: &[f64]| ratio(geometric_mean(medians).expect("there are queries"));
+    rows.push(["Geometric mean".to_owned(), String::new(), mean(&plain), mean(&best)]);
+
     let title = format!("Query on {} legs", count(options.large_legs()));
-    table([&title, "Time (ms)", "Relative to DuckDB"], &rows).into()
+    table([&title, "Time (ms)", "Relative to one DuckDB table", "Relative to the best copy"], &rows)
+        .into()
 }

@@ -1,36 +1,45 @@
 //! Compares the transactions that drivers and ORMs send with PostgreSQL, on one node and on three.
 
 use crate::options::Options;
-use crate::rates::Request::{self, InsertWithId, SelectAndUpdate, UpdateTwoRotations};
-use crate::rates::{self, Contest, Lineup, THREE_NODES};
+use crate::rates::Request::{
+    self, InsertWithId, LockingSelectAndUpdate, SelectAndUpdate, UpdateTwoRotations,
+};
+use crate::rates::{self, Contest, Lineup, ONE_NODE, THREE_NODES};
 use crate::report::figures::{quantity, spread};
 use crate::report::{Headline, RELATIVE, Section, table};
 use crate::statistics::median;
 use crate::systems::deployment::Topology;
 
 /// The requests and their numbers of clients.
-const WORKLOADS: [(Topology, &[(Request, usize)]); 2] = [
-    (Topology::Single, &[(SelectAndUpdate, 1), (SelectAndUpdate, 16)]),
-    (THREE_NODES, &[(SelectAndUpdate, 16), (UpdateTwoRotations, 16), (InsertWithId, 16)]),
+const WORKLOADS: [&[(Request, usize)]; 2] = [
+    &[(SelectAndUpdate, 1), (SelectAndUpdate, 16), (LockingSelectAndUpdate, 16)],
+    &[
+        (SelectAndUpdate, 16),
+        (LockingSelectAndUpdate, 16),
+        (UpdateTwoRotations, 16),
+        (InsertWithId, 16),
+    ],
 ];
 
 pub(super) fn run(options: &Options) -> Section {
     let mut rows = Vec::new();
     let mut headlines = Vec::new();
-    for (topology, workloads) in WORKLOADS {
-        let lineup = Lineup { topologies: &[topology], with_triggers: false, delays: None };
+    for (topologies, workloads) in [ONE_NODE, THREE_NODES].into_iter().zip(WORKLOADS) {
+        let lineup = Lineup { topologies, with_triggers: false, delays: None, client_zones: 1 };
         let mut contest = Contest::start(options, &lineup);
 
         for &(request, clients) in workloads {
             let rates = contest.measure(request, clients, options.rounds);
-            let ratio = spread(&rates.ratios(0));
+            for (index, &topology) in topologies.iter().enumerate() {
+                let label = rates::label(request, topology, clients);
+                let ratio = spread(&rates.ratios(index));
 
-            let label = rates::label(request, topology, clients);
-            if request == SelectAndUpdate {
-                let workload = format!("Transaction with {label}");
-                headlines.push(Headline { workload, ratios: [ratio.clone(), String::new()] });
+                if (request, topology, clients) == (SelectAndUpdate, Topology::Single, 16) {
+                    let workload = format!("Transaction with {label}");
+                    headlines.push(Headline { workload, ratios: [ratio.clone(), String::new()] });
+                }
+                rows.push([label, quantity(median(&rates.rotabase[index])), ratio]);
             }
-            rows.push([label, quantity(median(&rates.rotabase[0])), ratio]);
         }
         contest.finish();
     }

@@ -2,10 +2,12 @@
 
 use crate::options::Options;
 use crate::prepared::{Argument, Call};
+use crate::process;
 use crate::report::figures::{count, quantity, spread};
 use crate::report::{Headline, RELATIVE, Section, WITH_TRIGGERS, table};
 use crate::statistics::{median, median_during, quotients};
 use crate::systems::loaded_season::LoadedSeason;
+use crate::systems::postgres;
 use crate::systems::rules::{POSTGRES_VIOLATIONS, ROTABASE_VIOLATIONS};
 
 /// Count the violations of one rotation. Designator violations belong to none.
@@ -16,23 +18,68 @@ const COMPUTED_ROTATION: &str = "SELECT count(*) FILTER (WHERE is_discontinuous)
 const MAINTAINED_ROTATION: &str = "SELECT count(*) FILTER (WHERE is_discontinuous), count(*) FILTER (WHERE is_short) \
     FROM broken_turns WHERE rotation_id = $1";
 
-pub(super) fn run(options: &Options, season: &LoadedSeason) -> Section {
-    let workload = format!("Count of all violations in {} legs", count(options.legs));
-    let calls = [ROTABASE_VIOLATIONS, POSTGRES_VIOLATIONS, POSTGRES_VIOLATIONS]
-        .map(|sql| vec![Call::without_arguments(sql)]);
-    let all = compare(options, season, &workload, &calls);
+/// List all violations, and those of one leg. They omit `detail`, a sentence that PostgreSQL does not compose.
+const ROTABASE_LIST: &str =
+    "SELECT kind, rotation_id, leg_id, other_leg_id FROM schedule_violations";
+const POSTGRES_LIST: &str = "TABLE listed_violations";
+const ROTABASE_LEG: &str =
+    "SELECT kind, rotation_id, leg_id, other_leg_id FROM schedule_violations WHERE leg_id = $1";
+const POSTGRES_LEG: &str = "SELECT * FROM violations_of_leg($1)";
 
-    let ids = season.rotabase.query("SELECT id FROM rotations ORDER BY id LIMIT 100").rows.concat();
-    let calls = [ROTABASE_ROTATION, COMPUTED_ROTATION, MAINTAINED_ROTATION].map(|sql| {
+/// Loads the first legs a second time, as a planner can by mistake. Each pair has two designator violations.
+const DUPLICATE_LEGS: &str = "INSERT INTO legs (id, carrier, flight_number, suffix, day_of_origin, \
+        departure_airport, arrival_airport, departure_time, arrival_time) \
+    SELECT md5(id::text)::uuid, carrier, flight_number, suffix, day_of_origin, \
+        departure_airport, arrival_airport, departure_time, arrival_time \
+    FROM legs WHERE rotation_id IS NOT NULL ORDER BY departure_time, id LIMIT 10000";
+
+pub(super) fn run(options: &Options) -> Section {
+    let season = &LoadedSeason::load(options);
+    postgres::run_script(&season.postgres, "listings");
+    postgres::run_script(&season.with_triggers, "listings");
+    let violations = || count(season.rotabase.count("schedule_violations"));
+
+    let workload = format!("Count of all violations in {} legs", count(options.legs));
+    let calls = [ROTABASE_VIOLATIONS, POSTGRES_VIOLATIONS, POSTGRES_VIOLATIONS].map(once);
+    let all = compare(options, season, &workload, &calls);
+    let headlines = vec![Headline { workload, ratios: [all[2].clone(), all[3].clone()] }];
+
+    let queries = [ROTABASE_ROTATION, COMPUTED_ROTATION, MAINTAINED_ROTATION];
+    let calls = for_each_id(season, "SELECT id FROM rotations", queries);
+    let rotation = compare(options, season, "Count of one rotation's violations", &calls);
+
+    let calls = [ROTABASE_LIST, POSTGRES_LIST, POSTGRES_LIST].map(once);
+    let list =
+        compare(options, season, &format!("List of all {} violations", violations()), &calls);
+
+    for session in season.sessions() {
+        session.query(DUPLICATE_LEGS);
+        session.query("VACUUM");
+    }
+    process::settle(season.server.pid());
+    let queries = [ROTABASE_LEG, POSTGRES_LEG, POSTGRES_LEG];
+    let calls = for_each_id(season, "SELECT leg_id FROM schedule_violations", queries);
+    let leg =
+        compare(options, season, &format!("One leg's violations among {}", violations()), &calls);
+
+    let markdown =
+        table(["Query", "Time (ms)", RELATIVE, WITH_TRIGGERS], &[all, rotation, list, leg]);
+    Section { markdown, chart: None, headlines }
+}
+
+fn once(sql: &str) -> Vec<Call> {
+    vec![Call::without_arguments(sql)]
+}
+
+/// Returns the calls of each system's query for a sample of the ids that `source` selects.
+fn for_each_id(season: &LoadedSeason, source: &str, queries: [&str; 3]) -> [Vec<Call>; 3] {
+    let sample = format!("SELECT id FROM ({source}) ids (id) ORDER BY md5(id::text) LIMIT 100");
+    let ids = season.rotabase.query(&sample).rows.concat();
+    queries.map(|sql| {
         let call =
             |id: &String| Call { sql: sql.to_owned(), arguments: vec![Argument(id.clone())] };
         ids.iter().flatten().map(call).collect()
-    });
-    let one = compare(options, season, "Count of one rotation's violations", &calls);
-
-    let headlines = vec![Headline { workload, ratios: [all[2].clone(), all[3].clone()] }];
-    let markdown = table(["Query", "Time (ms)", RELATIVE, WITH_TRIGGERS], &[all, one]);
-    Section { markdown, chart: None, headlines }
+    })
 }
 
 /// Times each system's form of the same calls, and returns a row of the table.
@@ -43,11 +90,15 @@ fn compare(
     calls: &[Vec<Call>; 3],
 ) -> [String; 4] {
     let systems = [0, 1, 2].map(|index| (season.sessions()[index], &calls[index]));
-    let counts = systems.map(|(session, calls)| {
+    let results = systems.map(|(session, calls)| {
         let (responses, _) = session.timed_calls(calls).expect("the queries succeed");
-        responses.into_iter().map(|it| it.rows).collect::<Vec<_>>()
+        let mut rows: Vec<_> = responses.into_iter().map(|it| it.rows).collect();
+        for rows in &mut rows {
+            rows.sort();
+        }
+        rows
     });
-    assert!(counts.iter().all(|it| *it == counts[0]), "all systems find the same violations");
+    assert!(results.iter().all(|it| *it == results[0]), "all systems find the same violations");
 
     let mut times = [const { Vec::new() }; 3];
     for _ in 0..options.rounds {

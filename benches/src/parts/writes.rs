@@ -2,41 +2,37 @@
 
 use crate::options::Options;
 use crate::rates::Request::{self, Insert, Lookup};
-use crate::rates::{self, Contest, Lineup, THREE_NODES};
+use crate::rates::{self, Contest, Lineup, ONE_NODE, THREE_NODES};
 use crate::report::figures::{quantity, spread};
 use crate::report::{Headline, RELATIVE, Section, WITH_TRIGGERS, table};
 use crate::statistics::{median, quotients};
 use crate::systems::deployment::Topology;
 
 /// The requests and their numbers of clients. Lookups are first, while the systems have equally many legs.
-const WORKLOADS: [(Topology, &[(Request, usize)]); 2] = [
-    (Topology::Single, &[(Lookup, 16), (Insert, 16), (Insert, 64)]),
-    (THREE_NODES, &[(Insert, 16), (Insert, 64)]),
-];
+const WORKLOADS: [&[(Request, usize)]; 2] =
+    [&[(Lookup, 16), (Insert, 16), (Insert, 64)], &[(Insert, 16), (Insert, 64)]];
 
 pub(super) fn run(options: &Options) -> Section {
     let mut rows = Vec::new();
     let mut headlines = Vec::new();
-    for (topology, workloads) in WORKLOADS {
-        let lineup = Lineup { topologies: &[topology], with_triggers: true, delays: None };
+    for (topologies, workloads) in [ONE_NODE, THREE_NODES].into_iter().zip(WORKLOADS) {
+        let lineup = Lineup { topologies, with_triggers: true, delays: None, client_zones: 1 };
         let mut contest = Contest::start(options, &lineup);
 
         for &(request, clients) in workloads {
             let rates = contest.measure(request, clients, options.rounds);
-            let ours = &rates.rotabase[0];
-            let plain = spread(&rates.ratios(0));
-            let with_triggers = rates.postgres.get(1).map(|it| spread(&quotients(ours, it)));
-            let with_triggers = with_triggers.unwrap_or_default();
+            for (&topology, ours) in topologies.iter().zip(&rates.rotabase) {
+                let workload = rates::label(request, topology, clients);
+                let ratios = [0, 1].map(|rival| {
+                    let ratio = rates.postgres.get(rival).map(|it| spread(&quotients(ours, it)));
+                    ratio.unwrap_or_default()
+                });
 
-            let workload = rates::label(request, topology, clients);
-            rows.push([
-                workload.clone(),
-                quantity(median(ours)),
-                plain.clone(),
-                with_triggers.clone(),
-            ]);
-            if clients == 16 {
-                headlines.push(Headline { workload, ratios: [plain, with_triggers] });
+                let [plain, with_triggers] = ratios.clone();
+                rows.push([workload.clone(), quantity(median(ours)), plain, with_triggers]);
+                if (request, topology, clients) == (Insert, Topology::Single, 16) {
+                    headlines.push(Headline { workload, ratios });
+                }
             }
         }
         contest.finish();

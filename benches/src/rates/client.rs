@@ -27,6 +27,9 @@ pub(crate) enum Request {
     List,
     /// The same with `rotabase.validate_reads = off`, which PostgreSQL accepts and ignores.
     UnvalidatedList,
+    /// These run with `rotabase.concurrency = locking`, which PostgreSQL also ignores.
+    LockingSelectAndUpdate,
+    LockingList,
 }
 
 impl Request {
@@ -39,7 +42,18 @@ impl Request {
             Self::UpdateTwoRotations => "UPDATEs in two rotations",
             Self::List => "List of 20 legs and UPDATE",
             Self::UnvalidatedList => "List and UPDATE with `rotabase.validate_reads = off`",
+            Self::LockingSelectAndUpdate => "SELECT and UPDATE with `locking`",
+            Self::LockingList => "List and UPDATE with `locking`",
         }
+    }
+
+    /// Returns the assignments for `SET` that the request's sessions need.
+    pub(super) fn settings(self) -> [String; 2] {
+        let is_locking = matches!(self, Self::LockingSelectAndUpdate | Self::LockingList);
+        [
+            format!("rotabase.validate_reads = {}", self != Self::UnvalidatedList),
+            format!("rotabase.concurrency = {}", if is_locking { "locking" } else { "optimistic" }),
+        ]
     }
 
     pub(super) fn changed_legs(self) -> u64 {
@@ -50,7 +64,9 @@ impl Request {
             | Self::InsertWithId
             | Self::SelectAndUpdate
             | Self::List
-            | Self::UnvalidatedList => 1,
+            | Self::UnvalidatedList
+            | Self::LockingSelectAndUpdate
+            | Self::LockingList => 1,
         }
     }
 }
@@ -140,7 +156,7 @@ impl Client {
                 let id = uuid::Builder::from_random_bytes(self.random.uuid().into_bytes());
                 self.insert(Some(id.into_uuid())).await?;
             }
-            Request::SelectAndUpdate => {
+            Request::SelectAndUpdate | Request::LockingSelectAndUpdate => {
                 self.look_up(rotation, day).await?;
                 self.edit(rotation, day).await?;
             }
@@ -148,7 +164,7 @@ impl Client {
                 self.edit(rotation, day).await?;
                 self.edit((rotation + 1) % self.shuttles.len(), day).await?;
             }
-            Request::List | Request::UnvalidatedList => {
+            Request::List | Request::UnvalidatedList | Request::LockingList => {
                 self.session.execute(&self.list, &[]).await?;
                 self.edit(rotation % ROTATIONS_NEAR_LIST, day).await?;
             }

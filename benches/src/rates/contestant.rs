@@ -39,8 +39,8 @@ pub(super) struct Contestant {
 }
 
 impl Contestant {
-    /// Connects to loaded servers. The clients will use the first `entry_points` of them.
-    pub(super) fn new(system: System, conninfos: &[String], entry_points: usize) -> Self {
+    /// Connects to loaded servers.
+    pub(super) fn new(system: System, conninfos: &[String], entry_points: Vec<String>) -> Self {
         let observers: Vec<_> = conninfos.iter().map(|it| Connection::open(it)).collect();
         for observer in &observers {
             observer.query("SET rotabase.consistency = strong");
@@ -48,7 +48,7 @@ impl Contestant {
 
         Self {
             system,
-            entry_points: conninfos[..entry_points].to_vec(),
+            entry_points,
             clients: Vec::new(),
             unclaimed: shuttles::by_client(&observers[0]).into_iter(),
             runtime: Runtime::new().expect("a runtime"),
@@ -73,7 +73,9 @@ impl Contestant {
 
         self.request = request;
         self.active_clients = clients;
-        self.set(&format!("rotabase.validate_reads = {}", request != Request::UnvalidatedList));
+        for assignment in request.settings() {
+            self.set(&assignment);
+        }
         if self.system == System::Postgres {
             self.observers[0].query("VACUUM legs, rotations");
         }

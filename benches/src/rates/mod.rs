@@ -20,8 +20,11 @@ use crate::statistics::quotients;
 use crate::systems::deployment::{Deployment, Topology};
 use crate::systems::{delays, postgres};
 
-/// The cluster that is compared with PostgreSQL and two standbys.
-pub(crate) const THREE_NODES: Topology = Topology::Full { nodes: 3, shards: 16 };
+pub(crate) const ONE_NODE: &[Topology] = &[Topology::Single];
+
+/// The clusters that are compared with PostgreSQL and two standbys: the recommended one, and the default.
+pub(crate) const THREE_NODES: &[Topology] =
+    &[Topology::Full { nodes: 3, shards: 1 }, Topology::Full { nodes: 3, shards: 16 }];
 
 /// The values of `commit_delay` that PostgreSQL tries, in microseconds.
 const COMMIT_DELAYS: [u32; 4] = [0, 300, 1000, 3000];
@@ -35,8 +38,11 @@ pub(crate) struct Lineup<'a> {
     pub(crate) topologies: &'a [Topology],
     /// Whether a second PostgreSQL database maintains the violations.
     pub(crate) with_triggers: bool,
-    /// The library of [`delays`]. With it, clients use all of Rotabase's nodes instead of the first.
+    /// The library of [`delays`].
     pub(crate) delays: Option<&'a Path>,
+    /// The number of zones that have clients. Each server is in its own zone, and PostgreSQL's primary is in the
+    /// first. A client uses the Rotabase node of its zone. More than one zone needs `delays`.
+    pub(crate) client_zones: usize,
 }
 
 /// The requests per second in each round.
@@ -69,8 +75,7 @@ pub(crate) struct Contest {
 impl Contest {
     pub(crate) fn start(options: &Options, lineup: &Lineup<'_>) -> Self {
         let (postgres, servers) = start_postgres(options, lineup);
-        let rotabase =
-            lineup.topologies.iter().map(|it| start_rotabase(options, *it, lineup.delays));
+        let rotabase = lineup.topologies.iter().map(|it| start_rotabase(options, *it, lineup));
         let rotabase = rotabase.collect();
         process::flush_disk();
 
@@ -80,7 +85,7 @@ impl Contest {
             Some(_) => delays::SYNC,
             None => Duration::ZERO,
         };
-        let leaders_move = is_cluster && lineup.delays.is_none();
+        let leaders_move = is_cluster && lineup.client_zones == 1;
         Self {
             rotabase,
             postgres,
@@ -145,20 +150,25 @@ impl Contest {
 /// Describes a workload for a row of a table.
 pub(crate) fn label(request: Request, topology: Topology, clients: usize) -> String {
     let plural = if clients == 1 { "" } else { "s" };
-    let nodes = if topology == Topology::Single { "" } else { ", three nodes" };
+    let nodes = match topology {
+        Topology::Single => String::new(),
+        Topology::Full { nodes, shards: 1 } => format!(", {nodes} nodes, 1 shard"),
+        Topology::Full { nodes, shards } => format!(", {nodes} nodes, {shards} shards"),
+        Topology::Write { .. } => format!(", {topology}"),
+    };
     format!("{}, {clients} client{plural}{nodes}", request.label())
 }
 
 fn start_rotabase(
     options: &Options,
     topology: Topology,
-    delays: Option<&Path>,
+    lineup: &Lineup<'_>,
 ) -> (Contestant, Deployment) {
-    let deployment = Deployment::start_with_delays(topology, delays);
+    let deployment = Deployment::start_with_delays(topology, lineup.delays);
     let conninfos: Vec<_> = deployment.servers.iter().map(Server::conninfo).collect();
     shuttles::load(options, &Connection::open(&conninfos[0]));
 
-    let entry_points = if delays.is_some() { conninfos.len() } else { 1 };
+    let entry_points = conninfos[..lineup.client_zones].to_vec();
     let contestant = Contestant::new(System::Rotabase, &conninfos, entry_points);
     deployment.wait_until_idle();
     (contestant, deployment)
@@ -184,9 +194,12 @@ fn start_postgres(options: &Options, lineup: &Lineup<'_>) -> (Vec<Contestant>, V
 
     let contestants = databases.into_iter().map(|database| {
         postgres::prewarm(&Connection::open(&database));
+        let mut entry_points = vec![database.clone()];
+        entry_points.resize(lineup.client_zones, delays::from_another_zone(&database));
+
         let mut conninfos = vec![database];
         conninfos.extend(servers[1..].iter().map(Postgres::conninfo));
-        Contestant::new(System::Postgres, &conninfos, 1)
+        Contestant::new(System::Postgres, &conninfos, entry_points)
     });
     (contestants.collect(), servers)
 }

@@ -1,7 +1,7 @@
 //! Rewrites the figures of the performance page and the README, and keeps them from mixing setups.
 //!
 //! A *block* is the text between `<!-- measured: NAME -->` and `<!-- end -->`. The page has one for the setup and one
-//! per part. The README has one table, in which each row links to the section of its part, and one chart.
+//! per part. The README has one table, in which each row links to the section of its part.
 
 use std::io::ErrorKind;
 use std::ops::Range;
@@ -13,9 +13,6 @@ use crate::parts::{PARTS, Part};
 
 const PAGE: &str = "docs/reference/performance.md";
 const README: &str = "README.md";
-
-/// The part whose chart the README also shows, in a block of the same name.
-const README_CHART: &str = "replicas";
 
 const NOT_MEASURED: &str = "Not measured.\n";
 
@@ -32,7 +29,6 @@ impl Pages {
     /// Removes all figures and then records a new setup, so that an interrupted run leaves no figure of another one.
     pub(crate) fn reset(&self, setup: &Setup) -> Result<(), String> {
         self.replace(README, "headlines", NOT_MEASURED)?;
-        self.replace(README, README_CHART, "")?;
         for part in PARTS.iter().filter(|part| part.anchor.is_some()) {
             self.replace(PAGE, part.name, NOT_MEASURED)?;
 
@@ -68,11 +64,6 @@ impl Pages {
         if let Some(chart) = &section.chart {
             write(&self.chart_path(part), &chart.svg)?;
             markdown = format!("{markdown}\n![{}](../{}.svg)\n", chart.description, part.name);
-
-            if part.name == README_CHART {
-                let image = format!("![{}](docs/{}.svg)\n", chart.description, part.name);
-                self.replace(README, README_CHART, &image)?;
-            }
         }
         self.replace(PAGE, part.name, &markdown)?;
 

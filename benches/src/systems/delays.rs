@@ -1,7 +1,8 @@
 //! Gives servers on one host the disk and network delays of a cloud.
 //!
 //! A preloaded library (`delays.c`) sleeps before each sync. It also redirects each connection that a server opens to
-//! the same port of another loopback address, where a relay delays the bytes. Clients connect without a delay.
+//! the same port of another loopback address, where a relay delays the bytes. Only the clients of another zone
+//! use that relay too.
 
 use std::fs::Permissions;
 use std::io::{Read as _, Write as _};
@@ -52,6 +53,11 @@ impl DelayLibrary {
     pub(crate) fn path(&self) -> PathBuf {
         self.0.path().join(LIBRARY)
     }
+}
+
+/// Returns a connection string that reaches the same server through its relay.
+pub(crate) fn from_another_zone(conninfo: &str) -> String {
+    format!("{conninfo} hostaddr={RELAY_HOST}")
 }
 
 /// Relays the connections of delayed servers to a loopback port, until this process exits.

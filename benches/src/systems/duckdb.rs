@@ -21,6 +21,15 @@ const TABLES: [(&str, &str); 3] = [
     ("airplanes", "rotation_id, minimum_ground_time"),
 ];
 
+/// The effort that goes into a query.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Tuning {
+    /// The first form of the query, on one checkpointed table.
+    Plain,
+    /// The fastest form, on the fastest copy of the data.
+    Best,
+}
+
 /// A DuckDB process with a schedule.
 pub(crate) struct DuckDb {
     process: Child,
@@ -63,9 +72,14 @@ impl DuckDb {
         Self { process, queries, responses, _directory: directory }
     }
 
-    /// Runs the fastest of several equivalent queries, and returns its rows as text and its milliseconds.
-    pub(crate) fn timed(&mut self, forms: &[&String]) -> (Vec<Vec<Option<String>>>, f64) {
-        writeln!(self.queries, "{}", json!(forms)).expect("Python runs");
+    /// Runs one of several equivalent queries, and returns its rows as text and its milliseconds.
+    pub(crate) fn timed(
+        &mut self,
+        forms: &[&String],
+        tuning: Tuning,
+    ) -> (Vec<Vec<Option<String>>>, f64) {
+        let request = json!({ "queries": forms, "tuned": tuning == Tuning::Best });
+        writeln!(self.queries, "{request}").expect("Python runs");
 
         let mut line = String::new();
         self.responses.read_line(&mut line).expect("Python runs");
