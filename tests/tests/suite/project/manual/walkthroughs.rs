@@ -30,6 +30,6 @@ fn a_point_in_time_restore_omits_later_changes() {
 #[test]
 fn pgbench_runs_the_shipped_scripts() {
     let output = run(&section_commands("docs/guide/load-testing.md", "Run pgbench"));
-    assert_eq!(output.matches("\nnumber of failed transactions: 0 ").count(), 2, "{output}");
+    assert_eq!(output.matches("\nnumber of failed transactions: 0 ").count(), 3, "{output}");
     assert!(output.contains("violations \n------------\n          0\n"), "{output}");
 }
