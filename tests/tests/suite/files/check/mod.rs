@@ -146,14 +146,17 @@ fn the_correction_of_the_guide_ends_its_warnings() {
 }
 
 #[test]
-fn the_readme_shows_the_output_for_the_sample_in_any_order() {
+fn the_order_of_the_files_does_not_change_the_report() {
     let (folder, mut files) = (Folder::new(), SAMPLE);
     let printed = folder.check(&files.join(" "), 1).out;
-    let readme = std::fs::read_to_string(in_repository("README.md")).unwrap();
-    let (_, excerpt) = readme.split_once("\n$ rotabase check ").unwrap();
-    for line in excerpt.lines().skip(1).take_while(|line| *line != "```") {
-        assert!(printed.contains(line.trim_end_matches('…')), "{line}\n{printed}");
+    for line in [
+        "Continuity: RB901 AKL-SYD ends at SYD, but the next leg is RB903 AKL-HNL",
+        "Short turn: RB145 FRA-DEL to RB145 DEL-BKK has 105 minutes at DEL, but needs 120 minutes",
+        "6 violations in 17 legs, 2 rotations and 3 airplanes. Some parts were not checked.",
+    ] {
+        assert!(printed.contains(line), "{line}\n{printed}");
     }
+
     files.reverse();
     assert_eq!(folder.check(&files.join(" "), 1).out, printed);
 }

@@ -47,7 +47,7 @@ fn the_subscriber_prints_a_new_breach() {
     let mut rows = lines.map(Result::unwrap).filter(|row| !row.starts_with("heartbeat,"));
     let mut printed = vec![rows.next().expect("the snapshot's commit")];
     server.run(&breach);
-    let leg = server.run("SELECT leg_id FROM rule_breaches;");
+    let leg = server.run("SELECT leg_id FROM house_rule_curfew;");
     printed.extend(rows.take(2));
     // psql exits when it loses its connection.
     drop(server);
