@@ -38,6 +38,8 @@ smart-punctuation = false
 input-404 = ""
 print.enable = false
 playground.runnable = false
+# The linked source files would make up most of the search index.
+search.chapter.repository.enable = false
 """
 
 # Matches a relative link. It also matches code, without the groups, so that brackets in code are left unchanged.
