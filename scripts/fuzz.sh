@@ -2,6 +2,9 @@
 # usage: scripts/fuzz.sh [SECONDS [TARGET...]]
 # Builds the fuzzer of tests/fuzz/, and runs each target for SECONDS, by default 300. It fails if any input has failed.
 # FUZZER selects a binary that is already built.
+#
+# A run continues after a failure, and stores the input in `target/fuzz/TARGET/failures/`. To replay it, move the file
+# elsewhere and run `FUZZ_DIRECTORY=target/fuzz/TARGET target/debug/fuzz FILE`. The file reappears if it still fails.
 set -euo pipefail
 
 # Cargo calls this script as the compiler of the workspace's crates, so the development build's dependencies are reused.

@@ -8,6 +8,11 @@
 //!
 //! Fixed-width numbers are big-endian. Files are immutable. A file's name and SHA-256 are stored in its successor, or
 //! in the manifest if it is the newest ([`crate::chain`]).
+//!
+//! A file's contents list each frame's offset and checksum, and the roles and views with their times. They also name
+//! the previous file with its length and SHA-256. `end` has the time up to which the backup was complete, and whether
+//! the file was written in the middle of a run. A version of the roles and views lists its predecessors in `earlier`,
+//! each as the JSON members that differ. Releases before 0.1.3 omit and ignore `end` and `earlier`.
 
 use std::collections::BTreeMap;
 

@@ -6,6 +6,9 @@
 //! synced log and a chosen part of the unsynced log, and invalidates all open handles.
 //!
 //! Snapshots share the current maps, which are copied on write.
+//!
+//! A separate log store would bypass group commit, recovery and checksums, and RocksDB's own in-memory environment uses
+//! threads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;

@@ -22,6 +22,17 @@
 //! A crash can leave a torn tail in the write-ahead log, which is truncated when the directory is opened (`db/wal.rs`).
 //! Any other corruption is an error for the read that finds it. RocksDB verifies every block that it reads, and log
 //! records have an additional checksum ([`crate::record`]).
+//!
+//! # Older libraries
+//!
+//! These fixes in RocksDB releases since 7.8 concern features that Rotabase uses:
+//!
+//! | Fixed in | Fault | With an older library |
+//! | --- | --- | --- |
+//! | 7.10 | Level-0 files are misordered if an ingested file overlaps the memtable. | Rotabase flushes before each ingestion. |
+//! | 8.7 | A scan drops a read error at a file boundary, and returns wrong rows. | `engine/src/db/scan_guard.rs` guards every scan. |
+//! | 8.7 | A compaction drops the same error, and loses rows. | Compactions in 7.8 report the error. The build does not link 8.0 to 8.6. |
+//! | 9.0 | Under universal compaction, a read returns the value from before an ingestion. | Rotabase holds a snapshot during each ingestion, which forces a new sequence number. |
 
 mod corruption;
 mod directory;

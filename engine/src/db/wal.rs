@@ -10,6 +10,15 @@
 //!
 //! Older releases wrote no `DURABLE` file. In their directories, unreadable data counts as a torn write if no readable
 //! record follows it.
+//!
+//! # Layout
+//!
+//! ```text
+//! format u8 . flushed u8 . for each NNNNNN.log: number u64 . bytes u64 . CRC-32C u32 over the file name and all preceding bytes
+//! ```
+//!
+//! The server writes the file in every second with writes, and at a clean stop. The lengths are measured before a sync
+//! that has completed. `flushed` means that log entries also exist outside the WAL.
 
 use std::collections::BTreeMap;
 use std::fmt;

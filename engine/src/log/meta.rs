@@ -10,6 +10,28 @@
 //!        shard u16 . other name             a record of the replication layer, such as the vote
 //! value  as above, followed by CRC-32C u32 over key and value
 //! ```
+//!
+//! The layers above the log add these records:
+//!
+//! ```text
+//! key                                  value, followed by CRC-32C u32
+//! 0 . "follower"                       1: this is the log of a read replica
+//! 0 . "origin"                         the databases that this one derives from, one per line, newest first
+//! 0 . "whole_transactions"             empty: this converted log has no torn transactions
+//! 0 . "catalog"                        revision u64 of the last written catalog.json
+//! 0 . "restored"                       the cluster ID of the backup from which the log was restored
+//! 0 . "founded"                        1: this node bootstrapped a cluster without existing data
+//! 0 . "spoken"                         in cluster/: count, then each node and its last protocol version, as varints.
+//!                                      The entry of node 0 is the level of the cluster
+//! 0 . "address"                        in cluster/: the peer address of the last start
+//! 0 . "node_type"                      2: this is the log of a write node
+//! shard u16 . "placed_replica"         on a write node that stores the shard: replica id . index of a committed
+//!                                      membership that includes it, as varints
+//! shard u16 . "deleted_replica"        on a write node: the id of the last deleted replica, as a varint
+//! ```
+//!
+//! The identity's format is 1, or 2 once entries have been archived. This stops older versions from opening an
+//! incomplete log.
 
 use std::ops::ControlFlow;
 

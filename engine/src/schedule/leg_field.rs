@@ -1,4 +1,13 @@
 //! The fields of a leg, for code that compares, merges or lists them.
+//!
+//! | Task | Use |
+//! | --- | --- |
+//! | Compare, copy or name fields | `LegField::ALL`, or `LegField::of` for some groups |
+//! | Treat each group differently | A `match` on `FieldGroup` without a wildcard arm |
+//! | Keep the service type, aircraft type and operating carrier in a key | `LegService` |
+//! | Keep a list with its own order or wording | A compile-time check of its length against `LegField::ALL` |
+//!
+//! The compiler does not check the columns of views and sheets, or the console's other SQL and JavaScript.
 
 use serde_json::Value;
 

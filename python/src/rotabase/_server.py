@@ -1,4 +1,11 @@
-"""Runs the server of one data directory as a child process."""
+"""Runs the server of one data directory as a child process.
+
+A PyO3 extension would need a second driver interface, and RocksDB's threads do not survive a fork.
+
+The server stops when its standard input closes, which also happens after `kill -9`. `PR_SET_PDEATHSIG` exists only
+on Linux, and fires when the starting thread ends. The server holds a lock that the package has taken, so a
+restarted program can wait for its predecessor's server.
+"""
 
 import fcntl
 import os

@@ -1,4 +1,7 @@
 //! Injects network, disk, clock and membership faults while clients run.
+//!
+//! At most one node has flipped bits or a lost disk, and only while every shard has three voters. Otherwise, the checks
+//! could not distinguish a bug from unavoidable loss.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,35 @@
 //! The final checks of a run: all hosts agree with each other, and each is internally consistent.
+//!
+//! # All checks of the command mode
+//!
+//! During a run:
+//!
+//! - Reads satisfy their consistency level and never show part of a statement.
+//! - A checker (`tests/src/isolation.rs`) finds a serial order that explains the transactions' results.
+//! - No component exceeds its limits.
+//! - No write passes the reservations and then meets a claim. With reservations disabled, this must be the only failing
+//!   check.
+//! - A stream of log entries resumes exactly after the requested position.
+//! - A restarted node remembers its votes and prepares, and its log has gained no entries.
+//! - A node with a flipped bit may stop serving, but it detects the corruption and returns no wrong data.
+//!
+//! After the faults, a minority of the members fails, and every shard must accept a write without it
+//! (`tests/simulation/src/majority.rs`). The seed can add slow disks and changes of the membership.
+//!
+//! Once all nodes run again:
+//!
+//! - The nodes agree, all transactions have ended, votes are placed correctly, and every aggregate accepts a write.
+//! - Acknowledged writes are in the log exactly once, refused writes are absent, and writes with an unknown outcome are
+//!   atomic.
+//! - Each empty result, refusal and version mismatch matches a state between its call and its response. The
+//!   transactions of the serializability check and the inserts with leg ids are exempt.
+//! - Versions have no gaps, timestamps never decrease within an aggregate, and every log passes `verify`.
+//! - Each node's projections equal a full replay byte for byte, and its violations equal recomputed ones.
+//! - A database restored from the backup, and one recovered from a node's disk, contain the expected whole transactions
+//!   and serve requests.
+//!
+//! The modules of `tests/simulation/src/` describe the further checks, such as those of write nodes, deadlocks and
+//! restarts.
 
 use std::path::Path;
 use std::sync::Arc;

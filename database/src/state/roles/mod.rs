@@ -5,6 +5,18 @@
 //! durable elsewhere, so it takes effect first and is saved afterwards.
 //!
 //! The file has a checksum, and the log records its revision. A corrupt, missing or outdated file is therefore detected.
+//!
+//! # Format
+//!
+//! The first member of `catalog.json` is `checksum`: the SHA-256, in Base64, of the text after that member's comma.
+//! Files of releases before 0.1.3 have none. A `version` above 1 is rejected, also in a replication stream or a backup.
+//!
+//! A role in `catalog.json` has the optional lists `acl` and `revoked_defaults` for the grants that `grants` cannot
+//! hold. An entry of `acl` has `object`, `privilege`, and optionally `grantor` and `is_option`.
+//!
+//! A view in `catalog.json` has `requires_grant` unless it was created by release 25ba2c2 or earlier. Its `comment` and
+//! `column_comments` are omitted if they are empty. The optional list `origins` holds the former cluster IDs of a
+//! converted database. `revision` rises with each change, and is absent in files of releases before 0.1.2.
 
 mod amendment;
 mod checksum;

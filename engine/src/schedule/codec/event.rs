@@ -1,5 +1,17 @@
 //! The binary encoding of events. Type numbers and existing layouts never change. A new layout gets a new schema
 //! version, and the decoder upcasts older versions.
+//!
+//! | Event | Encoding |
+//! | --- | --- |
+//! | Leg events, version 1 | No leg sequence or itinerary variation. Both are read as 1. |
+//! | Leg events, versions 2 to 4 | Version 2 adds those two fields, version 3 the operating carrier, and version 4 a revision other than 1. The writer uses the oldest version that can hold the leg. |
+//! | `RotationAssigned`, version 2 | The same bytes as version 1. The airplane keeps its other rotations. |
+//! | `AirportTimeZoneChanged` | Length and name of the zone. Length 0 means null. |
+//! | `MaintenancePeriodAdded`, `MaintenancePeriodChanged` | Id, three bytes of the airport or zeros, then start, end and revision as signed varints. A flag byte precedes the length and text of the description. |
+//! | `GroundTimeRuleAdded`, `GroundTimeRuleChanged` | Aircraft type and minimum as in the airplane's events, then the revision as a signed varint |
+//! | `ScenarioCreated` | The name, a flag and the comment, and the role, each text with its length |
+//! | `ScenarioEntryStored`, `ScenarioEntryRemoved` | The key: 1 and an aggregate's id, 2 with an id and a child's key, or 3 and a leg's id. A stored entry continues with two rows, each after a flag (`codec/scenario.rs`). |
+//! | `Revised` | Sets the revision of an airport, airplane or rotation, which is otherwise counted from its events. |
 
 use uuid::Uuid;
 

@@ -1,5 +1,16 @@
 //! The binary encoding of filings: the number of runs, and for each run its first leg, a bitmap of days starting at
 //! that leg's day, and its attributes.
+//!
+//! `FlightFiled` stores runs of legs that differ only in their day:
+//!
+//! ```text
+//! number of runs, varint
+//! run: leg of the first day, as in leg events . length and bitmap of days, lowest bit first
+//!      . length and further SSIM attributes (engine/ssim/src/attributes.rs)
+//! ```
+//!
+//! On a day that an ASM has changed, the attributes start with a layer marker: `0x81` for an operating leg, `0x82` for
+//! a cancelled one, and `0x83` for a leg of the superseded basic schedule.
 
 use std::sync::Arc;
 

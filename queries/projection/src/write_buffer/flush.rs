@@ -1,4 +1,7 @@
 //! Writes frozen runs to RocksDB, and appends a checksum to each value.
+//!
+//! The write buffer is ingested as one or two SST files. They are staged as `ingest.0.tmp` and `ingest.1.tmp`, which
+//! are deleted at startup.
 
 use std::sync::Arc;
 

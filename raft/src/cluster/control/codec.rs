@@ -1,4 +1,30 @@
 //! The binary encoding of the cluster's events, commands, refusals and state.
+//!
+//! Event fields are concatenated, and numbers and lengths are varints.
+//!
+//! | Type | Event | Payload |
+//! | --- | --- | --- |
+//! | 1 | Member admitted | node, address, token |
+//! | 2 | Member moved | node, address |
+//! | 3 | Member removed | node |
+//! | 4 | Voter count set | count u8 |
+//! | 5 | Catalog replaced | roles, grants and views, as in `catalog.json` |
+//! | 6 | Shard count set | count |
+//! | 7 | Member drained | node |
+//! | 8 | Member undrained | node |
+//! | 9 | Voters placed | nodes of the system shard, then the nodes of each shard |
+//! | 10 | Shard placed | shard, nodes |
+//! | 11 | Write node admitted | node, address, token |
+//! | 12 | Level raised | protocol version |
+//! | 13 | Catalog amended | whether this is the last part u8, part of an amendment |
+//! | 14 | Positions required, after a change of time zones | count, then each shard and its position |
+//!
+//! Type 11 needs protocol version 6 on all members, type 12 version 7, and types 13 and 14 version 8. Older releases
+//! cannot open a system shard that contains them.
+//!
+//! The concatenated parts of an amendment form a JSON object. It has the new `revision`, the changed `roles` and
+//! `views` by name (null if dropped), the `prepared` and `concluded` changes of committing transactions, and the
+//! `origins` if they changed. On a cluster node, `catalog.json` caches the result of all events of types 5 and 13.
 
 use bytes::Bytes;
 use rotabase_engine::domain::{DecodeError, EventKind};

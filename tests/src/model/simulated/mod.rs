@@ -2,6 +2,26 @@
 //!
 //! This module does no I/O. It plans each round as SQL text, and checks the responses and the rows that the simulation
 //! passes back.
+//!
+//! The second half of a run mixes optimistic and locking sessions, unless `--sql` names a workload. `Increments`,
+//! `NewKeys` and `Overlaps` always mix them.
+//!
+//! # Checks of a round
+//!
+//! - A serial order explains the stored rows, the legs' revisions, and each result that the manual promises to
+//!   validate. The order respects real time, and includes the transactions that wrote or locked rows without storing an
+//!   event. Revisions are not predicted in `DeletedRotations` or in the `Concurrent` workloads.
+//! - Each row of any other result matches some state of that order. Only an optimistic query with `session` consistency
+//!   under READ COMMITTED may return the older rows of a stale node.
+//! - A locking session's query of a row shows every acknowledged change of that row, even if its transaction fails
+//!   later.
+//! - An `AS OF` result has exactly the changes up to its timestamp. This check ends once a clock has jumped, because
+//!   the result is then not final.
+//! - If all transactions are SERIALIZABLE, the order of their timestamps explains every result.
+//! - A failed transaction stores nothing, and an idempotency key is used at most once.
+//! - Each error has its documented cause, and transactions that must wait for their rivals do not fail with 40001.
+//!   `tests/src/model/simulated/errors.rs` has the conditions, and `locking.rs` beside it those of locking
+//!   transactions.
 
 mod check;
 mod errors;
