@@ -26,6 +26,7 @@ mod flight;
 mod former_filing;
 mod import;
 mod known;
+mod log_reader;
 mod matching;
 mod messages;
 mod moves;
