@@ -269,7 +269,8 @@ fn joins(before: &[SentLeg], after: &[SentLeg]) -> bool {
     after.len() > 1 && is_one_departure(after) && !is_one_departure(before)
 }
 
-/// Returns whether RRT fits. Its receiver keeps the aircraft, and the data of the legs that keep their route.
+/// Returns whether RRT fits. Its receiver keeps the aircraft, the terminals of the remaining airports, and the data of
+/// the legs that keep their route.
 fn is_only_rerouted(before: &[SentLeg], after: &[SentLeg]) -> bool {
     let first = &before[0];
     let is_same_aircraft = |it: &SentLeg| {
@@ -286,6 +287,7 @@ fn is_only_rerouted(before: &[SentLeg], after: &[SentLeg]) -> bool {
     first.route().0 == after[0].route().0
         && before.iter().chain(after).all(is_same_aircraft)
         && after.iter().all(keeps_data)
+        && !after.iter().any(|new| before.iter().any(|old| new.lacks_terminal_of(old)))
 }
 
 /// Returns whether a leg departs before the previous one arrives.

@@ -138,6 +138,21 @@ impl PlannedLeg {
         });
     }
 
+    /// Copies the terminals of the `replaced` legs that have this leg's departure or arrival airport at the same end.
+    pub(super) fn keep_terminals(&mut self, replaced: &[Self]) {
+        let (from, to) = self.route();
+        let departing = replaced.iter().find(|it| it.route().0 == from);
+        let arriving = replaced.iter().find(|it| it.route().1 == to);
+
+        self.attributes = self.attributes.edited(|line, _| {
+            for (field, old) in TERMINAL_FIELDS.into_iter().zip([departing, arriving]) {
+                if let Some(old) = old {
+                    put(line, field, &get(&old.attributes.fields(), field));
+                }
+            }
+        });
+    }
+
     /// Returns the cabin with the values that overflow into segment data.
     pub(super) fn whole_cabin(&self) -> Cabin {
         let Cabin { classes, modifiers, configuration } = cabin(&self.attributes);

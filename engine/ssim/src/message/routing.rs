@@ -462,6 +462,7 @@ pub(super) fn overlap_text((from, to): Route, date: i32) -> String {
 }
 
 /// Gives a rerouted leg the equipment of the leg that it replaces, and all attributes if its route is unchanged.
+/// On a new route, the terminals stay with their airports.
 fn keep_equipment(planned: &mut PlannedLeg, replaced: &[PlannedLeg]) {
     let airport = planned.leg.designator.departure_airport;
     let same = replaced.iter().find(|it| it.leg.designator.departure_airport == airport);
@@ -471,6 +472,7 @@ fn keep_equipment(planned: &mut PlannedLeg, replaced: &[PlannedLeg]) {
         planned.attributes = old.attributes.clone();
     } else {
         planned.set_cabin(Some(&old.whole_cabin()));
+        planned.keep_terminals(replaced);
     }
 }
 

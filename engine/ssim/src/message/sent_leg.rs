@@ -197,6 +197,14 @@ impl SentLeg {
         self.segments.iter().filter(|it| !self.cabin.overflows_into(it.element.number))
     }
 
+    /// Returns whether `old` has a terminal that this leg lacks at the same departure or arrival airport.
+    pub(super) fn lacks_terminal_of(&self, old: &Self) -> bool {
+        let has = |sent: &Self, number| sent.segments.iter().any(|it| it.element.number == number);
+        let shared = [self.route().0 == old.route().0, self.route().1 == old.route().1];
+        let mut ends = TERMINALS.into_iter().zip(shared);
+        ends.any(|((number, _), is_shared)| is_shared && has(old, number) && !has(self, number))
+    }
+
     pub(super) fn has_times_of(&self, other: &Self) -> bool {
         (self.leg.block, self.passenger_minutes) == (other.leg.block, other.passenger_minutes)
     }
