@@ -8,6 +8,7 @@
 //! 1         flags: passenger times that differ or are blank; spelling of midnight and of a missing aircraft type
 //! 0 or 2    passenger departure minus aircraft departure, in minutes; big endian
 //! 0 or 2    passenger arrival minus aircraft arrival, likewise
+//! 0 or 2    the marker of values that an SSM has specified for a moved leg
 //! runs      each run of non-blank bytes: position in the record, length, bytes
 //! 1         0, if segment data follows
 //! segments  each: 2 bytes of length, text (see `segment`)
@@ -22,7 +23,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use rotabase_engine::schedule::{FlightId, FlightNumber, Leg, OnwardFlight};
+use rotabase_engine::schedule::{FlightId, FlightNumber, OnwardFlight};
 
 use super::record::{DEFAULT_CLASSES, EQUIPMENT_VARIES, Line, Record};
 use super::segment::Segment;
@@ -44,6 +45,10 @@ const SCHEDULED_DATE_POSITION: i32 = 160;
 /// The greatest distance of such a date from the day of origin. It keeps the run within one range of [`KEPT`].
 const SCHEDULED_DAYS_MAX: i32 = 30;
 
+/// Marks values that an SSM has specified for a leg on another day. It has the form of an empty run, because earlier
+/// releases reject an unknown flag. In the layers of an ASM, they would read it as a scheduled date.
+const MOVED_LEG_MARKER: [u8; 2] = [53, 0];
+
 /// Flags a passenger time that differs from the aircraft time.
 const DEPARTURE_DIFFERS: u8 = 1;
 const ARRIVAL_DIFFERS: u8 = 1 << 1;
@@ -56,12 +61,9 @@ const MIDNIGHT_STARTS: u8 = 1 << 4;
 const PASSENGER_MIDNIGHT_STARTS: u8 = 1 << 5;
 /// Flags a missing aircraft type that is written as blanks instead of `EQV`.
 const TYPE_BLANK: u8 = 1 << 6;
-/// Flags values that an SSM has specified for a leg on another day. Only a leg with an aircraft type has this flag, so
-/// releases that do not know it ignore it.
-const FOR_MOVED_LEG: u8 = TYPE_BLANK;
 const MARKS: u8 = (1 << 7) - 1;
 
-/// The encoded fields of a flight leg record that a [`Leg`] has no column for.
+/// The encoded fields of a flight leg record that a [`Leg`](rotabase_engine::schedule::Leg) has no column for.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SsimAttributes(Arc<[u8]>);
 
@@ -130,7 +132,7 @@ impl SsimAttributes {
         };
         let mut stored = Vec::new();
         begin(Record { bytes: &Line::new(b'3').0, text: None }, spelling, &mut stored);
-        stored.extend_from_slice(&self.0[parts.header_bytes()..]);
+        stored.extend_from_slice(&self.0[times_end(parts.marks)..]);
         Self::new(stored.into())
     }
 
@@ -158,18 +160,23 @@ impl SsimAttributes {
         self
     }
 
-    /// Returns whether an SSM has specified these attributes of `filed` while a planner had moved it to another day.
+    /// Returns whether an SSM has specified these attributes while a planner had moved their leg to another day.
     #[doc(hidden)]
-    pub fn is_for_moved_leg(&self, filed: &Leg) -> bool {
-        filed.aircraft_type.is_some() && self.0[1] & FOR_MOVED_LEG != 0
+    pub fn is_for_moved_leg(&self) -> bool {
+        self.0[times_end(self.0[1])..].starts_with(&MOVED_LEG_MARKER)
     }
 
-    /// Sets the result of [`Self::is_for_moved_leg`], unless `filed` has no aircraft type.
+    /// Sets the result of [`Self::is_for_moved_leg`]. Only the basic schedule may store attributes for which it is true.
     #[doc(hidden)]
-    pub fn set_for_moved_leg(&mut self, filed: &Leg, is_set: bool) {
-        if filed.aircraft_type.is_some() && self.is_for_moved_leg(filed) != is_set {
-            Arc::make_mut(&mut self.0)[1] ^= FOR_MOVED_LEG;
+    pub fn set_for_moved_leg(&mut self, is_set: bool) {
+        if self.is_for_moved_leg() == is_set {
+            return;
         }
+
+        let parts = self.parts();
+        let marker: &[u8] = if is_set { &MOVED_LEG_MARKER } else { &[] };
+        let stored = [&self.0[..times_end(parts.marks)], marker, &self.0[parts.header_bytes()..]];
+        *self = Self::new(stored.concat().into());
     }
 
     /// Wraps an encoding that the reader has just built.
@@ -260,7 +267,7 @@ impl fmt::Debug for SsimAttributes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let parts = self.parts();
         let mut list = f.debug_list();
-        list.entry(&(parts.marks, parts.departure, parts.arrival));
+        list.entry(&(parts.marks, parts.departure, parts.arrival, parts.is_for_moved_leg));
         for (position, bytes) in parts.runs() {
             list.entry(&(position, String::from_utf8_lossy(bytes)));
         }
@@ -354,6 +361,7 @@ struct StoredParts<'a> {
     marks: u8,
     departure: i16,
     arrival: i16,
+    is_for_moved_leg: bool,
     runs: &'a [u8],
     segments: &'a [u8],
 }
@@ -376,6 +384,9 @@ impl<'a> StoredParts<'a> {
             (-719..=720).contains(&minutes).then_some(minutes)
         };
         let (departure, arrival) = (time(DEPARTURE_DIFFERS)?, time(ARRIVAL_DIFFERS)?);
+
+        let is_for_moved_leg = rest.starts_with(&MOVED_LEG_MARKER);
+        let rest = rest.strip_prefix(&MOVED_LEG_MARKER).unwrap_or(rest);
         let mut behind = rest;
         while let Some((_, next)) = run(behind) {
             behind = next;
@@ -391,14 +402,12 @@ impl<'a> StoredParts<'a> {
             Segment::read(text)?;
             texts = next;
         }
-        Some(Self { marks: *marks, departure, arrival, runs, segments })
+        Some(Self { marks: *marks, departure, arrival, is_for_moved_leg, runs, segments })
     }
 
-    /// Returns the length of the version, the flags and the passenger times.
+    /// Returns the number of bytes before the runs.
     fn header_bytes(self) -> usize {
-        let times =
-            [DEPARTURE_DIFFERS, ARRIVAL_DIFFERS].into_iter().filter(|it| self.marks & it != 0);
-        2 + 2 * times.count()
+        times_end(self.marks) + if self.is_for_moved_leg { MOVED_LEG_MARKER.len() } else { 0 }
     }
 
     fn runs(self) -> impl Iterator<Item = (usize, &'a [u8])> {
@@ -418,6 +427,12 @@ impl<'a> StoredParts<'a> {
             Some(text)
         })
     }
+}
+
+/// Returns the length of the version, the flags and the passenger times.
+fn times_end(marks: u8) -> usize {
+    let times = [DEPARTURE_DIFFERS, ARRIVAL_DIFFERS].into_iter().filter(|it| marks & it != 0);
+    2 + 2 * times.count()
 }
 
 /// A run of non-blank bytes, with its position in the leg record.

@@ -88,8 +88,8 @@ impl FiledRuns {
             }
 
             let mut attributes = SsimAttributes::from_stored(stored).map_err(malformed)?;
-            let is_for_moved_leg = attributes.is_for_moved_leg(&legs.leg);
-            attributes.set_for_moved_leg(&legs.leg, false);
+            let is_for_moved_leg = attributes.is_for_moved_leg();
+            attributes.set_for_moved_leg(false);
 
             let is_ad_hoc = layer == FilingLayer::AdHoc;
             if is_ad_hoc || is_for_moved_leg {

@@ -48,12 +48,24 @@ impl FileLeg {
 
     /// Returns the same leg in another layer.
     pub(super) fn in_layer(&self, layer: FilingLayer) -> Self {
-        Self { attributes: layer.mark(FilingLayer::split(&self.attributes).1), ..*self }
+        let attributes = match self.decoded() {
+            Some(attributes) => encoded(attributes, layer),
+            None => layer.mark(FilingLayer::split(&self.attributes).1),
+        };
+        Self { attributes, ..*self }
     }
 
     pub(super) fn decoded(&self) -> Option<SsimAttributes> {
         SsimAttributes::from_stored(FilingLayer::split(&self.attributes).1).ok()
     }
+}
+
+/// Encodes attributes for a layer. Those of an ASM always follow their leg, and must not have the marker of an SSM.
+pub(super) fn encoded(mut attributes: SsimAttributes, layer: FilingLayer) -> Arc<[u8]> {
+    if matches!(layer, FilingLayer::AdHoc | FilingLayer::Cancelled) {
+        attributes.set_for_moved_leg(false);
+    }
+    layer.mark(attributes.stored())
 }
 
 /// Returns the part of `legs`, which are ordered by day, with one day of origin.

@@ -368,8 +368,7 @@ impl MessageMerge<'_> {
             if let Some(source) = source.map(|it| &sources[it]) {
                 leg.id = source.leg.id;
                 if is_named || leg != source.leg {
-                    attributes
-                        .set_for_moved_leg(&leg, source.attributes.is_for_moved_leg(&source.leg));
+                    attributes.set_for_moved_leg(source.attributes.is_for_moved_leg());
                     let has_new_attributes = attributes != source.attributes;
                     let result = self.continue_leg(source, &leg, has_new_attributes, merge);
                     // An ASM's details apply to any leg with its route.
@@ -382,9 +381,9 @@ impl MessageMerge<'_> {
                         let now = self.stored(source).map(|row| row.leg);
                         merge.warn_displaced(&source.leg, now.as_ref(), &result);
 
-                        // The flag distinguishes this change from that of a file, which skips a moved leg.
+                        // The marker distinguishes this change from that of a file, which skips a moved leg.
                         if has_new_attributes {
-                            attributes.set_for_moved_leg(&leg, !result.has_flight_and_day_of(&leg));
+                            attributes.set_for_moved_leg(!result.has_flight_and_day_of(&leg));
                         }
                     }
                 }
@@ -398,7 +397,7 @@ impl MessageMerge<'_> {
             }
             merge.filed.push(FileLeg {
                 leg,
-                attributes: layer.mark(attributes.stored()),
+                attributes: filing::encoded(attributes, layer),
                 record: 0,
             });
         }
