@@ -124,6 +124,11 @@ impl Period {
         (self.from..=self.to).contains(&if self.utc { date.utc } else { date.day })
     }
 
+    /// Returns whether the period would include a flight that begins with `leg`.
+    pub(super) fn includes_departure(self, leg: &Leg) -> bool {
+        self.includes(FlightDate::of_departure(leg))
+    }
+
     fn is_complete_on(self, date: FlightDate) -> bool {
         self.includes(date)
             && self.complete_days.is_some_and(|(first, last)| (first..=last).contains(&date.day))
@@ -132,6 +137,7 @@ impl Period {
 
 /// The claims of a file's carrier records about one carrier.
 #[derive(Clone, Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Coverage {
     pub(super) periods: Vec<Period>,
     /// Whether the file has flights of the carrier in UTC.
@@ -140,6 +146,8 @@ pub(super) struct Coverage {
     pub(super) is_export: bool,
     /// Whether the file lacks the legs that SSIM cannot represent.
     pub(super) omits_unwritable: bool,
+    /// Whether a flight outside the periods can lack legs, as the rows of a sheet can.
+    pub(super) is_partial_outside: bool,
 }
 
 impl Coverage {
@@ -176,8 +184,11 @@ impl Coverage {
         self.periods.iter().any(|period| period.is_complete_on(date))
     }
 
-    /// Returns whether the file is an export that may have only some legs of a flight on the date.
+    /// Returns whether the file may have only some legs of a flight on the date.
     pub(super) fn is_partial_on(&self, date: FlightDate) -> bool {
+        if !self.includes(date) {
+            return self.is_partial_outside;
+        }
         self.periods.iter().any(|it| it.includes(date) && !it.whole_flights)
             && !self.is_complete_on(date)
     }

@@ -76,7 +76,12 @@ impl<'a> SheetMerge<'a> {
         cancel: &'a Cancel,
     ) -> Result<Self> {
         let period = Period::complete(sheet.period, sheet.utc);
-        let coverage = Coverage { periods: vec![period], utc: sheet.utc, ..Coverage::default() };
+        let coverage = Coverage {
+            periods: vec![period],
+            utc: sheet.utc,
+            is_partial_outside: true,
+            ..Coverage::default()
+        };
         let flights = || sheet.legs.chunk_by(|one, next| one.leg.flight() == next.leg.flight());
         let coverages = flights().map(|it| (it[0].leg.carrier(), coverage.clone())).collect();
 

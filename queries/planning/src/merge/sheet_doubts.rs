@@ -7,7 +7,8 @@ use rotabase_values::datetime::HOUR;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
-use super::coverage::{FlightDate, Period};
+use super::coverage::Period;
+use super::filed_runs::has_same_route;
 use super::filing::on_day;
 use super::import::MergedFlight;
 use super::warnings::{LegWarning, LegWarnings};
@@ -15,19 +16,15 @@ use super::warnings::{LegWarning, LegWarnings};
 /// The longest stop across which the reader of sheets joins two rows into a through flight.
 const STOP_MAX: i64 = 6 * HOUR;
 
-fn departs_in(period: Period, leg: &Leg) -> bool {
-    period.includes(FlightDate::of_departure(leg))
-}
-
 /// Warns about the cancelled legs that a file would also lack if its rows were selected by their date of departure.
 pub(super) fn warn_of_cut_legs(period: Period, merged: &MergedFlight, warnings: &mut LegWarnings) {
-    for cancelled in merged.cancelled().filter(|it| !departs_in(period, it)) {
+    for cancelled in merged.cancelled().filter(|it| !period.includes_departure(it)) {
         let stated = on_day(&merged.compared.filed, cancelled.designator.day_of_origin.0);
         let previous = stated.iter().filter(|it| it.record > 0).map(|it| it.leg).find(|it| {
             it.leg_sequence < cancelled.leg_sequence
                 && it.arrival_airport == cancelled.designator.departure_airport
         });
-        if let Some(previous) = previous.filter(|it| departs_in(period, it)) {
+        if let Some(previous) = previous.filter(|it| period.includes_departure(it)) {
             warnings.push(&LegWarning::CutOff { cancelled: *cancelled, previous });
         }
     }
@@ -54,9 +51,11 @@ pub(super) fn warn_of_new_legs(
         for &added in merged.scheduled() {
             if resembles(&added, &other) && !filed.contains(&other.id) {
                 warnings.push(&LegWarning::Unmatched { added, other });
+            } else if is_repeated_outside(period, &added, &other) {
+                warnings.push(&LegWarning::InBothPeriods { added, outside: other });
             }
             for (previous, next) in [(other, added), (added, other)] {
-                if is_split(&previous, &next) && !departs_in(period, &other) {
+                if is_split(&previous, &next) && !period.includes_departure(&other) {
                     warnings.push(&LegWarning::Split { previous, next });
                 }
             }
@@ -69,6 +68,13 @@ fn resembles(one: &Leg, other: &Leg) -> bool {
     !is_far_apart(one, other)
         && (one.designator.departure_airport == other.designator.departure_airport
             || one.arrival_airport == other.arrival_airport)
+}
+
+fn is_repeated_outside(period: Period, added: &Leg, other: &Leg) -> bool {
+    has_same_route(added, other)
+        && !is_far_apart(added, other)
+        && !period.includes_departure(added)
+        && !period.includes_departure(other)
 }
 
 /// Returns whether `next` begins a flight, although it would continue `previous` within one file.

@@ -92,7 +92,7 @@ impl Row<'_> {
 
     /// Returns whether this is the next leg after `previous`. Stated leg sequences and the filing take precedence over the
     /// reader, which judges only by the length of the stop.
-    fn continues(&self, previous: &Self) -> bool {
+    fn continues(&self, previous: &Self, period: Period) -> bool {
         let (leg, before) = (&self.read.leg, &previous.read.leg);
         if previous.is_continued
             || before.arrival_airport != leg.designator.departure_airport
@@ -112,7 +112,11 @@ impl Row<'_> {
         let is_filed = previous.nearest.zip(self.nearest).is_some_and(|(one, next)| {
             one.first == next.first && follows(&one.own.leg, &next.own.leg)
         });
-        is_filed || (follows(before, leg) && !(self.is_repeated() && previous.is_repeated()))
+
+        // A row after the period belongs in the sheet only as a later leg, even if the next sheet has filed it as a flight.
+        let leaves_period = period.includes_departure(before) && !period.includes_departure(leg);
+        let stays_apart = self.is_repeated() && previous.is_repeated() && !leaves_period;
+        is_filed || (follows(before, leg) && !stays_apart)
     }
 
     fn follow(&mut self, previous: &mut Self) {
@@ -212,7 +216,7 @@ impl<'a> SheetFlight<'a> {
                 is_skipped: false,
             };
             let mut preceding = (0..rows.len()).rev().take(PRECEDING_ROWS_MAX);
-            row.previous = preceding.find(|at| row.continues(&rows[*at]));
+            row.previous = preceding.find(|at| row.continues(&rows[*at], period));
             match row.previous {
                 Some(at) => row.follow(&mut rows[at]),
                 None => row.begin_flight(period),
@@ -267,12 +271,15 @@ impl<'a> SheetFlight<'a> {
 
 /// Returns the attributes of `source`, without the seats of another aircraft type and the terminals of other airports.
 fn attributes_from(source: &FileLeg, leg: &Leg) -> Arc<[u8]> {
-    let basis = |leg: &Leg| (leg.aircraft_type, movement(leg).0);
+    let basis = |leg: &Leg| (leg.aircraft_type, movement(leg));
     if source.layer() == FilingLayer::Basic && basis(&source.leg) == basis(leg) {
         return Arc::clone(&source.attributes);
     }
 
     let attributes = source.decoded().map(SsimAttributes::without_scheduled_date);
     let filed = attributes.as_ref().map(|it| (&source.leg, it));
-    ExportDefaults::default().resolve(leg, filed).stored().into()
+    let mut resolved = ExportDefaults::default().resolve(leg, filed);
+    // Unlike an SSM, a sheet does not address a moved leg.
+    resolved.set_for_moved_leg(false);
+    resolved.stored().into()
 }

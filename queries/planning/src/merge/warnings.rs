@@ -90,6 +90,8 @@ pub(super) enum LegWarning {
     Split { previous: Leg, next: Leg },
     /// A sheet omits only the part of a through flight that departs after its period.
     CutOff { cancelled: Leg, previous: Leg },
+    /// A sheet adds a leg that departs outside its period, where another file has already filed it.
+    InBothPeriods { added: Leg, outside: Leg },
     /// An ASM takes precedence over a change.
     Suppressed(SuppressedChange),
 }
@@ -106,6 +108,7 @@ enum Topic {
     Precedence,
     Unmatched,
     ThroughFlight,
+    BothPeriods,
 }
 
 impl LegWarning {
@@ -128,6 +131,7 @@ impl LegWarning {
             Self::Suppressed(_) => Topic::Precedence,
             Self::Unmatched { .. } => Topic::Unmatched,
             Self::Split { .. } | Self::CutOff { .. } => Topic::ThroughFlight,
+            Self::InBothPeriods { .. } => Topic::BothPeriods,
         }
     }
 
@@ -159,7 +163,7 @@ impl LegWarning {
             Self::Straddling(leg) => {
                 (leg, "belongs to a flight with dates inside and outside the period".to_owned())
             }
-            Self::Doubled { added, outside } => {
+            Self::Doubled { added, outside } | Self::InBothPeriods { added, outside } => {
                 (added, format!("is new, and {} stays filed outside the period", describe(outside)))
             }
             Self::CancelledAtBoundary(leg) => {
@@ -210,6 +214,7 @@ impl LegWarning {
                 | Self::Incomplete { .. }
                 | Self::DoubledByAsm { .. }
                 | Self::Split { .. }
+                | Self::InBothPeriods { .. }
                 | Self::Displaced { carried: Carried::Asm, .. }
         )
     }
@@ -291,6 +296,11 @@ impl Topic {
                 "the boundary of the period cuts through flights",
                 "If these flights still continue, undo the import. Put all legs of a flight \
                  into the file that has its first leg, even if they depart after the period.",
+            ),
+            Self::BothPeriods => (
+                "the file adds legs that the adjacent period already has",
+                "Load the file of that period without these legs, which cancels the duplicates. \
+                 The new legs do not take over their edits and rotations.",
             ),
             Self::Precedence if input == Input::Messages => (
                 "ASMs take precedence over changes in the SSMs",
