@@ -1,12 +1,12 @@
 //! Handles the legs to which a planner has given another day of origin.
 //!
-//! Such a leg belongs to its current day. If another moved leg has left that day, it takes over that leg's filing. A
-//! daily series that has moved by a day thus amounts to one leg that has moved from the first day to the last.
+//! Such a leg belongs to its current day. If another moved leg with its route has left that day, it takes over that leg's
+//! filing. A daily series that has moved by a day thus amounts to one leg that has moved from the first day to the last.
 //! "Moved legs" in `docs/internals/imports.md` has the reasons.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use rotabase_engine::schedule::{Leg, LegId};
+use rotabase_engine::schedule::{AirportCode, FlightDesignator, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_ssim::is_retimed_across_midnight;
 
@@ -28,7 +28,12 @@ fn day(leg: &Leg) -> i32 {
     leg.designator.day_of_origin.0
 }
 
-/// Removes the `moves` that OVERWRITE reverts: the file has or cancels the filed day, and no other moved leg stays there.
+/// Returns the flight, day and route, which a moved leg must share with a filed one to succeed it.
+fn dated_route(leg: &Leg) -> (FlightDesignator, AirportCode) {
+    (leg.designator, leg.arrival_airport)
+}
+
+/// Removes the `moves` that OVERWRITE reverts: the file has or cancels the filed day, and no successor stays there.
 pub(super) fn remove_reverted(
     options: &MergeOptions,
     file: &[FileLeg],
@@ -61,19 +66,19 @@ pub(super) fn remove_reverted(
         .map(|(it, _)| it.leg.id)
         .collect();
 
-    let mut reverted: BTreeMap<i32, Vec<Move>> = BTreeMap::new();
+    let mut reverted: BTreeMap<_, Vec<Move>> = BTreeMap::new();
     for it in moves.extract_if(.., |it| stated.contains(&it.filed.id)) {
-        reverted.entry(day(&it.filed)).or_default().push(it);
+        reverted.entry(dated_route(&it.filed)).or_default().push(it);
     }
 
     let mut next = 0;
-    while let Some(occupied) = moves.get(next).map(|it| day(&it.now)) {
+    while let Some(occupied) = moves.get(next).map(|it| dated_route(&it.now)) {
         moves.extend(reverted.remove(&occupied).unwrap_or_default());
         next += 1;
     }
 }
 
-/// Files each moved leg on its current day if another one has left it, and records the remaining legs as moved. The
+/// Files each moved leg on its current day if it succeeds another there, and records the remaining legs as moved. The
 /// result does not depend on the file, and changes only the ids in the filing.
 pub(super) fn refile(stored: &mut StoredFlight, moves: &[Move]) {
     // The filed values of `moves[index]` pass to the leg of `moves[holders[index]]`. `held` is the inverse.
@@ -128,7 +133,7 @@ pub(super) fn refile_returned(stored: &mut StoredFlight) {
     }
 }
 
-/// Pairs the index of each move with that of a move which has left its new designator. Equal movements pair first.
+/// Pairs the index of each move with that of a move which has left its new day and route. Equal movements pair first.
 fn successions(moves: &[Move]) -> Vec<(usize, usize)> {
     let mut arrived: Vec<usize> = (0..moves.len()).collect();
     arrived.sort_shared_by_key(|index| (moves[*index].now.block.departure(), moves[*index].now.id));
@@ -136,7 +141,7 @@ fn successions(moves: &[Move]) -> Vec<(usize, usize)> {
 
     let mut pairs = Vec::new();
     for is_exact in [true, false] {
-        let key = |leg: &Leg| (leg.designator, is_exact.then(|| movement(leg)));
+        let key = |leg: &Leg| (dated_route(leg), is_exact.then(|| movement(leg)));
         let mut vacant: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
         for index in left {
             vacant.entry(key(&moves[index].filed)).or_default().push_back(index);
