@@ -25,6 +25,15 @@ const READ_BYTES: usize = 256 << 10;
 /// The number of leading bytes in which a schedule message is recognised.
 const HEAD_BYTES: usize = 16 << 10;
 
+/// The hint for records without a carrier record.
+const MINIMAL_FILE_HINT: &str = "\
+    Flights need a carrier record with the time mode (L or U), the carrier and the period. \
+    Fields have fixed columns, as in this minimal file:\n\
+    1AIRLINE STANDARD SCHEDULE DATA SET\n\
+    2LRB          02NOV2608NOV26\n\
+    3 RB  1000101J02NOV2608NOV261234567 FRA08000800+0100  MUC09000900+0100  320Y\n\
+    5 RB";
+
 /// The options of an SSIM import.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LoadOptions {
@@ -152,6 +161,8 @@ fn refusal(refused: &SsimRefused, head: &[u8]) -> SqlError {
             "Specify the last day of operation, as in COPY ssim \
              FROM STDIN WITH (HORIZON 'YYYY-MM-DD').",
         );
+    } else if head.starts_with(b"3 ") && refused.errors.iter().any(|error| error.code == "E004") {
+        error = error.with_hint(MINIMAL_FILE_HINT);
     }
     if refused.errors.len() < 2 {
         return error;

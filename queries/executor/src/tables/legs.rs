@@ -510,10 +510,14 @@ fn time(row: &GivenRow<'_>, column: usize) -> Result<UtcTime> {
 }
 
 fn day_of_origin(row: &GivenRow<'_>) -> Result<DayOfOrigin> {
-    let day = row.required(DAY_OF_ORIGIN, |datum| match datum {
-        Datum::Date(day) => Some(*day),
-        _ => None,
-    })?;
+    let day = match row.datum(DAY_OF_ORIGIN) {
+        Some(Datum::Date(day)) => *day,
+        None | Some(Datum::Null) => {
+            let hint = "Specify the local date on which the flight's first leg departs.";
+            return Err(row.missing(DAY_OF_ORIGIN).with_hint(hint));
+        }
+        Some(other) => return Err(row.unexpected(DAY_OF_ORIGIN, other)),
+    };
     if day == i32::MIN || day == i32::MAX {
         return Err(infinite(row, DAY_OF_ORIGIN));
     }

@@ -164,16 +164,12 @@ fn endpoint(cursor: &mut TokenCursor<'_>, from: bool) -> Result<()> {
     }
     let program = cursor.take("program");
     cursor.string()?;
-    let (role, way) = match (program, from) {
-        (true, true) => ("pg_execute_server_program", "COPY from an external program"),
-        (true, false) => ("pg_execute_server_program", "COPY to an external program"),
-        (false, true) => ("pg_read_server_files", "COPY from a file"),
-        (false, false) => ("pg_write_server_files", "COPY to a file"),
-    };
-    let message = format!("must be superuser or have privileges of the {role} role to {way}");
-    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(
-        "Anyone can COPY to stdout or from stdin. psql's \\copy command also works for anyone.",
-    ))
+
+    let (direction, stream) = if from { ("from", "FROM STDIN") } else { ("to", "TO STDOUT") };
+    let object = if program { "a program" } else { "a file" };
+    let message = format!("COPY {direction} {object} on the server is not allowed for any role");
+    let hint = format!("Use psql's \\copy for {object} on the client, or COPY ... {stream}.");
+    Err(SqlError::new(SqlState::INSUFFICIENT_PRIVILEGE, message).with_hint(hint))
 }
 
 /// Parses one option of the parenthesised list.

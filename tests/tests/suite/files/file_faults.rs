@@ -133,3 +133,21 @@ fn day_of_origin_far_from_the_departure_causes_a_warning() {
         );
     }
 }
+
+#[tokio::test]
+async fn the_hint_for_a_flight_record_alone_has_a_file_that_loads() {
+    let (_server, client, _) = two_clients().await;
+    let aligned = "3 RB  2000101J02NOV2602NOV261       FRA08000800+0100  MUC09000900+0100  320\n";
+    for (copy, record) in [
+        ("COPY ssim FROM STDIN", aligned),
+        ("COPY ssim FROM STDIN", "3 RB 200 02NOV26 FRA 0800 MUC 0900\n"),
+        ("COPY schedule FROM STDIN", aligned),
+    ] {
+        client.run("TRUNCATE legs").await;
+        let error = client.copy(copy, record).await.unwrap_err();
+        let hint = error.as_db_error().unwrap().hint().expect("a hint");
+        let (_, file) = hint.split_once("minimal file:\n").expect(hint);
+
+        assert_eq!(client.copy(copy, file).await.unwrap(), 7, "{copy}: {record}");
+    }
+}
