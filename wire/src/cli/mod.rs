@@ -314,7 +314,7 @@ fn print(line: &str) -> Result<(), CliError> {
     writeln!(out, "{line}").and_then(|()| out.flush()).map_err(|error| CliError::io("print", error))
 }
 
-/// Prints a line for a server or a backup, whose work must go on if standard output is closed or its disk is full.
+/// Prints a line for a server or a backup, whose work must continue if standard output is closed or its disk is full.
 fn announce(line: &str) {
     let _ = print(line);
 }
