@@ -2,6 +2,11 @@
 //!
 //! The current filing keeps the leg's id there to mark the place as left, but with the values of any later flight. Only
 //! the log has the leg's own values. The changes of a transaction or a scenario count as one more commit after the log.
+//!
+//! No comparison of routes or times can distinguish the later flight from the leg. The search ends at the leg's
+//! creation, because ids recur after a TRUNCATE. A scenario's merge does not record the order of its changes, so a
+//! filing in the commit of the move counts only if the leg has changed with it. Messages still address a moved leg, but
+//! log the same event as a file. An SSM therefore puts a marker in the filed attributes.
 
 use std::collections::BTreeMap;
 

@@ -2,6 +2,17 @@
 //!
 //! The messages are applied to the filings of their flights. The difference between the old and the new filing is then
 //! merged into the stored legs by the rules of a file import.
+//!
+//! Where other receivers differ, the rules have these reasons:
+//!
+//! - NEW replaces an operating date, and an ASM finds its flight by the scheduled UTC date, because a repeated message
+//!   must be harmless.
+//! - A message adds a deleted leg again. It states that the leg operates, whereas a file repeats every flight.
+//! - A change to an unknown flight, an incomplete group, an unmarked overlap or an action inside a remark fails. Some
+//!   input is probably missing or mistyped.
+//! - Legs need not connect. Planners can create such legs, and exports must convey them.
+//!
+//! Undoing an ASM conflicts with a later SSM for its date.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,6 +3,12 @@
 //! Such a leg belongs to its current day. If another moved leg with its route has left that day, it takes over that leg's
 //! filing. A daily series that has moved by a day thus amounts to one leg that has moved from the first day to the last.
 //! "Moved legs" in `docs/internals/imports.md` has the reasons.
+//!
+//! If a planner moves a daily series from the 1st–4th to the 2nd–5th, an agreeing file and an unchanged one have the
+//! same records for the 2nd–4th. The import therefore first gives each filed day the id of the leg that is now on it,
+//! so that each decision concerns one flight and day. The 5th has no filing. The merge base of its leg, or of a
+//! renumbered one, is its last filing from before it left, which the log supplies. The current filing would depend on
+//! the order of the files.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -2,6 +2,13 @@
 //!
 //! The missing values of a row come from the leg that it matches, and only the merge knows that leg. Each flight is
 //! therefore merged on trial first, with the values of the nearest filed legs.
+//!
+//! Converting the sheet to SSIM text would renumber variations, and lose seconds and long type codes. Its new legs get
+//! SSIM ids, because the ids of ordinary sheets do not form runs in a filing. Within the period, the filing overrules
+//! the reader's six-hour rule for through flights, so that a sheet can repeat an SSIM file without changing a leg.
+//!
+//! A baseline is the same merge without its leg commands, and also matches a row by the id that an ordinary sheet gave
+//! its leg. It skips a workbook's other tables, because their old rows would revert later work.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
