@@ -351,7 +351,7 @@ impl Database {
         let has_threads = stepped.is_none();
         let projections = stepped.map_or_else(|| open_projections(&path, &node, options), Ok)?;
 
-        let base = with_system_relations(all_relations(&projections));
+        let base = Arc::new(with_system_relations(all_relations(&projections)));
         let running = RunningSystem::new(config.clock.now_microseconds());
         let acknowledged = acknowledged_before(&node, replica.is_some(), membership.is_some());
         let (guard, memory) = MemoryGuard::with_pool(&config, &failures, &sessions, &projections);
@@ -403,7 +403,7 @@ impl Database {
             system: Arc::new(System::new(Arc::<RunningSystem>::clone(&running))),
             running: Arc::clone(&running),
             resolution_wanted: tokio::sync::Notify::new(),
-            catalog: RwLock::new(Arc::new(base.clone())),
+            catalog: RwLock::new(Arc::clone(&base)),
             base,
             generation: AtomicU64::new(0),
             private_generation: AtomicU64::new(1 << 63),

@@ -140,7 +140,7 @@ pub(crate) struct DatabaseState {
     /// Wakes the task that resolves abandoned changes to roles and views.
     pub(crate) resolution_wanted: tokio::sync::Notify,
     /// The catalog of built-in relations, without user-defined views.
-    pub(crate) base: Catalog,
+    pub(crate) base: Arc<Catalog>,
     pub(crate) catalog: RwLock<Arc<Catalog>>,
     /// Incremented on every catalog change, so that statements bound earlier are bound again.
     pub(crate) generation: AtomicU64,
@@ -544,7 +544,7 @@ impl DatabaseState {
     /// Builds a catalog of the built-in relations and the views in `objects`.
     pub(crate) fn catalog_of(&self, objects: &Objects) -> Arc<Catalog> {
         let views = objects.views.values().map(|view| Arc::new(view.to_view()));
-        Arc::new(self.base.clone().with_views(views))
+        Arc::new(Catalog::clone(&self.base).with_views(views))
     }
 
     /// Allocates a unique generation for one transaction's uncommitted catalog.

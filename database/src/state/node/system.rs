@@ -8,9 +8,10 @@ use std::time::Duration;
 
 use parking_lot::RwLock;
 use rotabase_queries::catalog::{
-    ActivityRow, AdvisoryLock, AdvisoryRow, CopyRow, CursorRow, GrantRow, NodeRow, PreparedRow,
-    ProjectionRow, ReceiverRow, ReplayRow, ReplicaRow, ReplicationRow, RoleRow, ServerSettingRow,
-    SessionRow, SettingRow, ShardRow, StatementRow, Stop, StorageRow, SystemState,
+    ActivityRow, AdvisoryLock, AdvisoryRow, Catalog, CopyRow, CursorRow, GrantRow, NodeRow,
+    PreparedRow, ProjectionRow, ReceiverRow, ReplayRow, ReplicaRow, ReplicationRow, RoleRow,
+    ServerSettingRow, SessionRow, SettingRow, ShardRow, StatementRow, Stop, StorageRow, System,
+    SystemState,
 };
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Settings};
@@ -90,8 +91,15 @@ impl RunningSystem {
         })
     }
 
+    /// Returns a system catalog that shows uncommitted roles, grants and views. `catalog` has the views of `objects`.
+    pub(crate) fn uncommitted(&self, objects: Arc<Objects>, catalog: Arc<Catalog>) -> Arc<System> {
+        let system = System::new(Arc::new(self.with_objects(objects)));
+        system.publish(catalog);
+        Arc::new(system)
+    }
+
     /// Returns a view of the same state that shows a transaction's uncommitted roles and grants.
-    pub(crate) fn with_objects(&self, objects: Arc<Objects>) -> Self {
+    fn with_objects(&self, objects: Arc<Objects>) -> Self {
         let (shared, served) = (Arc::clone(&self.shared), Arc::clone(&self.served));
         let (configuration, reload) = (Arc::clone(&self.configuration), Arc::clone(&self.reload));
         let (streams, started_at) = (Arc::clone(&self.streams), self.started_at);

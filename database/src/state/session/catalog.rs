@@ -554,9 +554,7 @@ impl SessionCatalog {
         let shared = self.database.shared();
         let catalog = shared.catalog_of(&objects);
         let generation = shared.private_generation();
-        let system = System::new(Arc::new(shared.running.with_objects(Arc::clone(&objects))));
-        system.publish(Arc::clone(&catalog));
-        let system = Arc::new(system);
+        let system = shared.running.uncommitted(Arc::clone(&objects), Arc::clone(&catalog));
         self.resolved_at = None;
         self.changed =
             Some(CatalogChanges { changes, objects, catalog, system, generation, base_revision });

@@ -89,10 +89,10 @@ pub(crate) struct SessionSettings {
     reported: Vec<(String, String)>,
 }
 
-/// A snapshot of the settings at a savepoint.
+/// A snapshot of the settings at a savepoint. It has only their values, because [`Settings`] would retain a catalog.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct SettingsSnapshot {
-    shared: Arc<Settings>,
+    all: Arc<BTreeMap<String, String>>,
     replaced: BTreeMap<String, String>,
 }
 
@@ -336,7 +336,7 @@ impl SessionSettings {
             let _ = self.assign(&name, &value);
         }
         if !committed {
-            self.roll_back(|settings| settings.assign_all(&saved));
+            self.roll_back(|settings| settings.assign_all(&saved.all));
         }
         for (name, default) in [
             ("transaction_isolation", "default_transaction_isolation"),
@@ -353,28 +353,28 @@ impl SessionSettings {
 
     /// Returns a snapshot for [`Self::restore`].
     pub(crate) fn save(&self) -> SettingsSnapshot {
-        SettingsSnapshot { shared: Arc::clone(&self.shared), replaced: self.replaced.clone() }
+        SettingsSnapshot { all: Arc::clone(&self.shared.all), replaced: self.replaced.clone() }
     }
 
     /// Restores a snapshot taken earlier in the transaction.
     pub(crate) fn restore(&mut self, saved: &SettingsSnapshot) {
         self.roll_back(|settings| {
-            settings.assign_all(&saved.shared);
+            settings.assign_all(&saved.all);
             settings.replaced.clone_from(&saved.replaced);
         });
     }
 
-    fn assign_all(&mut self, saved: &Settings) {
-        if Arc::ptr_eq(&self.shared.all, &saved.all) {
+    fn assign_all(&mut self, saved: &Arc<BTreeMap<String, String>>) {
+        if Arc::ptr_eq(&self.shared.all, saved) {
             return;
         }
         // As in PostgreSQL, a custom setting created since then stays defined, with an empty value.
-        let new = self.shared.all.keys().filter(|name| !saved.all.contains_key(*name));
+        let new = self.shared.all.keys().filter(|name| !saved.contains_key(*name));
         for name in new.cloned().collect::<Vec<_>>() {
             self.store(&name, String::new());
         }
         let mut values: Vec<(String, String)> =
-            saved.all.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
+            saved.iter().map(|(name, value)| (name.clone(), value.clone())).collect();
         // Restore `session_authorization` first, because setting it resets `role`.
         values.sort_shared_by_key(|(name, _)| name != "session_authorization");
         for (name, value) in values {

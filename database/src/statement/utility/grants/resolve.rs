@@ -14,7 +14,7 @@ use crate::state::node::{DATABASE_NAME, is_database_name};
 use crate::state::roles::Privilege::{
     Connect, Create, Delete, Insert, Select, Temporary, Truncate, Update, Usage,
 };
-use crate::state::roles::{AclObject, Objects, PUBLIC_ROLE, Privilege};
+use crate::state::roles::{AclObject, PUBLIC_ROLE, Privilege};
 use crate::statement::utility::roles::role_name;
 use crate::transaction::StatementContext;
 
@@ -29,7 +29,7 @@ pub(super) fn resolve(
         context.require(Feature::TruncatePrivilege, "GRANT TRUNCATE")?;
     }
     let grantees: Vec<String> = grant.roles.iter().map(|name| role_name(context, name)).collect();
-    let built_in = context.database.shared().catalog_of(&Objects::empty());
+    let built_in = &context.database.shared().base;
     let is_built_in = |target: &&AclObject| match target {
         AclObject::Relation(name) => {
             built_in.find(Some(PUBLIC), name, &[]).is_some() && !any_role_may_hide(name)

@@ -1,4 +1,8 @@
 //! Finds the views that read a relation, and preserves their meaning when its columns change.
+//!
+//! PostgreSQL refuses to drop or reshape a view that has dependents, but released scripts do so. Rotabase warns, and
+//! *pins* each reference: it becomes a subquery that lists the former columns. That one rule covers `*`, natural joins
+//! and aliases.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,6 +13,7 @@ use rotabase_queries::exec::Settings;
 use rotabase_queries::sql;
 use rotabase_queries::types::PgType;
 
+use super::environment::ViewEnvironment;
 use crate::state::roles::{Objects, StoredView};
 
 /// The maximum number of views that one message lists, as in PostgreSQL.
@@ -30,24 +35,17 @@ impl Shape {
 
 /// The other views that read the relation `input` directly.
 pub(super) struct Dependents<'a> {
-    built_in: &'a Catalog,
-    settings: &'a Settings,
+    environment: &'a ViewEnvironment,
     input: String,
     pub(super) names: Vec<String>,
 }
 
 impl<'a> Dependents<'a> {
-    pub(super) fn of(
-        built_in: &'a Catalog,
-        settings: &'a Settings,
-        objects: &Objects,
-        input: &str,
-    ) -> Self {
+    pub(super) fn of(environment: &'a ViewEnvironment, objects: &Objects, input: &str) -> Self {
         Self {
-            built_in,
-            settings,
+            environment,
             input: input.to_owned(),
-            names: readers(built_in, objects, input),
+            names: readers(&environment.built_in, objects, input),
         }
     }
 
@@ -56,12 +54,12 @@ impl<'a> Dependents<'a> {
         if self.names.is_empty() {
             return None;
         }
-        let catalog = self.catalog(objects);
+        let (catalog, settings) = self.environment.names_of(objects);
         let (names, types) = match catalog.find(Some(PUBLIC), &self.input, &[])? {
             Entry::Relation(relation) => {
                 relation.schema().columns.iter().map(|it| (it.name.to_string(), it.ty)).unzip()
             }
-            Entry::View(view) => match sql::view_columns(&catalog, self.settings, view) {
+            Entry::View(view) => match sql::view_columns(&catalog, &settings, view) {
                 Ok(columns) => columns.iter().map(|it| (it.name.clone(), it.ty)).unzip(),
                 Err(_) => (view.columns.clone(), Vec::new()),
             },
@@ -73,7 +71,12 @@ impl<'a> Dependents<'a> {
     pub(super) fn pin(&self, objects: &mut Objects, shape: &Shape) -> Result<()> {
         for name in &self.names {
             let Some(view) = objects.views.get_mut(name) else { continue };
-            view.query = sql::pin_columns(self.built_in, &view.query, &self.input, &shape.names)?;
+            view.query = sql::pin_columns(
+                &self.environment.built_in,
+                &view.query,
+                &self.input,
+                &shape.names,
+            )?;
         }
         Ok(())
     }
@@ -95,9 +98,9 @@ impl<'a> Dependents<'a> {
         let mut former_queries = self.narrow(objects, &after);
         let mut warnings = self.follow_trailing_columns(objects, &after)?;
 
-        let catalog = self.catalog(objects);
+        let (catalog, settings) = self.environment.names_of(objects);
         let input = &self.input;
-        let check = |view: View| sql::view_columns(&catalog, self.settings, &Arc::new(view));
+        let check = |view: View| sql::view_columns(&catalog, &settings, &Arc::new(view));
         let mut failures = Vec::new();
         for name in &self.names {
             let Some(view) = objects.views.get_mut(name) else { continue };
@@ -124,8 +127,12 @@ impl<'a> Dependents<'a> {
     fn narrow(&self, objects: &mut Objects, input: &Shape) -> BTreeMap<String, String> {
         let narrow = |name: &String| {
             let query = &mut objects.views.get_mut(name)?.query;
-            let narrowed =
-                sql::unpin_lost_columns(self.built_in, query, &self.input, &input.names)?;
+            let narrowed = sql::unpin_lost_columns(
+                &self.environment.built_in,
+                query,
+                &self.input,
+                &input.names,
+            )?;
             (narrowed != *query).then(|| (name.clone(), std::mem::replace(query, narrowed)))
         };
         self.names.iter().filter_map(narrow).collect()
@@ -138,10 +145,11 @@ impl<'a> Dependents<'a> {
         objects: &mut Objects,
         input: &Shape,
     ) -> Result<Vec<SqlError>> {
-        let (mut catalog, mut warnings) = (self.catalog(objects), Vec::new());
+        let (mut catalog, mut settings) = self.environment.names_of(objects);
+        let mut warnings = Vec::new();
         for name in &self.names {
             let Some(view) = objects.views.get_mut(name) else { continue };
-            let Some(names) = self.follow(&catalog, view, input) else { continue };
+            let Some(names) = self.follow(&catalog, &settings, view, input) else { continue };
             if names != view.columns {
                 warnings.push(
                     error!(
@@ -154,11 +162,11 @@ impl<'a> Dependents<'a> {
                     ))
                     .with_hint("To keep a view's columns, list them in place of *."),
                 );
-                let indirect = Self::of(self.built_in, self.settings, objects, name);
+                let indirect = Self::of(self.environment, objects, name);
                 warnings
                     .extend(indirect.adapt(objects, Some(&Shape { names, types: Vec::new() }))?);
             }
-            catalog = self.catalog(objects);
+            (catalog, settings) = self.environment.names_of(objects);
         }
         Ok(warnings)
     }
@@ -168,16 +176,21 @@ impl<'a> Dependents<'a> {
     fn follow(
         &self,
         catalog: &Catalog,
+        settings: &Settings,
         view: &mut StoredView,
         input: &Shape,
     ) -> Option<Vec<String>> {
-        let query =
-            sql::pin_trailing_columns(self.built_in, &view.query, &self.input, &input.names)
-                .filter(|it| *it != view.query)?;
+        let query = sql::pin_trailing_columns(
+            &self.environment.built_in,
+            &view.query,
+            &self.input,
+            &input.names,
+        )
+        .filter(|it| *it != view.query)?;
 
         let output_names = |query: &str| -> Option<Vec<String>> {
             let bare = View { query: query.to_owned(), columns: Vec::new(), ..view.to_view() };
-            let columns = sql::view_columns(catalog, self.settings, &Arc::new(bare)).ok()?;
+            let columns = sql::view_columns(catalog, settings, &Arc::new(bare)).ok()?;
             Some(columns.iter().map(|it| it.name.clone()).collect())
         };
         let mut after = output_names(&query)?;
@@ -232,9 +245,9 @@ impl<'a> Dependents<'a> {
     pub(super) fn cycle_warning(&self, objects: &Objects) -> Option<SqlError> {
         let input = &self.input;
         let query = &objects.views.get(input)?.query;
-        let indirect = cascaded(self.built_in, objects, &self.names);
+        let indirect = cascaded(&self.environment.built_in, objects, &self.names);
         let mut all = self.names.iter().chain(&indirect).chain([input]);
-        all.any(|it| sql::reads_view(self.built_in, query, it)).then(|| {
+        all.any(|it| sql::reads_view(&self.environment.built_in, query, it)).then(|| {
             error!(WARNING, "view {input} depends on itself and cannot be read")
                 .with_hint("Give the view another name, or use WITH RECURSIVE.")
         })
@@ -244,10 +257,6 @@ impl<'a> Dependents<'a> {
     pub(super) fn detail(&self) -> String {
         let lines = self.names.iter().map(|it| format!("view {it} depends on view {}", self.input));
         listed(&lines.collect::<Vec<_>>())
-    }
-
-    fn catalog(&self, objects: &Objects) -> Catalog {
-        self.built_in.clone().with_views(objects.views.values().map(|it| Arc::new(it.to_view())))
     }
 }
 

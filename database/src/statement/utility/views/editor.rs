@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use rotabase_queries::budget::PlanningBudget;
-use rotabase_queries::catalog::{Catalog, Entry, PUBLIC, View, any_role_may_hide};
+use rotabase_queries::catalog::{Entry, PUBLIC, View, any_role_may_hide};
 use rotabase_queries::error::{Result, SqlError, bail, error};
-use rotabase_queries::exec::Settings;
 use rotabase_queries::sql;
 
 use super::dependents::{Dependents, Shape, cascade_notice, cascaded};
+use super::environment::ViewEnvironment;
 use crate::state::roles::{Objects, PUBLIC_ROLE, Privilege, StoredView, no_role};
 use crate::state::session::api::Severity;
 use crate::state::sqlstate;
@@ -19,9 +19,7 @@ const COMMENT_BYTES_MAX: usize = 64 * 1024;
 /// The roles and views that a statement changes, and the session that runs it.
 pub(super) struct ViewEditor<'a> {
     pub(super) objects: &'a mut Objects,
-    /// The catalog without user-defined views.
-    pub(super) built_in: &'a Catalog,
-    pub(super) settings: &'a Settings,
+    pub(super) environment: &'a ViewEnvironment,
     pub(super) user: &'a str,
     pub(super) notices: Vec<(Severity, SqlError)>,
 }
@@ -86,7 +84,7 @@ impl<'a> ViewEditor<'a> {
 
         let mut orphans = Vec::new();
         if cascade {
-            let more = cascaded(self.built_in, self.objects, &dropped);
+            let more = cascaded(&self.environment.built_in, self.objects, &dropped);
             self.notices.extend(cascade_notice(&more).map(|it| (Severity::Notice, it)));
             dropped.extend(more);
         } else {
@@ -138,7 +136,7 @@ impl<'a> ViewEditor<'a> {
         let owner = self.owned(old)?.owner.clone();
         self.check_may_create(self.user)?;
         let is_planning_view =
-            matches!(self.built_in.find(Some(PUBLIC), new, &[]), Some(Entry::View(_)));
+            matches!(self.environment.built_in.find(Some(PUBLIC), new, &[]), Some(Entry::View(_)));
         if self.objects.views.contains_key(new) || is_planning_view {
             return Err(duplicate(new));
         }
@@ -151,7 +149,7 @@ impl<'a> ViewEditor<'a> {
             self.warn(waiting.shadowing_warning());
         }
         for view in self.objects.views.values_mut() {
-            view.query = sql::rename_view_in(self.built_in, &view.query, old, new)?;
+            view.query = sql::rename_view_in(&self.environment.built_in, &view.query, old, new)?;
         }
         let view = self.objects.views.remove(old).ok_or_else(|| no_view(old))?;
         let identity = view.identity.or(identity);
@@ -210,10 +208,9 @@ impl<'a> ViewEditor<'a> {
         let view = Arc::new(self.objects.views.get(name)?.to_view());
         let rule = view.house_rule()?;
 
-        let views = self.objects.views.values().map(|it| Arc::new(it.to_view()));
-        let catalog = self.built_in.clone().with_views(views);
+        let (catalog, settings) = self.environment.names_of(self.objects);
         let SqlError { message, hint, .. } =
-            sql::check_house_rule(&catalog, self.settings, &view, &PlanningBudget::default())
+            sql::check_house_rule(&catalog, &settings, &view, &PlanningBudget::default())
                 .and_then(|required| self.objects.check_statement(&view.owner, &required, false))
                 .err()?;
 
@@ -223,7 +220,7 @@ impl<'a> ViewEditor<'a> {
     }
 
     fn dependents(&self, name: &str) -> Dependents<'a> {
-        Dependents::of(self.built_in, self.settings, self.objects, name)
+        Dependents::of(self.environment, self.objects, name)
     }
 
     fn adapt(&mut self, dependents: &Dependents<'_>, before: Option<&Shape>) -> Result<()> {
@@ -237,7 +234,7 @@ impl<'a> ViewEditor<'a> {
     }
 
     fn is_built_in(&self, name: &str) -> bool {
-        self.built_in.find(Some(PUBLIC), name, &[]).is_some()
+        self.environment.built_in.find(Some(PUBLIC), name, &[]).is_some()
     }
 
     fn owns(&self, name: &str) -> bool {
@@ -268,7 +265,7 @@ impl<'a> ViewEditor<'a> {
 
     /// Fails unless a new view may have this name. It may shadow a built-in view, and some relations.
     fn check_shadowing(&self, name: &str, replace: bool) -> Result<()> {
-        match self.built_in.find(Some(PUBLIC), name, &[]) {
+        match self.environment.built_in.find(Some(PUBLIC), name, &[]) {
             Some(Entry::Relation(it)) if !it.can_be_shadowed() && replace => {
                 bail!(WRONG_OBJECT_TYPE, "\"{name}\" is not a view");
             }

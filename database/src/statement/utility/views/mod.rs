@@ -4,11 +4,13 @@
 
 mod dependents;
 mod editor;
+mod environment;
 
 use std::sync::{Arc, OnceLock};
 
 use dependents::cascade_notice;
 use editor::ViewEditor;
+use environment::ViewEnvironment;
 use parking_lot::Mutex;
 use rotabase_queries::catalog::{Catalog, Entry, PUBLIC};
 use rotabase_queries::error::{Result, SqlError, error};
@@ -165,8 +167,7 @@ async fn edit(
     subjects: Subjects,
     change: impl Fn(&mut ViewEditor<'_>) -> Result<()> + Send + Sync + 'static,
 ) -> Result<()> {
-    let built_in = context.database.shared().catalog_of(&Objects::empty());
-    let settings = context.settings.shared();
+    let environment = ViewEnvironment::of(context);
     let user = context.names.user().to_owned();
 
     let notices: Arc<Mutex<Vec<(Severity, SqlError)>>> = Arc::default();
@@ -177,13 +178,8 @@ async fn edit(
 
     let change = move |objects: &mut Objects| {
         objects.check_schema(&user, Privilege::Usage)?;
-        let mut editor = ViewEditor {
-            objects,
-            built_in: &built_in,
-            settings: &settings,
-            user: &user,
-            notices: Vec::new(),
-        };
+        let mut editor =
+            ViewEditor { objects, environment: &environment, user: &user, notices: Vec::new() };
         change(&mut editor)?;
 
         // `reported` is set only after the statement has run, so a later run is a replay and adds only new notices.
