@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::Arc;
 
-use super::estimate::{self, ColumnEstimate, JoinEstimate, OuterRows};
+use super::estimate::{self, ColumnEstimate, Estimate, JoinEstimate, OuterRows};
 use super::lateral::{Side, into_lateral};
 use super::predicate::{Compared, is_temporal};
 use super::shape;
@@ -191,26 +191,42 @@ impl Input<'_> {
     }
 
     /// Estimates the rows of this input that satisfy `links` for one row of `all` inputs, whose columns end at `end`.
+    ///
+    /// A range such as `b.x BETWEEN a.x AND a.x + 1` is narrow only as a condition on `b`. On `a`, it looks like two
+    /// independent bounds. The links are therefore estimated on each of their inputs, and the lowest result counts.
     fn matches_per_row(&self, all: &[Input<'_>], links: &[&Link<'_>], end: usize) -> f64 {
+        let linked = all.iter().filter(|input| links.iter().any(|it| input.has_any(&it.columns)));
+        let linked: Vec<_> = linked.map(|input| (input, input.estimate())).collect();
+
         let (mut rows, mut columns) = (1.0_f64, vec![ColumnEstimate::default(); end]);
-        for input in all.iter().filter(|input| links.iter().any(|it| input.has_any(&it.columns))) {
-            let estimate = estimate::of(&input.build(), OuterRows::NONE);
+        for (input, estimate) in &linked {
             rows = rows.max(estimate.rows);
-            for (column, estimate) in input.columns.iter().zip(estimate.columns) {
-                columns[*column] = estimate;
+            for (column, estimate) in input.columns.iter().zip(&estimate.columns) {
+                columns[*column] = estimate.clone();
             }
         }
 
+        let outer = OuterRows { rows, columns: &columns };
+        let selectivities = linked.iter().map(|(input, estimate)| {
+            JoinEstimate::new(outer, estimate, &input.conditions(links)).matches
+                / estimate.rows.max(1.0)
+        });
+        self.estimate().rows * selectivities.fold(1.0, f64::min)
+    }
+
+    /// Returns `links` as conditions on this input, in which the other inputs form the enclosing row.
+    fn conditions(&self, links: &[&Link<'_>]) -> Vec<Expr> {
         let own = positions(self.columns.iter());
         let side =
             |column: usize| own.get(&column).copied().map_or(Side::Outer(column), Side::Inner);
-        let conditions: Vec<Expr> = links
+        links
             .iter()
             .map(|link| into_lateral(link.conjunct.clone(), &|it| side(it + link.start)))
-            .collect();
+            .collect()
+    }
 
-        let estimate = estimate::of(&self.build(), OuterRows::NONE);
-        JoinEstimate::new(OuterRows { rows, columns: &columns }, &estimate, &conditions).matches
+    fn estimate(&self) -> Estimate {
+        estimate::of(&self.build(), OuterRows::NONE)
     }
 
     fn build(&self) -> Plan {
