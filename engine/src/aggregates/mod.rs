@@ -5,9 +5,11 @@
 //! log entries are applied. The leader keeps proposed but uncommitted state separately.
 //!
 //! The cache has a size limit in bytes. Evicting ("passivating") an aggregate writes a snapshot if enough events have
-//! accumulated since the last one, so that reloading it is cheap.
+//! accumulated since the last one, so that reloading it is cheap. So does a load that has read many log entries.
 
+mod batch;
 mod cache;
+mod entries;
 mod past;
 pub(crate) mod snapshot;
 
@@ -17,10 +19,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use self::cache::{Lru, SlotId};
+use self::entries::RecentEntries;
 pub use self::past::state_before;
 use crate::db::{RowBuffer, StoreError};
 use crate::domain::Domain;
 use crate::entry::{CommittedEntry, Entry, EntryReader, ResolvedEntry, StoredEvent};
+use crate::index::EventRun;
 use crate::log::{LogRow, LogStore, RowKind};
 use crate::position::{LogIndex, ShardId, Version};
 use crate::threshold::Threshold;
@@ -29,12 +33,16 @@ use crate::writer::{LogWriter, SubmitError, WriteTask};
 /// The default size in bytes of the aggregate caches of all shards on a node.
 pub const AGGREGATE_CACHE_BYTES_DEFAULT: usize = 256 << 20;
 
-/// The minimum number of events between two snapshots of an aggregate.
+/// The number of new events from which an aggregate gets a snapshot.
 pub const SNAPSHOT_EVENTS: Threshold<u64> = Threshold::new(256, 2);
 
 /// A snapshot also requires one new event per this many bytes of state, which keeps the cost of snapshots proportional
 /// to the number of events.
 const SNAPSHOT_STATE_BYTES_PER_EVENT: u64 = 1024;
+
+/// The number of log entries from which a load writes a snapshot, however few events they held. An entry is read whole, so
+/// each can cost more than the snapshot.
+const SNAPSHOT_ENTRIES: Threshold = Threshold::new(8, 1);
 
 /// The cache of recently read log entries gets `1 / ENTRIES_SHARE` of the memory budget.
 const ENTRIES_SHARE: usize = 4;
@@ -101,9 +109,7 @@ pub struct Aggregates<D: Domain> {
     writer: Arc<LogWriter>,
     cached: Lru<D::Id, Cached<D::State>>,
     states_bytes_max: usize,
-    /// Recently read log entries. Aggregates from the same entry are often loaded together, and an entry can be large.
-    entries: Lru<LogIndex, EntryReader>,
-    entries_bytes_max: usize,
+    entries: RecentEntries,
     counters: Arc<AggregateCounters>,
     /// A reusable buffer for an encoded aggregate id.
     encoded: Vec<u8>,
@@ -117,6 +123,14 @@ struct Cached<S> {
     snapshot: Version,
     /// Whether a caller has taken the state with `lend`. If so, `state` is a placeholder.
     lent: bool,
+    /// The number of log entries that its load has read, until a snapshot replaces them.
+    replayed_entries: usize,
+}
+
+impl<S> Cached<S> {
+    fn new(state: S, version: Version, snapshot: Version) -> Self {
+        Self { state, version, snapshot, lent: false, replayed_entries: 0 }
+    }
 }
 
 impl<D: Domain> Aggregates<D> {
@@ -128,8 +142,7 @@ impl<D: Domain> Aggregates<D> {
             writer,
             cached: Lru::new(),
             states_bytes_max: bytes_max - entries_bytes_max,
-            entries: Lru::new(),
-            entries_bytes_max,
+            entries: RecentEntries::new(entries_bytes_max),
             counters: Arc::default(),
             encoded: Vec::new(),
         }
@@ -138,6 +151,11 @@ impl<D: Domain> Aggregates<D> {
     /// Returns a handle to the cache's counters.
     pub fn counters(&self) -> Arc<AggregateCounters> {
         Arc::clone(&self.counters)
+    }
+
+    /// Returns the number of entries that loads have read from the log.
+    pub fn entries_read(&self) -> u64 {
+        self.entries.misses
     }
 
     /// Returns the aggregate's state after all events whose index updates have been submitted.
@@ -175,8 +193,7 @@ impl<D: Domain> Aggregates<D> {
             return Ok(false);
         }
         count(&self.counters.misses);
-        let state = D::initial(id);
-        self.insert(id, Cached { state, version: Version(0), snapshot: Version(0), lent: false });
+        self.insert(id, Cached::new(D::initial(id), Version(0), Version(0)));
         Ok(true)
     }
 
@@ -206,8 +223,7 @@ impl<D: Domain> Aggregates<D> {
     /// Caches a state that the caller computed from applied events. Ignores a state that is older than the cached one.
     pub fn put(&mut self, id: &D::Id, state: D::State, version: Version) {
         let Some(place) = self.cached.find(id) else {
-            let snapshot = Version(0);
-            return self.insert(id, Cached { state, version, snapshot, lent: false });
+            return self.insert(id, Cached::new(state, version, Version(0)));
         };
         let known = self.cached.at(place);
         if known.version > version || (known.version == version && !known.lent) {
@@ -260,34 +276,38 @@ impl<D: Domain> Aggregates<D> {
     /// Empties the cache. Used when the shard no longer receives commands on this node.
     pub fn clear(&mut self) {
         self.cached = Lru::new();
-        self.entries = Lru::new();
+        self.entries.clear();
         self.report_size();
     }
 
     fn read(&mut self, id: &D::Id) -> Result<Cached<D::State>, StoreError> {
-        self.encoded.clear();
-        D::encode_id(id, &mut self.encoded);
-        let Self { shard, writer, entries, encoded, entries_bytes_max, .. } = self;
-        let shard = *shard;
-        let store = writer.store();
-        if store.index().is_damaged(shard, encoded) {
+        let mut encoded = Vec::new();
+        D::encode_id(id, &mut encoded);
+        let mut cached = self.read_snapshot(id, &encoded)?;
+        self.replay(&encoded, &mut cached)?;
+        Ok(cached)
+    }
+
+    /// Returns the aggregate as of its snapshot, or in its initial state if it has none.
+    fn read_snapshot(&self, id: &D::Id, encoded: &[u8]) -> Result<Cached<D::State>, StoreError> {
+        let store = self.writer.store();
+        if store.index().is_damaged(self.shard, encoded) {
             return Err(damaged(id));
         }
 
-        let kept = snapshot::read::<D>(store.db(), store.families(), shard, id, encoded)?;
-        let (mut state, snapshot) = kept.unwrap_or_else(|| (D::initial(id), Version(0)));
-        let mut version = snapshot;
-        let mut read = |index: LogIndex| {
-            if let Some(entry) = entries.get(&index) {
-                return Ok(entry.clone());
-            }
-            let (entry, bytes) = read_entry(store, shard, index)?;
-            entries.insert(index, entry.clone(), bytes);
-            while entries.bytes() > *entries_bytes_max && entries.pop_oldest().is_some() {}
-            Ok(entry)
-        };
-        fold::<D>(store, (shard, encoded), (&mut state, &mut version), None, &mut read)?;
-        Ok(Cached { state, version, snapshot, lent: false })
+        let kept = snapshot::read::<D>(store.db(), store.families(), self.shard, id, encoded)?;
+        let (state, version) = kept.unwrap_or_else(|| (D::initial(id), Version(0)));
+        Ok(Cached::new(state, version, version))
+    }
+
+    /// Applies all later events of an aggregate to `cached`.
+    fn replay(&mut self, encoded: &[u8], cached: &mut Cached<D::State>) -> Result<(), StoreError> {
+        let (store, shard) = (self.writer.store(), self.shard);
+        let Cached { state, version, replayed_entries, .. } = cached;
+        fold::<D>(store, (shard, encoded), (state, version), None, &mut |index| {
+            *replayed_entries += 1;
+            self.entries.read(store, shard, index)
+        })
     }
 
     fn insert(&mut self, id: &D::Id, cached: Cached<D::State>) {
@@ -302,7 +322,12 @@ impl<D: Domain> Aggregates<D> {
 
     /// Evicts least recently used aggregates until the cache fits its limit. Always keeps the most recent one.
     fn passivate(&mut self) {
-        while self.cached.bytes() > self.states_bytes_max {
+        self.passivate_for(0);
+    }
+
+    /// Like [`Self::passivate`], but also frees `reserved_bytes` for aggregates that are being loaded.
+    fn passivate_for(&mut self, reserved_bytes: usize) {
+        while self.cached.bytes() + reserved_bytes > self.states_bytes_max {
             let Some((id, cached)) = self.cached.pop_oldest() else { break };
             count(&self.counters.passivations);
             if is_snapshot_due(&cached, state_bytes::<D>(&cached.state)) {
@@ -313,11 +338,12 @@ impl<D: Domain> Aggregates<D> {
     }
 
     fn write_snapshot(&mut self, id: &D::Id) {
-        let Some(cached) = self.cached.remove(id) else { return };
-        let written = self.submit_snapshot(id, &cached.state, cached.version);
-        let snapshot = if written { cached.version } else { cached.snapshot };
+        let Some(mut cached) = self.cached.remove(id) else { return };
+        if self.submit_snapshot(id, &cached.state, cached.version) {
+            (cached.snapshot, cached.replayed_entries) = (cached.version, 0);
+        }
         let bytes = state_bytes::<D>(&cached.state);
-        self.cached.insert(id.clone(), Cached { snapshot, ..cached }, bytes);
+        self.cached.insert(id.clone(), cached, bytes);
     }
 
     /// Submits a snapshot and returns whether the writer accepted it. A full queue is harmless, because the snapshot is
@@ -382,25 +408,42 @@ pub(crate) fn fold<D: Domain>(
 ) -> Result<(), StoreError> {
     store.index().runs(shard, aggregate, *version, &mut |run| {
         let entry = read(run.index)?;
-        for (expected, ordinal) in run.events() {
-            if until.is_some_and(|until| *version >= until) {
-                return Ok(ControlFlow::Break(()));
-            }
-            if expected <= *version {
-                continue;
-            }
-            let event = entry.event(ordinal)?;
-            if event.aggregate != aggregate || event.version != expected {
-                return Err(corrupt_index(shard, run.index, "which holds a different event"));
-            }
-            if !try_evolve::<D>(state, version, event)? {
-                // The check of an older index does not see archived entries.
-                store.index().mark_damaged(shard, aggregate);
-                return Err(damaged(&D::decode_id(aggregate)?));
-            }
-        }
-        Ok(ControlFlow::Continue(()))
+        fold_run::<D>(
+            store,
+            (shard, aggregate),
+            (&mut *state, &mut *version),
+            until,
+            (&run, &entry),
+        )
     })
+}
+
+/// Like [`fold`], for the events in one log entry. Breaks at `until`.
+fn fold_run<D: Domain>(
+    store: &LogStore,
+    (shard, aggregate): (ShardId, &[u8]),
+    (state, version): (&mut D::State, &mut Version),
+    until: Option<Version>,
+    (run, entry): (&EventRun, &EntryReader),
+) -> Result<ControlFlow<()>, StoreError> {
+    for (expected, ordinal) in run.events() {
+        if until.is_some_and(|until| *version >= until) {
+            return Ok(ControlFlow::Break(()));
+        }
+        if expected <= *version {
+            continue;
+        }
+        let event = entry.event(ordinal)?;
+        if event.aggregate != aggregate || event.version != expected {
+            return Err(corrupt_index(shard, run.index, "which holds a different event"));
+        }
+        if !try_evolve::<D>(state, version, event)? {
+            // The check of an older index does not see archived entries.
+            store.index().mark_damaged(shard, aggregate);
+            return Err(damaged(&D::decode_id(aggregate)?));
+        }
+    }
+    Ok(ControlFlow::Continue(()))
 }
 
 fn corrupt_index(shard: ShardId, index: LogIndex, why: &str) -> StoreError {
@@ -432,9 +475,9 @@ fn try_evolve<D: Domain>(
 
 fn is_snapshot_due<S>(cached: &Cached<S>, bytes: usize) -> bool {
     let events = cached.version.0 - cached.snapshot.0;
-    !cached.lent
-        && events >= SNAPSHOT_EVENTS.get()
-        && events >= u64::try_from(bytes).unwrap_or(u64::MAX) / SNAPSHOT_STATE_BYTES_PER_EVENT
+    let has_many_events = events >= SNAPSHOT_EVENTS.get()
+        && events >= u64::try_from(bytes).unwrap_or(u64::MAX) / SNAPSHOT_STATE_BYTES_PER_EVENT;
+    !cached.lent && (has_many_events || cached.replayed_entries >= SNAPSHOT_ENTRIES.get())
 }
 
 fn state_bytes<D: Domain>(state: &D::State) -> usize {

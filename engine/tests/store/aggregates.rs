@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use rotabase_engine::aggregates::SNAPSHOT_EVENTS;
-use rotabase_engine::index::Effect;
+use rotabase_engine::index::{Effect, Indexer};
 use rotabase_engine::position::{LogIndex, Version};
 use rotabase_test_size::sized;
 
@@ -16,6 +16,8 @@ const NAMES: [&str; 6] = ["a", "ab", "b", "ba", "c", "\u{1}"];
 enum Operation {
     Add(Vec<(usize, i64)>),
     Load(usize),
+    /// Loads several aggregates together, after emptying the cache if the flag is set.
+    LoadAll(Vec<usize>, bool),
     /// Borrows the state, and returns it to the cache if the flag is set.
     Lend(usize, bool),
     Write,
@@ -27,6 +29,8 @@ fn any_step() -> impl Strategy<Value = Operation> {
         6 => proptest::collection::vec((0..NAMES.len(), any::<i64>()), 1..20).prop_map(Operation::Add),
         3 => (0..NAMES.len()).prop_map(Operation::Load),
         2 => (0..NAMES.len(), any::<bool>()).prop_map(|(name, back)| Operation::Lend(name, back)),
+        3 => (proptest::collection::vec(0..NAMES.len(), 0..9), any::<bool>())
+            .prop_map(|(names, cold)| Operation::LoadAll(names, cold)),
         2 => Just(Operation::Write),
         1 => Just(Operation::Reopen),
     ]
@@ -57,6 +61,17 @@ proptest! {
                     let expected = model.get(NAMES[name]).cloned().unwrap_or_default();
                     prop_assert_eq!(loaded.version, Version(u64::try_from(expected.len()).unwrap()));
                     prop_assert_eq!(loaded.state, &expected);
+                }
+                Operation::LoadAll(names, cold) => {
+                    if cold {
+                        shard.aggregates.clear();
+                    }
+                    let ids: Vec<String> = names.into_iter().map(|name| NAMES[name].to_owned()).collect();
+                    shard.aggregates.load_all(&ids).unwrap();
+                    for id in ids.iter().rev() {
+                        let expected = model.get(id.as_str()).cloned().unwrap_or_default();
+                        prop_assert_eq!(shard.aggregates.load(id).unwrap().state, &expected);
+                    }
                 }
                 Operation::Lend(name, back) => {
                     let id = NAMES[name].to_owned();
@@ -153,4 +168,87 @@ fn cache_accepts_only_newer_states_from_the_leader() {
     assert_eq!(shard.aggregates.load(&"a".to_owned()).unwrap().version, Version(2));
     shard.aggregates.clear();
     assert_eq!(shard.aggregates.load(&"a".to_owned()).unwrap().version, Version(0));
+}
+
+/// The number of entries over which [`spread`] distributes each aggregate.
+const ENTRIES: u32 = 12;
+
+/// A cache that holds 40 of those aggregates, but not all of their entries.
+const CACHE_BYTES: usize = 256 << 10;
+
+/// Gives each of 400 aggregates one event in every entry, and returns their ids. None of them is cached.
+fn spread(shard: &mut Shard) -> Vec<String> {
+    let ids: Vec<String> = (0..400).map(|number| format!("counter {number}")).collect();
+    for number in 0..ENTRIES {
+        let (sequence, added) = (u64::from(number), i64::from(number));
+        let events: Vec<_> = ids.iter().map(|id| (id.as_str(), sequence + 1, added)).collect();
+        assert_eq!(shard.commit(entry(sequence, &events)), Effect::Events);
+    }
+    step(&shard.writer);
+    ids
+}
+
+/// Loads aggregates of [`spread`] into an empty cache and checks their states. Returns the number of entries read.
+fn cold_reads(shard: &mut Shard, ids: &[String], together: bool) -> u64 {
+    shard.aggregates.clear();
+    let before = shard.aggregates.entries_read();
+    if together {
+        shard.aggregates.load_all(ids).unwrap();
+    }
+
+    let expected: Vec<i64> = (0..i64::from(ENTRIES)).collect();
+    for id in ids {
+        assert_eq!(*shard.aggregates.load(id).unwrap().state, expected, "{id}");
+    }
+    step(&shard.writer);
+    shard.aggregates.entries_read() - before
+}
+
+#[test]
+fn aggregates_that_load_together_read_each_entry_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut shard = Shard::open(directory.path(), CACHE_BYTES);
+    let (ids, entries) = (spread(&mut shard), u64::from(ENTRIES));
+
+    assert_eq!(cold_reads(&mut shard, &ids[..4], false), 4 * entries);
+    assert_eq!(cold_reads(&mut shard, &ids[4..8], true), entries);
+    assert_eq!(cold_reads(&mut shard, &ids[8..48], true), entries);
+
+    // The remaining aggregates exceed the memory of one batch.
+    let passes = cold_reads(&mut shard, &ids[48..], true) / entries;
+    assert!((2..20).contains(&passes), "{passes} passes");
+}
+
+#[test]
+fn load_that_reads_many_entries_writes_one_snapshot() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut shard = Shard::open(directory.path(), CACHE_BYTES);
+    let ids = spread(&mut shard);
+
+    for (ids, together) in [(&ids[..4], false), (&ids[4..44], true)] {
+        assert!(cold_reads(&mut shard, ids, together) > 0);
+        assert_eq!(cold_reads(&mut shard, ids, together), 0);
+    }
+
+    // Later events of a loaded aggregate cause no further snapshot.
+    shard.add(&[(&ids[44], 1), (&ids[44], 2)]);
+    assert_eq!(shard.aggregates.counters().read().snapshots, 45);
+}
+
+#[test]
+fn damaged_aggregate_does_not_fail_its_batch() {
+    for is_detected_by_index in [true, false] {
+        let directory = tempfile::tempdir().unwrap();
+        let mut shard = Shard::open(directory.path(), CACHE_BYTES);
+        if !is_detected_by_index {
+            shard.indexer = Indexer::new(SHARD, None);
+        }
+        shard.commit(entry(0, &[("a", 1, 1), ("b", 1, 1)]));
+        shard.commit(entry(1, &[("a", 3, 2), ("b", 2, 2)]));
+
+        let ids = ["a", "b"].map(str::to_owned);
+        shard.aggregates.load_all(&ids).unwrap();
+        assert!(shard.aggregates.load(&ids[0]).is_err());
+        assert_eq!(*shard.aggregates.peek(&ids[1]).unwrap().state, [1, 2]);
+    }
 }

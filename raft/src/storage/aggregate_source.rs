@@ -15,6 +15,14 @@ pub trait AggregateSource<D: Domain>: Debug + Send + 'static {
     /// Returns an aggregate's state and version. May read from disk.
     fn load(&mut self, id: &D::Id) -> Result<(&D::State, Version), StoreError>;
 
+    /// Caches aggregates for [`AggregateSource::load`], except damaged ones. May read from disk.
+    fn load_all(&mut self, ids: &[D::Id]) -> Result<(), StoreError> {
+        ids.iter().try_for_each(|id| match self.load(id).map(drop) {
+            Err(_) if self.is_damaged(id) => Ok(()),
+            loaded => loaded,
+        })
+    }
+
     /// Caches an aggregate for [`AggregateSource::load`] if that needs no disk I/O. Returns whether it is cached.
     fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError>;
 

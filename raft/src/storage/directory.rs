@@ -177,6 +177,10 @@ impl<D: Domain> AggregateSource<D> for Aggregates<D> {
         Self::load(self, id).map(|loaded| (loaded.state, loaded.version))
     }
 
+    fn load_all(&mut self, ids: &[D::Id]) -> Result<(), StoreError> {
+        Self::load_all(self, ids)
+    }
+
     fn load_without_disk(&mut self, id: &D::Id) -> Result<bool, StoreError> {
         Self::load_without_disk(self, id)
     }

@@ -157,10 +157,7 @@ impl<D: Domain> Speculation<D> {
     pub(crate) async fn load(&mut self, ids: Vec<D::Id>) -> Result<(), StoreError> {
         let mut source = self.source.take().expect("the aggregate cache is present between loads");
         let loading = crate::runtime::spawn_blocking(move || {
-            let loaded = ids.iter().try_for_each(|id| match source.load(id).map(drop) {
-                Err(_) if source.is_damaged(id) => Ok(()),
-                loaded => loaded,
-            });
+            let loaded = source.load_all(&ids);
             (source, loaded)
         });
         let (source, loaded) = loading.await.expect("reading aggregates does not panic");
