@@ -1,5 +1,5 @@
-//! Tests of very long or deeply nested statements. They must bind in time proportional to their length, or fail with
-//! 54001 before they reach any recursive code.
+//! Tests of very long or deeply nested statements. They must bind, or fail with 54001 before they reach any
+//! recursive code.
 
 use super::{answer, catalog, on_server_stack, settings};
 
@@ -47,7 +47,7 @@ fn nesting_is_bounded() {
 }
 
 #[test]
-fn long_lists_bind_in_linear_time() {
+fn long_lists_of_rows_and_values_bind() {
     let rows: Vec<String> = (0..10_000).map(|n| format!("({n}, 'row {n}', {})", n % 100)).collect();
     answers(format!("INSERT INTO k VALUES {}", rows.join(", ")), "no rows");
     answers(format!("VALUES {}", rows.join(", ")), "column column1 int4");

@@ -8,6 +8,7 @@ mod changes;
 mod columns;
 mod extreme_data;
 mod first_rows;
+mod growth;
 pub(super) mod history_access;
 mod jsonb;
 mod keywords;
