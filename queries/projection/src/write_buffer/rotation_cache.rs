@@ -146,9 +146,45 @@ impl RotationCache {
     }
 }
 
-/// Returns the prefix and the end of a range that ends within one rotation's index entries, and starts there too.
+/// Returns the prefix and the end of a range that covers only index entries of one rotation.
 fn searched_rotation(range: &Range) -> Option<(Prefix, &Key)> {
-    let prefix: &Prefix = range.from.first_chunk()?;
+    let prefix: &Prefix = range.from.first_chunk().filter(|it| it[0] == table::ROTATION_LEGS)?;
     let to = range.to.as_ref()?;
-    (prefix[0] == table::ROTATION_LEGS && to.starts_with(prefix)).then_some((*prefix, to))
+    let is_within = to.starts_with(prefix) || range.to == Key::from(prefix.as_slice()).successor();
+    is_within.then_some((*prefix, to))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use super::*;
+
+    #[test]
+    fn searches_to_the_end_of_a_rotation_stop_seeking() {
+        // The successor of the second prefix is shorter than a prefix.
+        for id in [[7; 16], [0xFF; 16]] {
+            let all = Range::prefix(Key::table(table::ROTATION_LEGS).bytes(&id));
+            let leg = all.from.clone().int8(1);
+            let (cache, seeks) = (RotationCache::new(MemoryScale::default()), Cell::new(0));
+
+            let mut found = 0;
+            for _ in 0..100 {
+                let mut count = |_: &[u8], _: &[u8]| {
+                    found += 1;
+                    ControlFlow::Continue(())
+                };
+                let scanned = cache.scan(&all, Direction::Forward, &mut count, |_, _, visit| {
+                    seeks.set(seeks.get() + 1);
+                    let _ = visit(&leg, &[]);
+                    Ok(())
+                });
+                scanned.unwrap();
+            }
+            assert_eq!((found, seeks.get()), (100, FIRST_ATTEMPT_SEARCHES.get()));
+
+            let beyond = Range { to: all.to.map(Key::just_after), from: all.from };
+            assert!(searched_rotation(&beyond).is_none());
+        }
+    }
 }
