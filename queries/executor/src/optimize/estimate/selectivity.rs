@@ -129,6 +129,7 @@ pub(super) fn restrict<'e>(
         keys *= key;
         match column.timeline() {
             Some(_) if column.ranks.is_some() => times.push((number, own)),
+            _ if tests.iter().all(excludes_outer_value) => residual *= own,
             _ => searched *= own,
         }
     }
@@ -143,6 +144,11 @@ pub(super) fn restrict<'e>(
         best_columns: (best[0] * best[1]).max(searched),
         computed,
     }
+}
+
+/// Whether a test is `<>` with the outer row. A join evaluates it for every pair, however few of them pass.
+fn excludes_outer_value(test: &Test<'_>) -> bool {
+    matches!(test, Test::Compared(Comparison::NotEqual, it) if references::uses_enclosing_row(it))
 }
 
 /// Whether an equality compares an expression over the row, other than a plain column, with the outer row.
@@ -372,4 +378,23 @@ fn guess_range(
         };
         (middle - width(ranks) * part / 2.0, middle + width(ranks) * part / 2.0)
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use rotabase_values::PgType::Text;
+
+    use super::*;
+    use crate::optimize::predicate::compare;
+
+    #[test]
+    fn a_join_on_different_values_tests_every_pair() {
+        let outer = Expr::Outer { depth: 1, column: 0, ty: Text };
+        let differs = compare(Expr::Column(0, Text), Comparison::NotEqual, outer).unwrap();
+        let mut single_value = [ColumnEstimate::default()];
+        single_value[0].values = Some(1.0);
+
+        let selectivity = restrict(&mut single_value, 1000.0, [&differs], OuterRows::NONE);
+        assert!(selectivity.all < 0.1 && selectivity.searched > 0.99);
+    }
 }
