@@ -10,6 +10,7 @@ mod expressions;
 mod hostile;
 mod join_work;
 mod random_select;
+mod read_ahead;
 mod rewrites;
 mod select;
 mod spilling;

@@ -1,6 +1,7 @@
 //! Executes DECLARE. [`Cursor`] implements the movement over the rows.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures::FutureExt as _;
 use rotabase_queries::error::{Result, bail};
@@ -69,7 +70,7 @@ async fn run(
 ) -> Result<ResultRows> {
     let rows = bound.rows()?;
     let columns = Arc::clone(&rows.plan.columns);
-    let stream = Stream::open(rows, exec, statement, permits).await?;
+    let stream = Stream::open(rows, exec, statement, permits, Duration::ZERO).await?;
     Ok(stream.into_rows(columns, RowsTag::Counted("FETCH")))
 }
 

@@ -11,7 +11,7 @@ mod write_input;
 
 pub(crate) use cursor::declare_cursor;
 pub(crate) use past::{PastReader, PastReads, load_past_snapshots, snapshot_as_of, snapshots_at};
-pub(crate) use query::{Stream, collect, permit_if, query};
+pub(crate) use query::{READ_AHEAD_DURATION_MAX, Stream, collect, permit_if, query};
 pub(crate) use row_locks::{query_locking, run_locking_queries};
 pub(crate) use snapshot::{
     airports_snapshot, exec_context, exec_context_on, leg_lookup_context, legs_snapshot,

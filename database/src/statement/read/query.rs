@@ -4,17 +4,16 @@
 //! recent executions were quick ([`crate::state::session::pace`]). Other plans run on blocking threads, one batch at a time, and only as
 //! fast as the client consumes the rows.
 
-use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use rotabase_queries::catalog::PUBLIC;
-use rotabase_queries::error::{Result, error};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::explain::Measured;
 use rotabase_queries::exec::{
-    BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext, UNPOOLED_BYTES,
+    BATCH_BYTES_MAX, BATCH_ROWS, Batch, Cursor, ExecContext, ReadAhead, Remainder, UNPOOLED_BYTES,
 };
 use rotabase_queries::memory_pool::PoolShare;
 use rotabase_queries::plan::OutputColumn;
@@ -35,6 +34,9 @@ use crate::transaction::context::{Measuring, StatementContext};
 
 /// The maximum number of input rows of one write. Their size is also limited, by [`STATEMENT_BYTES_MAX`].
 const COMMAND_ROWS_MAX: usize = 2_000_000;
+
+/// The time after which a stream returns its rows, however few. A switch of threads costs little in comparison.
+pub(crate) const READ_AHEAD_DURATION_MAX: Duration = Duration::from_millis(2);
 
 const SELECTED: RowsTag = RowsTag::Counted("SELECT");
 
@@ -76,7 +78,8 @@ pub(crate) async fn query(
     }
 
     let permits = Arc::clone(&context.database.shared().queries);
-    let stream = Box::pin(Stream::open(rows, exec, statement, permits)).await?;
+    let stream =
+        Box::pin(Stream::open(rows, exec, statement, permits, READ_AHEAD_DURATION_MAX)).await?;
     Ok(Execution::Rows(stream.into_rows(columns, SELECTED)))
 }
 
@@ -243,12 +246,16 @@ fn gather(mut cursor: Cursor) -> Result<Vec<Vec<Datum>>> {
 pub(crate) struct Stream {
     /// `None` after the last batch.
     cursor: Option<Cursor>,
-    /// The batches that were read ahead.
-    first: VecDeque<Batch>,
+    /// The rows that the client has not requested yet.
+    unread: Option<Batch>,
+    /// The error that follows those rows.
+    error: Option<SqlError>,
     statement: running::StatementGuard,
     permits: Arc<Semaphore>,
     needs_permit: bool,
-    /// The node's memory for the batches that the client has not consumed yet.
+    /// The time for gathering small batches. It is zero for a cursor, whose client may never want the later rows.
+    read_ahead: Duration,
+    /// The node's memory for the rows that the client has not consumed yet.
     memory: PoolShare,
 }
 
@@ -259,6 +266,7 @@ impl Stream {
         exec: ExecContext,
         statement: running::StatementGuard,
         permits: Arc<Semaphore>,
+        read_ahead: Duration,
     ) -> Result<Self> {
         let needs_permit = planned.needs_permit;
         let permit = permit_if(needs_permit, &permits, &statement).await?;
@@ -268,39 +276,44 @@ impl Stream {
         let opened = blocking_for(&statement, move || {
             let _permit = permit;
             let started = Instant::now();
-            let mut cursor = Cursor::open(plan, exec)?;
-            let mut first = VecDeque::new();
-
-            // Read a short result to its end here, which saves another switch to a blocking thread.
-            while first.len() < 2 {
-                match cursor.next()? {
-                    Some(batch) if batch.rows >= BATCH_ROWS => {
-                        first.push_back(batch);
-                        break;
-                    }
-                    Some(batch) => first.push_back(batch),
-                    None => return Ok((None, first, Some(started.elapsed()))),
-                }
-            }
-            Ok((Some(cursor), first, None))
+            // The second attempt finds the end of a short result, which saves another switch to a blocking thread.
+            let read =
+                ReadAhead::read(Cursor::open(plan, exec)?, 2, || started.elapsed() < read_ahead)?;
+            Ok((read, started.elapsed()))
         });
 
-        let (cursor, first, duration) = opened.await?;
-        planned.pace.note(duration);
+        let (read, duration) = opened.await?;
+        planned.pace.note(matches!(read.remainder, Remainder::Nothing).then_some(duration));
 
-        let mut stream = Self { cursor, first, statement, permits, needs_permit, memory };
-        stream.hold(stream.first.iter().map(Batch::bytes).sum())?;
+        let mut stream = Self {
+            cursor: None,
+            unread: None,
+            error: None,
+            statement,
+            permits,
+            needs_permit,
+            read_ahead,
+            memory,
+        };
+        stream.hold(read)?;
         Ok(stream)
     }
 
-    fn hold(&mut self, bytes: usize) -> Result<()> {
-        self.memory.resize(bytes.saturating_sub(UNPOOLED_BYTES))
+    fn hold(&mut self, read: ReadAhead) -> Result<()> {
+        match read.remainder {
+            Remainder::Nothing => {}
+            Remainder::Rows(cursor) => self.cursor = Some(cursor),
+            Remainder::Error(error) => self.error = Some(self.statement.explain(error)),
+        }
+        self.memory.resize(read.bytes.saturating_sub(UNPOOLED_BYTES))?;
+        self.unread = read.rows;
+        Ok(())
     }
 
     /// Converts the stream into a result for the protocol layer.
     pub(crate) fn into_rows(mut self, columns: Arc<[OutputColumn]>, tag: RowsTag) -> ResultRows {
-        let first = self.first.pop_front();
-        if self.cursor.is_none() && self.first.is_empty() {
+        let first = self.unread.take();
+        if self.cursor.is_none() && self.error.is_none() {
             let batch = first.unwrap_or(Batch { width: columns.len(), ..Batch::default() });
             let mut rows = ResultRows::complete(columns, tag, batch);
             let empty = PoolShare::new(self.memory.pool());
@@ -311,20 +324,20 @@ impl Stream {
     }
 
     async fn next(&mut self) -> Result<Option<Batch>> {
-        if let Some(first) = self.first.pop_front() {
-            return Ok(Some(first));
-        }
-        let Some(mut cursor) = self.cursor.take() else { return Ok(None) };
+        let Some(cursor) = self.cursor.take() else {
+            self.memory.resize(0)?;
+            return self.error.take().map_or(Ok(None), Err);
+        };
         let permit = permit_if(self.needs_permit, &self.permits, &self.statement).await?;
-        let (cursor, batch) = blocking_for(&self.statement, move || {
+        let read_ahead = self.read_ahead;
+        let read = blocking_for(&self.statement, move || {
             let _permit = permit;
-            let batch = cursor.next()?;
-            Ok((batch.is_some().then_some(cursor), batch))
+            let started = Instant::now();
+            ReadAhead::read(cursor, 1, || started.elapsed() < read_ahead)
         })
         .await?;
-        self.cursor = cursor;
-        self.hold(batch.as_ref().map_or(0, Batch::bytes))?;
-        Ok(batch)
+        self.hold(read)?;
+        Ok(self.unread.take())
     }
 }
 
@@ -343,6 +356,7 @@ impl RowSource for Stream {
     }
 
     fn pause(&mut self) {
+        self.read_ahead = Duration::ZERO;
         self.statement.pause();
     }
 

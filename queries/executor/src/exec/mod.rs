@@ -42,6 +42,7 @@ mod large_values;
 mod nesting;
 mod operators;
 mod position;
+mod read_ahead;
 mod reads;
 mod row_reads;
 mod row_table;
@@ -56,6 +57,7 @@ pub use cursor::Cursor;
 pub use direct::{DIRECT_ROWS_MAX, DirectPlan, direct};
 pub use evaluator::{Evaluator, evaluate};
 pub use key_lookup::KeyLookup;
+pub use read_ahead::{ReadAhead, Remainder};
 pub use reads::{
     AggregateKind, CONDITIONS_MAX, PartsRead, READ_AGGREGATES_MAX, READ_ROWS_MAX, ReadSet, Reads,
 };

@@ -17,7 +17,7 @@ use crate::state::session::api::{
 use crate::state::session::bound::BoundStatement;
 use crate::state::session::running;
 use crate::statement::copy::formats::encoder::Encoder;
-use crate::statement::read::{Stream, reading};
+use crate::statement::read::{READ_AHEAD_DURATION_MAX, Stream, reading};
 use crate::statement::subscriptions::entries::copy_entries;
 use crate::statement::subscriptions::events::copy_subscription;
 use crate::statement::subscriptions::legs::copy_leg_changes;
@@ -62,7 +62,7 @@ pub(crate) async fn copy_to(
     let exec = reading(context, rows.into(), &statement, Vec::new()).await?;
     let columns = Arc::clone(&rows.plan.columns);
     let permits = Arc::clone(&context.database.shared().queries);
-    let stream = Stream::open(rows, exec, statement, permits).await?;
+    let stream = Stream::open(rows, exec, statement, permits, READ_AHEAD_DURATION_MAX).await?;
     let rows = stream.into_rows(Arc::clone(&columns), RowsTag::Counted("COPY"));
     let encoder =
         Encoder::new(copy.options.clone(), Arc::clone(&columns), context.settings.shared());
