@@ -15,3 +15,4 @@ mod rewrites;
 mod select;
 mod spilling;
 mod streaming_windows;
+mod violation_work;

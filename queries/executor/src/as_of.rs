@@ -109,6 +109,10 @@ impl Relation for AsOf {
         self.relation.scan_within(&self.past_context(context)?, access, columns, reserve)
     }
 
+    fn is_stored(&self) -> bool {
+        self.relation.is_stored()
+    }
+
     fn is_expensive(&self) -> bool {
         self.relation.is_expensive()
     }

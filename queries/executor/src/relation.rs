@@ -253,6 +253,17 @@ pub trait RowScan: Send {
     fn take_events_read(&mut self) -> Option<usize> {
         None
     }
+
+    /// Closes the scan. Returns its state if that saves work in further ranges.
+    fn close(self: Box<Self>) -> Option<Box<dyn ClosedScan>> {
+        None
+    }
+}
+
+/// The state that a scan passes on to the next key of a list or a join.
+pub trait ClosedScan: Send {
+    /// Starts a scan of another range, with the same snapshot and columns.
+    fn open(self: Box<Self>, access: &AccessPath) -> Result<Box<dyn RowScan>>;
 }
 
 /// A table or view that SQL can read.
@@ -292,6 +303,12 @@ pub trait Relation: Debug + Send + Sync {
     /// Whether even the first row of an index scan can take long to compute. Such a scan needs a thread that may block.
     fn is_expensive(&self) -> bool {
         false
+    }
+
+    /// Whether the projections store each row, so that a batch needs neither a long search nor the log archive.
+    fn is_stored(&self) -> bool {
+        let schema = self.schema();
+        schema.schema == PUBLIC && schema.kind == RelationKind::Table
     }
 
     /// Whether the first `columns` columns of `index` identify at most one row, which [`Relation::find`] can look up.

@@ -9,11 +9,11 @@ use rotabase_values::Datum;
 use serde_json::Value;
 
 use super::fold::designators::Sharing;
-use super::key::{Key, table};
+use super::key::{Key, REGISTRATION_BYTES, table};
+use super::lookup;
 use super::maintenance::{MaintenanceProblem, MaintenanceViolation};
 use super::row::{Fields, corrupted};
-use super::rows::{self, Range, ReadRows};
-use super::snapshot::Snapshot;
+use super::rows::{self, Direction, Range, ReadRows};
 use super::violation::{
     AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation, RequiredBy,
     days_and_rest,
@@ -50,14 +50,17 @@ pub trait FindingContext {
     fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>>;
 }
 
-impl FindingContext for Snapshot {
+impl<R: ReadRows> FindingContext for R {
     fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
-        let row = self.leg(leg)?.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
+        let row = lookup::leg(self, leg)?
+            .ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
         Ok((row.leg.label(), row.rotation()))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
-        self.first_airplane_of(rotation)
+        self.first(&Range::prefix(Key::airplanes_of(rotation)), Direction::Forward, |key, _| {
+            Fields(&key[17..]).code(REGISTRATION_BYTES)
+        })
     }
 
     fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>> {

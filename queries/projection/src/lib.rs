@@ -96,6 +96,10 @@ pub mod encoded;
 #[doc(hidden)]
 pub mod finding;
 #[doc(hidden)]
+pub mod finding_lookup;
+#[doc(hidden)]
+pub mod finding_renderer;
+#[doc(hidden)]
 pub mod finding_scan;
 #[doc(hidden)]
 pub mod flights;

@@ -12,6 +12,7 @@ use rotabase_engine::threshold::Threshold;
 
 use super::assignment::{AssignedRotation, assignments_of};
 use super::count::Count;
+use super::finding::FindingContext as _;
 use super::fold::designators::Sharing;
 use super::history::Subject;
 use super::key::{
@@ -20,7 +21,7 @@ use super::key::{
 use super::parallel::{pieces, sort_parallel, threads_for};
 use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg, RotationRow, corrupted};
 use super::rows::{Direction, Range, ReadRows, Result};
-use super::snapshot::Snapshot;
+use super::snapshot::{CachedRows, Snapshot};
 
 /// The number of keys per work item in a parallel lookup.
 const LOOKUP_BATCH: Threshold = Threshold::new(if cfg!(test) { 8 } else { 1 << 14 }, 1);
@@ -84,9 +85,7 @@ impl Snapshot {
 
     /// Returns the lowest registration among the airplanes assigned to a rotation.
     pub fn first_airplane_of(&self, rotation: RotationId) -> Result<Option<Registration>> {
-        self.first(&Range::prefix(Key::airplanes_of(rotation)), Direction::Forward, |key, _| {
-            Fields(&key[17..]).code(REGISTRATION_BYTES)
-        })
+        CachedRows(self).first_airplane(rotation)
     }
 
     /// Returns the rotations assigned to an airplane, ordered by id.
@@ -134,8 +133,7 @@ impl Snapshot {
 
     /// Returns the leg with this id, if it exists.
     pub fn leg(&self, id: LegId) -> Result<Option<LegRow>> {
-        let key = Key::leg(id);
-        self.get(&key, |value| LegRow::decode(&key, value))
+        leg(self, id)
     }
 
     /// Returns whether a leg with this id has ever been committed to the plan, even if it is deleted now.
@@ -277,6 +275,12 @@ pub enum DesignatorLegs {
     One(LegRow),
     /// The number of legs that share the designator, at least two.
     Many(u64),
+}
+
+/// Returns the leg with this id, if it exists.
+pub(crate) fn leg(rows: &impl ReadRows, id: LegId) -> Result<Option<LegRow>> {
+    let key = leg_key(id);
+    rows.get(&key, |value| LegRow::decode(&key, value))
 }
 
 /// Returns the times and airports of a rotation's legs in departure order, from the index alone.

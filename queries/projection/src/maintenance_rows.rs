@@ -113,6 +113,81 @@ impl ViolatedPeriod {
     }
 }
 
+/// The rows of one airplane, ordered for lookups by rotation and by leg.
+#[derive(Debug)]
+pub(crate) struct ViolatedPeriods {
+    registration: Registration,
+    /// The periods with one violation, ordered by its rotation.
+    single: Vec<MaintenanceViolation>,
+    /// The other periods, ordered by start. Each has the latest end among it and the earlier ones.
+    overlapped: Vec<(ViolatedPeriod, UtcTime)>,
+}
+
+impl ViolatedPeriods {
+    pub(crate) fn read(rows: &impl ReadRows, registration: Registration) -> Result<Self> {
+        let mut all = ViolatedPeriod::read_all(rows, registration)?;
+        all.sort_shared_by_key(|it| it.period().starts());
+
+        let mut single = Vec::new();
+        let mut overlapped = Vec::new();
+        let mut latest_end = UtcTime(i64::MIN);
+        for row in all {
+            if let ViolatedPeriod::One(only) = row {
+                single.push(only);
+            } else {
+                latest_end = latest_end.max(row.period().ends());
+                overlapped.push((row, latest_end));
+            }
+        }
+        single.sort_shared_by_key(|it| it.rotation);
+        Ok(Self { registration, single, overlapped })
+    }
+
+    pub(crate) fn len(&self) -> usize {
+        self.single.len() + self.overlapped.len()
+    }
+
+    /// Reads the violations that concern the legs of one of the airplane's rotations.
+    pub(crate) fn of_rotation(
+        &self,
+        rows: &impl ReadRows,
+        rotation: RotationId,
+    ) -> Result<AirplaneMaintenance> {
+        let mut periods: Vec<_> = self.single_of(rotation).map(ViolatedPeriod::One).collect();
+        if self.overlapped.is_empty() {
+            return Ok(AirplaneMaintenance::new(periods, Vec::new()));
+        }
+
+        let key = Key::assignment(self.registration, rotation);
+        let assigned = rows.get(&key, |value| AssignedRotation::decode(&key, value))?;
+        if let Some(ends) = assigned.and_then(|it| it.ends) {
+            periods.extend(self.overlapping(ends.first.departure, ends.last.arrival));
+        }
+        AirplaneMaintenance::with_legs(rows, periods, |_| Ok(assigned.into_iter().collect()))
+    }
+
+    /// Returns the violations of one of the airplane's legs.
+    pub(crate) fn of_leg(&self, leg: RotationLeg) -> AirplaneMaintenance {
+        let single = self.single_of(leg.rotation).filter(|it| it.leg == leg.id);
+        let mut periods: Vec<_> = single.map(ViolatedPeriod::One).collect();
+        periods.extend(self.overlapping(leg.departure, leg.arrival));
+        AirplaneMaintenance::new(periods, vec![leg])
+    }
+
+    fn single_of(&self, rotation: RotationId) -> impl Iterator<Item = MaintenanceViolation> {
+        let start = self.single.partition_point(|it| it.rotation < rotation);
+        self.single[start..].iter().take_while(move |it| it.rotation == rotation).copied()
+    }
+
+    /// Returns the periods with several violations that overlap a time.
+    fn overlapping(&self, from: UtcTime, to: UtcTime) -> impl Iterator<Item = ViolatedPeriod> {
+        let start = self.overlapped.partition_point(|(_, latest_end)| *latest_end <= from);
+        let later = self.overlapped[start..].iter().map(|(row, _)| *row);
+        let started = later.take_while(move |it| it.period().starts() < to);
+        started.filter(move |it| from < it.period().ends())
+    }
+}
+
 /// Maintenance violations of one airplane. Their memory grows with the periods plus the legs.
 #[derive(Debug)]
 pub struct AirplaneMaintenance {
@@ -148,21 +223,6 @@ impl AirplaneMaintenance {
         };
         range.shrink(&last.unwrap_or(&first).key(), direction);
         Self::with_legs(rows, periods, |registration| assignments_of(rows, registration)).map(Some)
-    }
-
-    /// Reads the violations of an airplane that concern the legs of one of its rotations.
-    pub fn read_rotation(
-        rows: &impl ReadRows,
-        registration: Registration,
-        rotation: RotationId,
-    ) -> Result<Self> {
-        let mut periods = ViolatedPeriod::read_all(rows, registration)?;
-        periods.retain(|it| !matches!(it, ViolatedPeriod::One(only) if only.rotation != rotation));
-        Self::with_legs(rows, periods, |_| {
-            let key = Key::assignment(registration, rotation);
-            let assigned = rows.get(&key, |value| AssignedRotation::decode(&key, value))?;
-            Ok(assigned.into_iter().collect())
-        })
     }
 
     /// Reads the violations under sorted `keys` of the table, before and after a change, one airplane at a time.
@@ -201,8 +261,12 @@ impl AirplaneMaintenance {
                 }
             }
         }
+        Ok(Self::new(periods, legs.into_values().collect()))
+    }
+
+    fn new(periods: Vec<ViolatedPeriod>, legs: Vec<RotationLeg>) -> Self {
         let periods = periods.into_iter().map(|it| (it.period().id, it)).collect();
-        Ok(Self { periods, legs: AirplaneLegs::new(legs.into_values().collect()) })
+        Self { periods, legs: AirplaneLegs::new(legs) }
     }
 
     /// Lists the violations, ordered by period id and leg id.

@@ -375,3 +375,23 @@ impl ReadRows for Snapshot {
         }
     }
 }
+
+/// A snapshot whose ranges are read through its copies of small tables, unless they have
+/// in-memory changes. A range must lie within one table.
+#[derive(Debug)]
+pub struct CachedRows<'s>(pub &'s Snapshot);
+
+impl ReadRows for CachedRows<'_> {
+    fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
+        self.0.get(key, read)
+    }
+
+    fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
+        match self.0.stored() {
+            Some(stored) if !range.is_empty() && self.0.own(range).next().is_none() => {
+                stored.caches().visit(stored, range, direction, visitor)
+            }
+            _ => self.0.visit(range, direction, visitor),
+        }
+    }
+}

@@ -13,7 +13,6 @@ use crate::exec::large_values::LargeValues;
 use crate::exec::operators::BoxOperator;
 use crate::exec::{Batch, ExecContext, Reservation};
 use crate::plan::{Plan, PlanNode, references, size, walk};
-use crate::relation::{PUBLIC, RelationKind};
 
 /// The maximum depth of a plan that runs [briefly](Cursor::run_briefly), which must fit the stack of any thread.
 const BRIEF_DEPTH_MAX: usize = 48;
@@ -33,13 +32,12 @@ impl Cursor {
     }
 
     /// Returns whether a plan may be passed to [`Cursor::run_briefly`]: it is shallow, has no side effects, and reads
-    /// only the writable tables. Other relations may wait for the log archive.
+    /// only [stored relations](crate::relation::Relation::is_stored).
     pub fn can_run_briefly(plan: &Plan) -> bool {
         let mut is_stored = true;
         walk::each_plan(plan, &mut |plan| {
             if let PlanNode::Scan { relation, .. } = &plan.node {
-                let schema = relation.schema();
-                is_stored &= schema.schema == PUBLIC && schema.kind == RelationKind::Table;
+                is_stored &= relation.is_stored();
             }
         });
         is_stored

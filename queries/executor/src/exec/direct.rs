@@ -307,8 +307,10 @@ impl DirectPlan {
         if limit.is_none() && accesses.len() > DIRECT_ROWS_MAX {
             return Ok(false);
         }
+
+        let mut closed = None;
         for access in accesses {
-            let mut scan = source.open(&access, env)?;
+            let mut scan = source.open(&access, closed, env)?;
             loop {
                 values.clear();
                 let wanted = limit
@@ -347,6 +349,7 @@ impl DirectPlan {
                     break;
                 }
             }
+            closed = scan.close();
         }
         Ok(true)
     }

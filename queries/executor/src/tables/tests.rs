@@ -194,7 +194,8 @@ proptest! {
                     if index.columns.iter().any(|column| low[*column].is_null() || high[*column].is_null()) {
                         continue;
                     }
-                    let (fixed, next) = index.columns.split_at(prefix.min(index.columns.len()));
+                    let given = if index.ordered { prefix } else { usize::MAX };
+                    let (fixed, next) = index.columns.split_at(given.min(index.columns.len()));
                     let prefix: Vec<Datum> = fixed.iter().map(|column| low[*column].clone()).collect();
                     let lower = next.first().map_or(Bound::Open, |column| bound(*lower, &low[*column]));
                     let upper = next.first().map_or(Bound::Open, |column| bound(*upper, &high[*column]));

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_executor::tables::findings_of;
 use rotabase_projection::finding::Finding;
+use rotabase_projection::finding_lookup::FindingLookup;
 use rotabase_projection::verdict::Identity;
 use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
 use rotabase_solver as solver;
@@ -287,8 +287,9 @@ fn violations(
     let periods: BTreeSet<_> = line.periods.iter().map(|it| (it.registration, it.id)).collect();
     let has = |period: &Period| periods.contains(&(period.registration, period.id));
     let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
+    let mut lookup = FindingLookup::default();
     for rotation in line.rotations.iter().filter(|id| seen.insert(**id)) {
-        for finding in findings_of(snapshot, *rotation)? {
+        for finding in lookup.of_rotation(snapshot, *rotation)? {
             cancel.check()?;
             let counts = match &finding {
                 Finding::Continuity(it) => is_own(it.registration) && turning.contains(&it.leg),

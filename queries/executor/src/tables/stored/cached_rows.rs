@@ -1,32 +1,13 @@
-//! Reads the ranges of small tables from a snapshot's in-memory copies.
+//! Reads the decoded columns of small tables from a snapshot's in-memory copies.
 
 use std::sync::Arc;
 
-use rotabase_projection::rows::{Direction, Range, ReadRows, Result, Visitor};
+use rotabase_projection::rows::Result;
 use rotabase_projection::snapshot::Snapshot;
 use rotabase_values::Datum;
 
 use super::{Table, Versions};
 use crate::relation::RowScan;
-
-/// A snapshot whose ranges are read through its [caches](rotabase_projection::snapshot_caches), unless they have
-/// in-memory changes. A range must lie within one table.
-pub(super) struct CachedRows<'s>(pub(super) &'s Snapshot);
-
-impl ReadRows for CachedRows<'_> {
-    fn get<T>(&self, key: &[u8], read: impl FnOnce(&[u8]) -> Result<T>) -> Result<Option<T>> {
-        self.0.get(key, read)
-    }
-
-    fn visit(&self, range: &Range, direction: Direction, visitor: &mut Visitor<'_>) -> Result<()> {
-        match self.0.stored() {
-            Some(stored) if !range.is_empty() && self.0.own(range).next().is_none() => {
-                stored.caches().visit(stored, range, direction, visitor)
-            }
-            _ => self.0.visit(range, direction, visitor),
-        }
-    }
-}
 
 /// A forward scan of a whole small table whose columns are already decoded.
 pub(super) struct DecodedScan {

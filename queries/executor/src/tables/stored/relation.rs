@@ -102,6 +102,10 @@ impl<T: Table> Relation for TableRelation<T> {
         Ok(Box::new(TableScan::<T>::new(versions(context), start, self.estimate(), columns)))
     }
 
+    fn is_stored(&self) -> bool {
+        true
+    }
+
     fn is_key(&self, index: usize, columns: usize) -> bool {
         T::indexes()[index].is_key(columns, self.schema.indexes[index].unique)
     }

@@ -7,11 +7,10 @@ use rayon::ThreadPool;
 use rotabase_projection::key::Key;
 use rotabase_projection::row::corrupted;
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
-use rotabase_projection::snapshot::Snapshot;
+use rotabase_projection::snapshot::{CachedRows, Snapshot};
 use rotabase_values::Datum;
 use rotabase_values::error::Result;
 
-use super::cached_rows::CachedRows;
 use super::parts::Parts;
 use super::{Layout, RowsOf, Table, Versions};
 use crate::exec::BATCH_ROWS;

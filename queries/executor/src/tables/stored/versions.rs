@@ -3,11 +3,9 @@
 use rotabase_engine::schedule::{AggregateId, Registration, RotationId, UtcTime};
 use rotabase_projection::assignment::{assignments_of, at_instant};
 use rotabase_projection::rows;
-use rotabase_projection::snapshot::Snapshot;
+use rotabase_projection::snapshot::{CachedRows, Snapshot};
 use rotabase_values::Datum;
 use rustc_hash::FxHashMap;
-
-use super::cached_rows::CachedRows;
 
 /// The maximum number of aggregate versions that a scan caches. The cache helps because rows of one aggregate are often
 /// adjacent or recur.

@@ -22,7 +22,7 @@ use crate::exec::search::{Demand, Search, SearchRows};
 use crate::exec::tracked::Tracked;
 use crate::exec::{BATCH_ROWS, Batch, Condition, Reads};
 use crate::plan::{Expr, Plan, PlanNode, ScanAccess, references, walk};
-use crate::relation::{AccessPath, Bound, Relation, RowScan};
+use crate::relation::{AccessPath, Bound, ClosedScan, Relation, RowScan};
 use crate::tables::changed_columns::ColumnSet;
 
 /// The minimum number of rows per read if there is a filter, even when the caller needs fewer.
@@ -43,6 +43,8 @@ struct Scan {
     /// Whether rows must be in the order of the access path.
     is_ordered: bool,
     entries: EntryCache,
+    /// The state that the scan of the previous range has left.
+    closed: Option<Box<dyn ClosedScan>>,
 }
 
 /// The search of a scan.
@@ -227,10 +229,19 @@ impl Source {
         self.is_key && self.tracking(env).is_none()
     }
 
-    /// Opens a scan of one range. Its rows have [`Source::read_width`] columns.
-    pub(crate) fn open(&self, access: &AccessPath, env: &Env<'_>) -> Result<Box<dyn RowScan>> {
+    /// Opens a scan of one range, with the state of the `previous` one. Its rows have [`Source::read_width`] columns.
+    pub(crate) fn open(
+        &self,
+        access: &AccessPath,
+        previous: Option<Box<dyn ClosedScan>>,
+        env: &Env<'_>,
+    ) -> Result<Box<dyn RowScan>> {
         let (context, reserve) = (&env.statement.context, || env.statement.reservation());
         self.note_access(access, env)?;
+        if let Some(previous) = previous {
+            return previous.open(access);
+        }
+
         let Some((tracked, ..)) = self.row_tracking(env) else {
             return self.relation.scan_within(context, access, &self.columns, &reserve);
         };
@@ -467,6 +478,7 @@ impl Scan {
             bound,
             is_ordered: true,
             entries,
+            closed: None,
         })
     }
 
@@ -478,9 +490,17 @@ impl Scan {
         env: &Env<'_>,
     ) -> Result<Progress> {
         self.note_predicate(&access, env)?;
-        let mut scan = self.source.open(&access, env)?;
+        let mut scan = self.source.open(&access, self.closed.take(), env)?;
         scan.share_entries(&self.entries);
         Ok(Progress::Reading { scan, access, rest })
+    }
+
+    /// Ends the current range, and returns the remaining ones.
+    fn close(&mut self) -> VecDeque<AccessPath> {
+        let state = std::mem::replace(&mut self.state, Progress::End);
+        let Progress::Reading { scan, rest, .. } = state else { return VecDeque::new() };
+        self.closed = scan.close();
+        rest
     }
 
     fn note_predicate(&mut self, access: &AccessPath, env: &Env<'_>) -> Result<()> {
@@ -539,7 +559,7 @@ impl Scan {
         loop {
             match &mut self.state {
                 Progress::Start | Progress::Searching | Progress::End => return Ok(None),
-                Progress::Reading { scan, access, rest } => {
+                Progress::Reading { scan, access, .. } => {
                     let before = values.len();
                     let more = scan.next(self.chunk, &mut values)?;
                     let read = (values.len() - before) / width;
@@ -548,13 +568,10 @@ impl Scan {
                         it.rows.source.note_miss(&it.search, access, read, env);
                     }
                     if !more {
-                        self.state = match rest.pop_front() {
-                            Some(access) => {
-                                let rest = std::mem::take(rest);
-                                self.open(access, rest, env)?
-                            }
-                            None => Progress::End,
-                        };
+                        let mut rest = self.close();
+                        if let Some(access) = rest.pop_front() {
+                            self.state = self.open(access, rest, env)?;
+                        }
                     }
                     let rows = values.len() / width;
                     let done = matches!(self.state, Progress::End);
@@ -617,6 +634,7 @@ impl Operator for Scan {
     }
 
     fn rewind(&mut self) {
+        self.close();
         self.state = Progress::Start;
         self.chunk = 0;
         self.bound = None;
