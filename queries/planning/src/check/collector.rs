@@ -179,7 +179,9 @@ pub(super) fn flown_by(
     rotation: RotationId,
     registration: Option<Registration>,
 ) -> Result<Option<String>> {
-    if let Some(registration) = registration.or(snapshot.first_airplane_of(rotation)?) {
+    let airplane =
+        if registration.is_some() { registration } else { snapshot.first_airplane_of(rotation)? };
+    if let Some(registration) = airplane {
         return Ok(Some(registration.to_string()));
     }
     let name = snapshot.rotation(rotation)?.and_then(|row| row.name);

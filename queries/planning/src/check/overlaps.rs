@@ -5,12 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{Leg, LegId, RotationId};
+use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::Snapshot;
-use rotabase_projection::finding::Finding;
+use rotabase_projection::assignment::assignments_of;
+use rotabase_projection::finding::{Finding, FindingContext as _};
 use rotabase_projection::finding_scan::FindingScan;
 use rotabase_projection::key::table;
+use rotabase_projection::rows::ReadRows;
+use rotabase_projection::snapshot::CachedRows;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
@@ -69,17 +72,31 @@ fn displaced_legs(
         }
         Ok(())
     })?;
-    let mut by_airplane: BTreeMap<Vec<RotationId>, Vec<Leg>> = BTreeMap::new();
+    group_by_line(&CachedRows(snapshot), by_rotation, cancel)
+}
+
+/// Regroups the legs of each rotation under all rotations of its airplane, or under the rotation if it has none.
+fn group_by_line(
+    rows: &impl ReadRows,
+    by_rotation: BTreeMap<RotationId, Vec<Leg>>,
+    cancel: &Cancel,
+) -> Result<BTreeMap<Vec<RotationId>, Vec<Leg>>> {
+    let mut lines: BTreeMap<Vec<RotationId>, Vec<Leg>> = BTreeMap::new();
+    let mut by_airplane: BTreeMap<Registration, Vec<Leg>> = BTreeMap::new();
     for (rotation, legs) in by_rotation {
-        let rotations = match snapshot.first_airplane_of(rotation)? {
-            Some(airplane) => {
-                snapshot.rotations_of_airplane(airplane)?.iter().map(|it| it.rotation).collect()
-            }
-            None => vec![rotation],
-        };
-        by_airplane.entry(rotations).or_default().extend(legs);
+        cancel.check()?;
+        match rows.first_airplane(rotation)? {
+            Some(airplane) => by_airplane.entry(airplane).or_default().extend(legs),
+            None => lines.entry(vec![rotation]).or_default().extend(legs),
+        }
     }
-    Ok(by_airplane)
+
+    for (airplane, legs) in by_airplane {
+        cancel.check()?;
+        let rotations = assignments_of(rows, airplane)?.iter().map(|it| it.rotation).collect();
+        lines.entry(rotations).or_default().extend(legs);
+    }
+    Ok(lines)
 }
 
 /// An airplane, or a rotation without one.
@@ -153,5 +170,67 @@ impl LineOfFlying<'_> {
 
     fn is_displaced(&self, leg: &Leg) -> bool {
         self.displaced.contains(&leg.id)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::Cell;
+
+    use rotabase_engine::env::Timestamp;
+    use rotabase_engine::position::Version;
+    use rotabase_engine::schedule::{AggregateId, Event};
+    use rotabase_model::{minimum, registration, rotation};
+    use rotabase_projection::rows::{self, Direction, Range, Visitor};
+
+    use super::*;
+
+    /// Counts the rows of all ranges.
+    struct CountedRows(Snapshot, Cell<usize>);
+
+    impl ReadRows for CountedRows {
+        fn get<T>(
+            &self,
+            key: &[u8],
+            read: impl FnOnce(&[u8]) -> rows::Result<T>,
+        ) -> rows::Result<Option<T>> {
+            self.0.get(key, read)
+        }
+
+        fn visit(
+            &self,
+            range: &Range,
+            direction: Direction,
+            visitor: &mut Visitor<'_>,
+        ) -> rows::Result<()> {
+            self.0.visit(range, direction, &mut |key, value| {
+                self.1.set(self.1.get() + 1);
+                visitor(key, value)
+            })
+        }
+    }
+
+    #[test]
+    fn the_rotations_of_an_airplane_are_read_once() {
+        for count in [10, 100] {
+            let airplane = AggregateId::Airplane(registration(0));
+            let registered =
+                Event::AirplaneRegistered { aircraft_type: None, minimum_ground_time: minimum(0) };
+            let mut events = vec![(airplane, Version(1), registered)];
+            let ids: Vec<_> = (0..count).map(rotation).collect();
+            for (version, &rotation) in (2..).zip(&ids) {
+                let created = Event::RotationCreated { name: None };
+                events.push((AggregateId::Rotation(rotation), Version(1), created));
+                let assigned = Event::RotationAssigned { rotation, beside: true };
+                events.push((airplane, Version(version), assigned));
+            }
+
+            let snapshot = Snapshot::empty().with(Timestamp(1), &events).unwrap();
+            let rows = CountedRows(snapshot, Cell::new(0));
+            let by_rotation = ids.iter().map(|id| (*id, Vec::new())).collect();
+            let lines = group_by_line(&rows, by_rotation, &Cancel::default()).unwrap();
+            assert_eq!(rows.1.get(), 2 * ids.len());
+            assert_eq!(lines.into_keys().collect::<Vec<_>>(), [ids]);
+        }
     }
 }
