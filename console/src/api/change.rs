@@ -248,12 +248,16 @@ async fn apply(
 async fn violations_of(session: &mut Session, change: &ChangeRequest) -> SqlResult<Vec<Value>> {
     const SELECT: &str = "SELECT kind, rotation_id, leg_id, other_leg_id, detail, registration FROM schedule_violations";
     const FIELDS: [&str; 6] = ["kind", "rotation", "leg", "other", "detail", "registration"];
+
+    // `OFFSET 0` keeps the optimiser from scanning all duplicates through the index on `kind`.
+    let of_legs = format!(
+        "SELECT * FROM ({SELECT} WHERE leg_id = ANY ($1::uuid[]) OFFSET 0) v WHERE kind = 'designator'"
+    );
+    let of_rotations = format!("{SELECT} WHERE rotation_id = ANY ($1::uuid[])");
+
     let mut found = Vec::new();
-    for (column, ids) in
-        [("rotation_id", &change.rotations), ("kind = 'designator' AND leg_id", &change.legs)]
-    {
+    for (sql, ids) in [(of_rotations, &change.rotations), (of_legs, &change.legs)] {
         if !ids.is_empty() {
-            let sql = format!("{SELECT} WHERE {column} = ANY ($1::uuid[])");
             let rows =
                 inspected(session, Side::After, &sql, &[array(ids.iter().map(String::as_str))])
                     .await?;

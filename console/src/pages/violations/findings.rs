@@ -14,16 +14,16 @@ use crate::pages::common::{SortColumn, Times, listing};
 use crate::sessions::{AuthenticatedRequest, TextRow, values};
 
 /// A query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
-/// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation.
+/// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation. The optimiser would underestimate
+/// a list of kinds, and look up each leg separately.
 const VIOLATIONS: &str = "SELECT v.*, l.day_of_origin AS day, l.departure_time, o.day_of_origin AS next_day,
         l.carrier || l.flight_number || l.suffix AS flight, l.departure_airport AS origin, l.arrival_airport AS destination,
         o.carrier || o.flight_number || o.suffix AS next_flight, o.departure_airport AS next_origin,
         o.arrival_airport AS next_destination, l.arrival_time, l.arrival_utc_offset
-    FROM (SELECT kind, leg_id, other_leg_id, rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
-            FROM schedule_violations WHERE kind IN ('continuity', 'designator', 'maintenance')
-        UNION ALL SELECT kind, coalesce(other_leg_id, leg_id), CASE WHEN other_leg_id IS NOT NULL THEN leg_id END,
-                rotation_id, registration, NULL::int8, NULL::int8
-            FROM schedule_violations WHERE kind = 'airplane'
+    FROM (SELECT kind, CASE WHEN kind = 'airplane' THEN coalesce(other_leg_id, leg_id) ELSE leg_id END AS leg_id,
+                CASE WHEN kind = 'airplane' AND other_leg_id IS NOT NULL THEN leg_id ELSE other_leg_id END AS other_leg_id,
+                rotation_id, registration, NULL::int8 AS ground, NULL::int8 AS minimum
+            FROM schedule_violations WHERE kind <> 'ground_time'
         UNION ALL SELECT 'ground_time', leg_id, next_leg_id, rotation_id, registration,
                 extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
             FROM ground_time_violations) v
@@ -124,11 +124,12 @@ impl Filter {
 
     /// Like [`Self::source`], for all criteria.
     fn matching(&self) -> (String, Vec<Option<String>>) {
-        const CRITERIA: &str =
-            "$3 IN ('', kind) AND $4 IN ('', airport) AND $5 IN ('', registration)
-            AND ($6 = '' OR rotation_id::text = $6) AND days >= $7 AND days < $8";
+        // In this form, an unused criterion does not lower the optimiser's estimate of the rows.
+        const CRITERIA: &str = "($3 = '' OR kind = $3) AND ($4 = '' OR airport = $4)
+            AND ($5 = '' OR registration = $5) AND ($6 = '' OR rotation_id::text = $6)
+            AND ($7 = '' OR days >= $8 AND days < $9)";
         let (source, mut parameters) = self.source();
-        let criteria = [&self.kind, &self.airport, &self.airplane, &self.rotation];
+        let criteria = [&self.kind, &self.airport, &self.airplane, &self.rotation, &self.time];
         parameters.extend(criteria.map(|it| Some(it.clone())));
         parameters.extend([self.days().start, self.days().end].map(|it| Some(it.to_string())));
         (format!("{source} AND {CRITERIA}"), parameters)
@@ -266,7 +267,8 @@ pub(super) async fn series(
     let nearest = format!(
         "min(concat((days < 0)::int, lpad(abs(date_part('epoch', departure_time - now()))::int8::text, 14, '0'),
             ' ', leg_id, ' ', other_leg_id, ' ', rotation_id, ' ', day, ' ', next_day,
-            ' ', to_char({arrival}, 'HH24:MI') || '–' || to_char({arrival} + ground * interval '1 minute', 'HH24:MI')))"
+            ' ', CASE WHEN ground IS NOT NULL THEN
+                to_char({arrival}, 'HH24:MI') || '–' || to_char({arrival} + ground * interval '1 minute', 'HH24:MI') END))"
     );
     let each = if lists_each { ", leg_id, other_leg_id, registration" } else { "" };
     let sql = format!(
