@@ -3,15 +3,19 @@
 //! A deleted row leaves a tombstone, and each scan steps over both until a compaction drops them. Universal compaction
 //! waits for a number of new files, which a quiet database may not reach for months.
 //!
+//! A compaction keeps the rows that a snapshot can read, and their tombstones. A purge therefore first waits for the
+//! snapshots that precede the latest write.
+//!
 //! A purge changes no row that any snapshot can read, so stopping it at any point is safe. The counts come from the
 //! files, so the next start repeats an unfinished purge.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use rocksdb::LiveFile;
+use rocksdb::{DB, LiveFile};
 
 use crate::db::{Backend, Db, Family};
 use crate::supervision::Supervisor;
@@ -22,6 +26,9 @@ const TOMBSTONES_MIN: Threshold<u64> = Threshold::new(1 << 16, 1);
 
 /// The most entries for each tombstone at which a purge is due. This bounds the rows that are rewritten per deletion.
 const ENTRIES_PER_TOMBSTONE_MAX: Threshold<u64> = Threshold::new(6, 2);
+
+/// The interval at which a due purge checks whether the older snapshots have ended.
+const SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Purges one column family on a background thread. Drop it only when the database is closing, because that stops all
 /// of its compactions and flushes if a purge is running.
@@ -35,14 +42,20 @@ pub struct TombstonePurge {
 struct Target {
     db: Arc<Db>,
     family: Family,
-    /// The tombstones that the last purge could not drop, for example because a snapshot still reads their rows.
+    /// The tombstones that the last purge could not drop, for example because its compaction failed.
     retained: AtomicU64,
+    is_closing: AtomicBool,
 }
 
 impl TombstonePurge {
     /// Creates the purge of a column family, without starting it.
     pub fn new(db: Arc<Db>, family: Family) -> Self {
-        let target = Arc::new(Target { db, family, retained: AtomicU64::new(0) });
+        let target = Arc::new(Target {
+            db,
+            family,
+            retained: AtomicU64::new(0),
+            is_closing: AtomicBool::new(false),
+        });
         Self { target, thread: Mutex::new(None) }
     }
 
@@ -56,7 +69,7 @@ impl TombstonePurge {
         }
     }
 
-    /// Waits for the running purge, if any, and returns the number of tombstones that remain in the files.
+    /// Waits for the running purge, if any, and thus for older snapshots. Returns the number of tombstones that remain.
     pub fn wait(&self) -> u64 {
         let thread = self.thread.lock().take();
         // The supervisor has already reported a panic.
@@ -101,32 +114,52 @@ impl Target {
 
     /// Compacts until no purge is due. Further deletions can arrive during a compaction.
     fn run(&self) {
+        let Backend::Directory(raw) = &self.db.backend else { return };
         while self.is_due() {
-            let inputs = self.files();
+            let sequence = raw.latest_sequence_number();
+            // The disk can fill up during the wait.
+            if !self.wait_for_snapshots(raw, sequence) || !self.is_due() {
+                return;
+            }
+
             self.db.compact(self.family);
-            self.count_retained(&inputs);
+            self.count_retained(raw, sequence);
         }
     }
 
-    /// Counts the tombstones in the compaction's output, which is the last level, or in its inputs if it was cancelled.
-    /// Those of later flushes do not count, or they would have to double before the next purge.
-    fn count_retained(&self, inputs: &[LiveFile]) {
-        let mut files = self.files();
-        let last_level = files.iter().map(|it| it.level).max();
-        files.retain(|file| {
-            Some(file.level) == last_level || inputs.iter().any(|it| it.name == file.name)
-        });
-        self.retained.store(files.iter().map(|it| it.num_deletions).sum(), Ordering::Relaxed);
+    /// Waits until no snapshot precedes the write with this `sequence` number. Returns `false` if the database closes.
+    fn wait_for_snapshots(&self, raw: &DB, sequence: u64) -> bool {
+        while !self.is_closing.load(Ordering::Relaxed) {
+            let oldest = self.db.property(raw, self.family, "rocksdb.oldest-snapshot-sequence");
+            if oldest >= sequence
+                || self.db.property(raw, self.family, "rocksdb.num-snapshots") == 0
+            {
+                return true;
+            }
+            std::thread::park_timeout(SNAPSHOT_CHECK_INTERVAL);
+        }
+        false
+    }
+
+    /// Counts the tombstones that a compaction has left, unless writes have followed `sequence`. Their tombstones would
+    /// have to double before the next purge.
+    fn count_retained(&self, raw: &DB, sequence: u64) {
+        let (tombstones, _) = self.counts();
+        if raw.latest_sequence_number() == sequence {
+            self.retained.store(tombstones, Ordering::Relaxed);
+        }
     }
 }
 
 impl Drop for TombstonePurge {
     /// Cancels the purge and waits for its thread, which keeps the database open.
     fn drop(&mut self) {
-        if self.thread.get_mut().as_ref().is_some_and(|it| !it.is_finished())
+        self.target.is_closing.store(true, Ordering::Relaxed);
+        if let Some(running) = self.thread.get_mut().as_ref().filter(|it| !it.is_finished())
             && let Backend::Directory(raw) = &self.target.db.backend
         {
             raw.cancel_all_background_work(false);
+            running.thread().unpark();
         }
         self.wait();
     }
@@ -225,27 +258,35 @@ mod tests {
         flush(&purge, 0..10, Some(b"row"));
         flush(&purge, 5..BULK + 5, None);
 
-        let inputs = purge.target.files();
+        let Backend::Directory(raw) = &purge.target.db.backend else { panic!("not on disk") };
+        let sequence = raw.latest_sequence_number();
         purge.target.db.compact(purge.target.family);
         flush(&purge, 1..BULK + 1, None);
-        purge.target.count_retained(&inputs);
+        purge.target.count_retained(raw, sequence);
         assert_eq!(purged(&purge), 0);
     }
 
     #[test]
-    fn tombstones_that_a_snapshot_retains_delay_purges_only_while_they_exist() {
+    fn a_purge_waits_only_for_older_snapshots_and_ends_at_closing() {
         let directory = tempfile::tempdir().unwrap();
         let purge = open(directory.path(), None);
-        flush(&purge, 0..BULK + 10, Some(b"row"));
-        let snapshot = purge.target.db.snapshot();
-        flush(&purge, 0..BULK, None);
-        assert_eq!(purged(&purge), BULK);
-        assert!(!purge.target.is_due());
+        let delete_under_snapshot = || {
+            flush(&purge, 0..BULK + 10, Some(b"row"));
+            let older = purge.target.db.snapshot();
+            flush(&purge, 0..BULK, None);
+            purge.start_if_due();
+            older
+        };
 
-        drop(snapshot);
-        purge.target.db.compact(purge.target.family);
-        assert_eq!(purged(&purge), 0);
-        flush(&purge, 0..BULK, None);
-        assert_eq!(purged(&purge), 0);
+        let older = delete_under_snapshot();
+        let _newer = purge.target.db.snapshot();
+        // A purge that did not wait would now have compacted in vain.
+        std::thread::park_timeout(SNAPSHOT_CHECK_INTERVAL);
+        assert_eq!(purge.target.counts().0, BULK);
+        drop(older);
+        assert_eq!(purge.wait(), 0);
+
+        let _older = delete_under_snapshot();
+        drop(purge);
     }
 }
