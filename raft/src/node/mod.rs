@@ -47,6 +47,7 @@ use crate::pacing::{Pacing, PacingConfig};
 use crate::placement;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::replica::config::Timing;
+use crate::replica::election_rounds::ElectionRounds;
 use crate::replica::type_config::{NodeAddress, NodeId};
 use crate::request::Outcome;
 use crate::row_locks::held_rows::RemoteWaits;
@@ -147,6 +148,7 @@ pub(crate) struct NodeInner<D: Domain> {
     pub(crate) random: Arc<dyn Random>,
     pub(crate) metrics: Arc<NodeMetrics>,
     pub(crate) pacing: Arc<Pacing>,
+    pub(crate) elections: Arc<ElectionRounds>,
     pub(crate) affinity: LeaderAffinity,
     leader_watch: Arc<leader_watch::LeaderWatch>,
     pub(crate) transfers: TransferBackoff,

@@ -42,7 +42,8 @@ use crate::pacing::stream::ReplicaPacing;
 use crate::placement::first_replica_id;
 use crate::remote::peer::PeerHandlerSlot;
 use crate::remote::service::NodeService;
-use crate::replica::config::raft_config;
+use crate::replica::config::{leader_lease, raft_config};
+use crate::replica::election_rounds::ElectionRounds;
 use crate::replica::identity;
 use crate::replica::log::ReplicaLog;
 use crate::replica::placed::PlacedRecords;
@@ -84,6 +85,7 @@ pub(super) struct Common<D: Domain> {
     batching: Arc<Batching>,
     vote_requests: Arc<VoteRequests>,
     slow_syncs: Arc<SlowSyncs>,
+    elections: Arc<ElectionRounds>,
 }
 
 impl<D: Domain> Node<D> {
@@ -168,6 +170,7 @@ impl<D: Domain> Common<D> {
             metrics,
             orphaned: Arc::default(),
             slow_syncs: Arc::default(),
+            elections: Arc::default(),
             batching: Arc::new(Batching::with_waves(log.shards(), config.pacing.wave_statements)),
             vote_requests: VoteRequests::new(Arc::clone(&transport)),
             config,
@@ -203,6 +206,7 @@ impl<D: Domain> Common<D> {
                 transport: Arc::clone(&self.transport),
                 tasks: Mutex::default(),
                 open_writes: AtomicUsize::new(0),
+                elections: Arc::clone(&self.elections),
                 affinity: LeaderAffinity::default(),
                 leader_watch: Arc::default(),
                 transfers: TransferBackoff::default(),
@@ -333,6 +337,8 @@ impl<D: Domain> Common<D> {
             transport,
             pacing: pacing.clone(),
             log: replica_log.clone(),
+            lease: leader_lease(&self.raft_config),
+            elections: Arc::clone(&self.elections),
         };
 
         let opened = start_raft(

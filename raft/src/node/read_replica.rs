@@ -259,6 +259,7 @@ impl<D: Domain> Node<D> {
                 transport,
                 tasks: parking_lot::Mutex::default(),
                 open_writes: AtomicUsize::new(0),
+                elections: Arc::default(),
                 affinity: LeaderAffinity::default(),
                 leader_watch: Arc::default(),
                 transfers: TransferBackoff::default(),

@@ -113,6 +113,17 @@ impl<D: Domain> Node<D> {
         reached * 2 <= voters.len()
     }
 
+    /// Returns how often this node has started elections without a leadership transfer. Those within three seconds count
+    /// once.
+    pub fn election_rounds(&self) -> u64 {
+        self.inner.elections.total()
+    }
+
+    /// Returns whether another member had free disk space when this node last reached any.
+    pub fn others_have_space(&self) -> bool {
+        self.inner.config.fitness.as_ref().is_some_and(|fitness| fitness.others_have_space())
+    }
+
     /// Completes once this node has continuously been unable to reach some leader for the given time.
     pub async fn cut_off_for(&self, timeout: Duration) {
         let mut cut_off = Duration::ZERO;

@@ -68,8 +68,8 @@ struct Milliseconds {
 pub fn raft_config(timing: Timing) -> Arc<Config> {
     let timing = match timing {
         Timing::Fast | Timing::RoundTrip(_) => {
-            // openraft discards a heartbeat response after three quarters of the interval. That time must cover a round
-            // trip and the batching delay in both directions.
+            // openraft keeps one heartbeat in flight, so the interval covers a round trip and the batching delay in both
+            // directions.
             let heartbeat = 100 + 2 * timing.extra_round_trip_ms();
             Milliseconds {
                 heartbeat,
@@ -112,6 +112,11 @@ pub fn raft_config(timing: Timing) -> Arc<Config> {
     let config = config.validate().expect("the constant configuration is valid");
     assert_eq!(config.enable_leader_restore, Some(false), "leader restore must stay off");
     Arc::new(config)
+}
+
+/// Returns the length of a leader's lease, for which openraft uses the longest election timeout.
+pub(crate) fn leader_lease(config: &Config) -> Duration {
+    Duration::from_millis(config.election_timeout_max)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 pub mod config;
 mod election_backoff;
+pub(crate) mod election_rounds;
 pub(crate) mod identity;
 pub mod log;
 pub(crate) mod placed;

@@ -34,6 +34,7 @@ use rotabase_engine::position::ShardId;
 pub use self::pending_reads::PendingReads;
 use crate::net::handshake::PROTOCOL_VERSION;
 use crate::pacing::stream::ReplicaPacing;
+use crate::replica::election_rounds::ElectionRounds;
 use crate::replica::log::ReplicaLog;
 use crate::replica::state_machine::StateMachine;
 use crate::replica::type_config::{NodeAddress, NodeId, ReplicaId, TypeConfig, Vote};
@@ -198,6 +199,9 @@ pub(crate) struct ReplicaNetwork {
     pub(crate) transport: Arc<dyn Transport>,
     pub(crate) log: ReplicaLog,
     pub(crate) pacing: ReplicaPacing,
+    /// The time for which an acknowledged heartbeat confirms the leader, from when it was sent.
+    pub(crate) lease: Duration,
+    pub(crate) elections: Arc<ElectionRounds>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
@@ -206,8 +210,8 @@ impl RaftNetworkFactory<TypeConfig> for ReplicaNetwork {
     async fn new_client(&mut self, target: ReplicaId, node: &NodeAddress) -> Peer {
         let route =
             Route { shard: self.shard, from: self.from, to: target, node_address: node.clone() };
-        let (transport, pacing) = (Arc::clone(&self.transport), self.pacing.clone());
-        Peer { route, transport, log: self.log.clone(), pacing, heartbeats: false }
+        let Self { transport, log, pacing, lease, elections, .. } = self.clone();
+        Peer { route, transport, log, pacing, lease, elections, heartbeats: false }
     }
 
     async fn new_heartbeat_client(&mut self, target: ReplicaId, node: &NodeAddress) -> Peer {
@@ -222,6 +226,8 @@ pub(crate) struct Peer {
     transport: Arc<dyn Transport>,
     log: ReplicaLog,
     pacing: ReplicaPacing,
+    lease: Duration,
+    elections: Arc<ElectionRounds>,
     /// Whether this client is for heartbeats, each of which openraft sends as a separate stream.
     heartbeats: bool,
 }
@@ -266,11 +272,18 @@ impl Peer {
 impl RaftNetworkV2<TypeConfig> for Peer {
     type SnapshotData = ();
 
+    /// Sends a heartbeat. openraft proposes the heartbeat interval as the timeout, but also accepts a later response. That
+    /// is safe, because the lease counts from before the request was sent.
+    ///
+    /// A lost message blocks further heartbeats to this replica until the soft timeout, so the lease can lapse briefly. The
+    /// queued heartbeat still precedes an election, because a follower waits for the lease and then for its election
+    /// timeout. TCP loses a message only with its connection.
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<TypeConfig>,
-        option: RPCOption,
+        _option: RPCOption,
     ) -> Result<AppendResult<TypeConfig>, CallError> {
+        let option = RPCOption::new(self.lease);
         self.transport.append(self.route.clone(), rpc, option).await.map(without_hint)
     }
 
@@ -296,6 +309,10 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, CallError> {
+        if rpc.leadership_transfer_from.is_none() {
+            self.elections.note_campaign();
+        }
+
         let is_fixed = planted::has(Bug::ElectionsNotDelayed);
         let option = if is_fixed { option } else { RPCOption::new(VOTE_TIMEOUT) };
         self.transport.vote(self.route.clone(), rpc, option).await

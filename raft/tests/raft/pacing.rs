@@ -1,4 +1,4 @@
-//! Tests of batched replication: proposal waves, held commits and the rounds of learners.
+//! Tests of replication's timing: proposal waves, held commits, the rounds of learners, and late or lost heartbeats.
 //!
 //! They run on a simulated network with a virtual clock, so their time limits do not depend on the host's speed.
 
@@ -40,12 +40,16 @@ const WARM_UP: Duration = Duration::from_millis(700);
 struct Links {
     random: Seeded,
     silenced: Mutex<Option<NodeId>>,
+    /// A node that still sends messages, but receives none.
+    deaf: Mutex<Option<NodeId>>,
+    extra_delay: Mutex<Duration>,
 }
 
 impl NetworkConditions for Links {
     fn fate(&self, from: NodeId, to: NodeId) -> Vec<Duration> {
         let delay = Duration::from_millis(1 + self.random.below(DELAY_MAX));
-        if self.is_open(from, to) { vec![delay] } else { Vec::new() }
+        let arrives = self.is_open(from, to) && *self.deaf.lock() != Some(to);
+        if arrives { vec![delay + *self.extra_delay.lock()] } else { Vec::new() }
     }
 
     fn is_open(&self, from: NodeId, to: NodeId) -> bool {
@@ -70,7 +74,12 @@ const LEARNER: NodeId = NodeId(4);
 
 impl TestCluster {
     async fn start(has_learner: bool) -> Self {
-        let links = Arc::new(Links { random: Seeded::new(1), silenced: Mutex::default() });
+        let links = Arc::new(Links {
+            random: Seeded::new(1),
+            silenced: Mutex::default(),
+            deaf: Mutex::default(),
+            extra_delay: Mutex::default(),
+        });
         let network = SimulatedNetwork::new(Arc::<Links>::clone(&links));
         let mut all = Self { links, clusters: Vec::new(), nodes: Vec::new() };
         all.open(&network, 1, Members::new()).await;
@@ -129,6 +138,10 @@ impl TestCluster {
     /// Returns the number of shards that each of the first three nodes leads.
     fn led(&self) -> [usize; 3] {
         [0, 1, 2].map(|node| self.nodes[node].status().iter().filter(|it| it.leading).count())
+    }
+
+    fn election_rounds(&self) -> u64 {
+        self.nodes.iter().map(Node::election_rounds).sum()
     }
 
     /// Starts clients on the first three nodes.
@@ -327,4 +340,49 @@ async fn leaders_follow_the_writes_of_one_node_until_an_operator_moves_one() {
     sleep(Duration::from_millis(300)).await;
     check(&entries(&all.nodes[1]));
     assert_eq!(entries(&all.nodes[1]), entries(&all.nodes[0]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_heartbeat_responses_cause_no_election() {
+    let all = TestCluster::start(false).await;
+    assert_eq!(all.election_rounds(), 0, "leadership transfers do not count");
+
+    *all.links.extra_delay.lock() = Duration::from_millis(80);
+    sleep(Duration::from_secs(5)).await;
+    assert_eq!((all.election_rounds(), all.led()), (0, [2, 2, 2]));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_heartbeats_and_responses_cause_an_election_only_if_the_loss_lasts() {
+    let all = TestCluster::start(false).await;
+
+    // Each gap has another offset from the heartbeats.
+    for lossy in [&all.links.deaf, &all.links.silenced].repeat(8) {
+        *lossy.lock() = Some(NodeId(1));
+        sleep(Duration::from_millis(150)).await;
+        *lossy.lock() = None;
+        sleep(Duration::from_millis(865)).await;
+    }
+    assert_eq!((all.election_rounds(), all.led()), (0, [2, 2, 2]));
+
+    *all.links.deaf.lock() = Some(NodeId(1));
+    let is_replaced = || all.led()[1..].iter().sum::<usize>() == usize::from(SHARDS);
+    let waited = wait_until("the other nodes lead all shards", is_replaced).await;
+    assert!(waited < Duration::from_millis(1500), "{waited:?}");
+    assert!((1..=2).contains(&all.election_rounds()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_write_succeeds_although_a_lost_response_has_let_the_lease_lapse() {
+    let all = TestCluster::start(false).await;
+    for pause in (0..400).step_by(25) {
+        sleep(Duration::from_millis(600 + pause)).await;
+        *all.links.deaf.lock() = Some(NodeId(1));
+        sleep(Duration::from_millis(200)).await;
+        *all.links.deaf.lock() = None;
+
+        sleep(Duration::from_millis(pause)).await;
+        let writes = (0..24).map(|account| execute(&all.nodes[0], vec![deposit(account, 1, 0)]));
+        futures::future::try_join_all(writes).await.unwrap();
+    }
 }

@@ -97,6 +97,12 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
         "Shards that have no leader reachable from this node.",
         read(|watched| float(count(watched.database.node().leaderless().count()))),
     );
+    metrics.counter_read(
+        "rotabase_election_rounds_total",
+        "Times this node started elections because it had no leader. \
+         Elections within three seconds count once.",
+        read(|watched| float(watched.database.node().election_rounds())),
+    );
     register_commits(&weak, metrics);
     register_monitoring(&weak, metrics);
     register_traffic(watched, metrics);
