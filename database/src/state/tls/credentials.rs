@@ -141,12 +141,13 @@ impl Credentials {
     /// Names the certificate that decides [`Self::expires_at`].
     fn first_to_expire(&self) -> String {
         let (chain, expiry) = (self.pair.chain(), self.expires_at());
-        if path::expiry(&chain[..1], &[]) == expiry {
+        let decides = |certificate| path::expiry(std::slice::from_ref(certificate), &[]) == expiry;
+        if decides(&chain[0]) {
             return "the certificate".to_owned();
         }
 
         match &self.authority {
-            Some(authority) if path::expiry(chain, &[]) != expiry => {
+            Some(authority) if authority.certificates.iter().any(decides) => {
                 format!("the certificate authority \"{}\"", authority.path.display())
             }
             _ => "an intermediate certificate".to_owned(),

@@ -11,7 +11,13 @@ const ISSUERS_MAX: usize = 6;
 /// Returns the time until which the first certificate of a `chain` has a valid path, in seconds since 1970. The path ends
 /// at one of the `roots`, or where the chain has no further issuer.
 pub(super) fn expiry(chain: &[CertificateDer<'_>], roots: &[CertificateDer<'_>]) -> Option<u64> {
-    let (leaf, intermediates) = parse(chain)?;
+    let (leaf, mut intermediates) = parse(chain)?;
+    if roots.is_empty() {
+        // A later issuer that expired before the leaf was issued has never been on a client's path. It is usually a
+        // cross-signed copy of a root that clients trust directly.
+        intermediates.retain(|it| it.has_issued(&leaf) || it.not_after >= leaf.not_before);
+    }
+
     let roots: Vec<_> = roots.iter().filter_map(|it| Fields::of(it)).collect();
     Some(expiry_from(&leaf, &intermediates, &roots, ISSUERS_MAX))
 }

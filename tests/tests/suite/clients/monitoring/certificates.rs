@@ -179,6 +179,34 @@ fn a_chain_may_end_with_an_expired_cross_signed_root() {
     site.append("node.crt", "cross.crt");
 
     assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
+    wait_for_expiry(&site.start("second", &[]).unwrap(), "tls_certificate", 40.0);
+}
+
+#[test]
+fn an_intermediate_that_is_not_valid_yet_does_not_replace_a_working_chain() {
+    let (site, renewed) = (Site::new(), Site::new());
+    site.issue_chain(40);
+    let server = site.start("data", &[]).unwrap();
+
+    // Only `openssl ca` can set the start of the validity.
+    let config = "[own]\ndatabase=index\nserial=serial\npolicy=names\n[names]\nCN=supplied\n";
+    fs::write(renewed.path("ca.conf"), config).unwrap();
+    fs::write(renewed.path("index"), "").unwrap();
+    renewed.issue_chain(50);
+    renewed.openssl(
+        "ca -batch -config ca.conf -name own -cert ca.crt -keyfile ca.key -md sha256 -rand_serial \
+         -startdate 20990101000000Z -enddate 21000101000000Z -notext -outdir . \
+         -in middle.csr -out middle.crt",
+    );
+    renewed.issue("middle", 90, LOOPBACK);
+    renewed.append("node.crt", "middle.crt");
+    for file in ["node.crt", "node.key"] {
+        fs::copy(renewed.path(file), site.path(file)).unwrap();
+    }
+
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "f\n");
+    server.wait_for_log("an intermediate certificate is not valid before 2099");
+    wait_for_expiry(&server, "tls_certificate", 40.0);
 }
 
 #[test]
