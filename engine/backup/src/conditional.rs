@@ -9,7 +9,7 @@ use crate::error::BackupError;
 use crate::location::Location;
 
 /// The object that the test overwrites.
-const TEST_FILE: &str = "write-test";
+pub(crate) const TEST_FILE: &str = "write-test";
 
 const TEST_TEXT: &str = "Rotabase tests conditional writes with this object.\n";
 

@@ -112,6 +112,17 @@ impl Location {
         self.directory.is_some()
     }
 
+    /// Fails if the location is a directory in which no file can be created.
+    pub fn check_directory_is_writable(&self) -> Result<(), BackupError> {
+        let Some(directory) = &self.directory else { return Ok(()) };
+        let path = directory.join(crate::conditional::TEST_FILE);
+        File::create(&path).map_err(|error| self.io_error(&error))?;
+
+        // An empty file that remains does no harm.
+        let _ = std::fs::remove_file(path);
+        Ok(())
+    }
+
     /// Locks a directory against other writers until the returned file is closed. Returns `None` for an object store,
     /// which uses conditional writes instead.
     pub(crate) fn lock(&self) -> Result<Option<File>, BackupError> {

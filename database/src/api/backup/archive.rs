@@ -78,7 +78,7 @@ pub(crate) async fn run(
     }
 
     let failures = &database.shared().monitoring.archive_failures;
-    let (mut pause, mut archived_revision) = (FIRST, None);
+    let (mut pause, mut archived_revision, mut is_probed) = (FIRST, None, false);
     loop {
         tokio::select! {
             () = tokio::time::sleep(pause) => {}
@@ -86,9 +86,20 @@ pub(crate) async fn run(
         }
         pause = INTERVAL;
 
+        // The first upload can be `log_keep` away, so a wrong location must be reported before it.
+        let probed = tokio::select! {
+            probed = probe(&database, &options), if !is_probed => probed,
+            _ = stop.wait_for(|stop| *stop), if !is_probed => return,
+            else => Ok(()),
+        };
+        is_probed = probed.is_ok();
+
         let revision = Some(database.catalog_revision()).filter(|_| database.writes_archive());
-        match archive_once(&database, &log, &archive, &options, revision != archived_revision).await
-        {
+        let archiving = async {
+            probed?;
+            archive_once(&database, &log, &archive, &options, revision != archived_revision).await
+        };
+        match archiving.await {
             Ok(()) => {
                 archived_revision = revision;
                 failures.store(0, Ordering::Relaxed);
@@ -118,20 +129,8 @@ async fn archive_once(
         return Ok(());
     }
 
+    check_location(database, options).await?;
     let name = database.cluster().to_string();
-    let is_conditional = if database.writes_archive() {
-        has_conditional_writes(&options.place).await
-    } else {
-        had_conditional_writes(&options.place, &name).await
-    };
-    if !is_conditional.map_err(backup_error)? {
-        return Err(error!(
-            FEATURE_NOT_SUPPORTED,
-            "\"{}\" lacks conditional writes, so the node keeps its log entries; move the archive \
-             to a store that enforces If-Match",
-            options.place.name()
-        ));
-    }
     options.place.mark_as_archive(&name).await.map_err(backup_error)?;
 
     let move_entries = |reread| {
@@ -150,6 +149,33 @@ async fn archive_once(
         }
         moved => moved,
     }
+}
+
+/// Fails if this node could not use the archive, even if it has no entries to move yet.
+async fn probe(database: &Database, options: &ArchiveOptions) -> Result<()> {
+    if database.writes_archive() {
+        let place = options.place.clone();
+        blocking(move || place.check_directory_is_writable()).await?.map_err(backup_error)?;
+    }
+    check_location(database, options).await
+}
+
+/// Fails if the archive's store is unreachable or lacks conditional writes.
+async fn check_location(database: &Database, options: &ArchiveOptions) -> Result<()> {
+    let is_conditional = if database.writes_archive() {
+        has_conditional_writes(&options.place).await
+    } else {
+        had_conditional_writes(&options.place, &database.cluster().to_string()).await
+    };
+    if !is_conditional.map_err(backup_error)? {
+        return Err(error!(
+            FEATURE_NOT_SUPPORTED,
+            "\"{}\" lacks conditional writes, so the node keeps its log entries; move the archive \
+             to a store that enforces If-Match",
+            options.place.name()
+        ));
+    }
+    Ok(())
 }
 
 /// Returns whether the log has moved entries to the archive under its current cluster ID.

@@ -1,7 +1,7 @@
 //! The location of the log archive, and recovery of a node that has archived entries.
 
 use rotabase_tests::cluster::{eventually, free_port};
-use rotabase_tests::faulty_s3::LOCATION;
+use rotabase_tests::faulty_s3::{LOCATION, Treatment};
 
 use super::{Site, WITH_ARCHIVE, assert_fails, insert, rotations, stop};
 
@@ -79,4 +79,21 @@ fn a_failing_archive_appears_in_the_metrics() {
     let server = site.start("plan", &[WITH_ARCHIVE, ["--set", "log_keep=0 days"]].concat());
     server.wait_for_log("could not archive the log");
     assert!(server.metric("rotabase_archive_consecutive_failures") >= 1.0);
+}
+
+#[test]
+fn an_unreachable_archive_is_reported_before_the_first_upload() {
+    let site = Site::new();
+    site.s3.set_hook(|_| Treatment::Reject);
+
+    // Permissions do not restrict root, but a directory in the place of the test file does.
+    std::fs::create_dir_all(site.path("unwritable/write-test")).unwrap();
+    let directory = format!("log_archive={}", site.path("unwritable").display());
+
+    for server in
+        [site.create("cloud", &WITH_ARCHIVE), site.create("local", &["--set", &directory])]
+    {
+        server.wait_for_log("could not archive the log");
+        assert!(server.metric("rotabase_archive_consecutive_failures") >= 1.0);
+    }
 }
