@@ -74,6 +74,8 @@ pub struct Session {
     pub(crate) listening: SessionChannels,
     /// Whether it has run LISTEN on a channel that clients notify.
     pub(crate) has_listened: bool,
+    /// Whether the session began during a fault of the node, and has not reported its end yet.
+    pub(crate) reports_fault: bool,
     /// The cancellation state, shared with cancel handles.
     pub(crate) running: Arc<CancelState>,
     /// The session's entry in the node's session registry.

@@ -199,6 +199,7 @@ impl Session {
 
         Ok(Self {
             portals: Portals::new(Arc::clone(&context.resources.memory_pool)),
+            reports_fault: context.database.has_own_fault(),
             context,
             statements: Statements::default(),
             listening,

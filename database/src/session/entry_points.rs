@@ -279,11 +279,11 @@ impl SessionApi for Session {
     }
 
     fn reported_parameters(&self) -> Vec<(String, String)> {
-        self.context.settings.reportable()
+        self.initial_parameters()
     }
 
     fn take_parameter_changes(&mut self) -> Vec<(String, String)> {
-        let changes = self.context.settings.take_changes();
+        let changes = self.changed_parameters();
         if let Some((_, name)) = changes.iter().find(|(setting, _)| setting == "application_name") {
             self.entry.rename(name);
         }

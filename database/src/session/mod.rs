@@ -20,6 +20,7 @@ pub(crate) mod log;
 mod node_local;
 mod observation;
 pub(crate) mod prepare;
+mod reported_parameters;
 pub(crate) mod script;
 mod server_defaults;
 pub mod texts;

@@ -1,12 +1,14 @@
 //! Monitors an open database. Provides liveness, readiness and metrics, starts repairs of corruption, and signals
 //! failures that require the server to close the database.
 
+mod leader_contact;
 mod metrics;
 mod process;
 mod report;
 mod stall;
 
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
@@ -17,6 +19,7 @@ use rotabase_queries::projection::ProjectionStatus;
 use rotabase_raft::cluster::Cluster;
 use tokio::sync::watch;
 
+use self::leader_contact::LeaderContact;
 use self::report::CommitSamples;
 pub use self::report::{Connectivity, UpstreamState};
 use self::stall::{STALL_MAX, Stalls};
@@ -24,6 +27,7 @@ use crate::api::metrics::Metrics;
 use crate::api::open::repair::{Corruption, needs_repair};
 use crate::state::cluster::is_marked_for_repair;
 use crate::state::node::Database;
+use crate::state::node::freshness::CUT_OFF_MAX;
 pub use crate::state::node::report::{NodeReport, StreamReport};
 
 /// The interval between health checks.
@@ -131,6 +135,7 @@ pub struct DatabaseHealth {
     held_back: Mutex<BlockedProjections>,
     leaders: Mutex<Leaders>,
     stalls: Mutex<Stalls>,
+    contact: Mutex<LeaderContact>,
     commits: Mutex<CommitSamples>,
     /// The server's version, for the node's report.
     version: OnceLock<String>,
@@ -151,6 +156,7 @@ impl DatabaseHealth {
             held_back: Mutex::default(),
             leaders: Mutex::default(),
             stalls: Mutex::default(),
+            contact: Mutex::default(),
             commits: Mutex::default(),
             version: OnceLock::new(),
             log_corruption: Mutex::default(),
@@ -204,6 +210,7 @@ impl DatabaseHealth {
         if !self.database.is_write_node() {
             self.stalls.lock().observe(&required, &node.applied(), (&shown, &projections));
         }
+        self.publish_own_fault(&projections);
         self.repair_projections(projections.corruption);
         self.repair_log();
         let failed_shard = self.database.shards().into_iter().find_map(|shard| shard.error);
@@ -211,6 +218,47 @@ impl DatabaseHealth {
         if let Some(failure) = failure {
             self.fail(failure);
         }
+    }
+
+    /// Updates [`Database::has_own_fault`], and logs each change.
+    fn publish_own_fault(&self, projections: &ProjectionStatus) {
+        let shared = self.database.shared();
+        if shared.membership().is_none() {
+            return;
+        }
+
+        let proven = shared.freshness.latest().map(|proof| proof.began);
+        let has_leaders = self.contact.lock().observe(tokio::time::Instant::now(), proven);
+        let is_behind = !projections.complete
+            || shared.lag().is_none()
+            || self.stalls.lock().stalled().is_some();
+
+        // If all disks are full or the quorum is lost, clients still need a node for their reads.
+        let has_alternative =
+            || shared.node.others_have_space() && !shared.node.is_cut_off_from(ShardId(0));
+        let fault = if shared.reserve.is_full() && has_alternative() {
+            Some("its disk is full")
+        } else {
+            (is_behind && (has_leaders || self.lacks_own_admission()))
+                .then_some("it has not caught up with the leaders")
+        };
+
+        match (shared.monitoring.has_own_fault.swap(fault.is_some(), Ordering::Relaxed), fault) {
+            (false, Some(cause)) => tracing::warn!("node reports itself as read-only: {cause}"),
+            (true, None) => tracing::info!("node reports itself as writable again"),
+            _ => {}
+        }
+    }
+
+    /// Returns whether this member, some time after its start, has not received a shard's log up to its own admission. It
+    /// then cannot locate that shard's leader, even if there is one.
+    fn lacks_own_admission(&self) -> bool {
+        let Some(cluster) = self.database.shared().membership() else { return false };
+        let own = cluster.node_address().id;
+        self.started.elapsed() >= CUT_OFF_MAX
+            && self.database.shards().iter().any(|shard| {
+                shard.stored && !shard.voters.contains(&own) && !shard.learners.contains(&own)
+            })
     }
 
     /// Records the first failure, which makes the server close the database.

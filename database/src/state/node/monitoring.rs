@@ -1,7 +1,7 @@
-//! The state that a node keeps only for its metrics, its report and its statistics views.
+//! The state that a node keeps only for its metrics, its reports and its statistics views.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -15,6 +15,14 @@ pub(crate) struct Monitoring {
     /// The number of archiving runs that have failed since the last successful one.
     pub(crate) archive_failures: AtomicU64,
     pub(crate) certificates: Mutex<Vec<CertificateReport>>,
+    pub(crate) has_own_fault: AtomicBool,
+}
+
+impl Database {
+    /// Returns whether this member has a full disk or cannot catch up, so that clients should select another one.
+    pub(crate) fn has_own_fault(&self) -> bool {
+        self.shared().monitoring.has_own_fault.load(Ordering::Relaxed)
+    }
 }
 
 /// A certificate that a node presents.

@@ -198,6 +198,13 @@ pub(crate) fn show(context: &mut StatementContext, name: &str) -> Result<Executi
         let count = context.database.node().damaged_aggregates();
         return Ok(shown(DAMAGED_AGGREGATES, count.to_string()));
     }
+    // Drivers that ignore the reported parameters select a host by one of these.
+    let selects_host = ["transaction_read_only", "default_transaction_read_only"];
+    if context.database.has_own_fault()
+        && selects_host.iter().any(|it| name.eq_ignore_ascii_case(it))
+    {
+        return Ok(shown(SessionSettings::column_name(name), "on".to_owned()));
+    }
     if name.eq_ignore_ascii_case("rotabase.position") {
         context.refresh_position();
     }

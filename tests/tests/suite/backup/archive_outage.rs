@@ -93,6 +93,35 @@ fn voters_survive_an_archive_outage_and_new_nodes_catch_up_after_it() {
     cluster.node(1).retry(HISTORY);
 }
 
+#[tokio::test]
+async fn a_member_that_cannot_catch_up_reports_read_only_until_it_has() {
+    const READ_ONLY: &str = "default_transaction_read_only";
+    let directory = tempfile::tempdir().unwrap();
+    let (archive, hidden) = (directory.path().join("archive"), directory.path().join("hidden"));
+    let setting = format!("log_archive={}", archive.display());
+    let mut cluster = Cluster::start_with(0, &["--set", &setting]);
+    create_archived(&cluster.data(1), &archive);
+    std::fs::rename(&archive, &hidden).unwrap();
+    cluster.add();
+    cluster.add();
+
+    let behind = cluster.node(2);
+    behind.wait_for_output("SHOW transaction_read_only;", "on\n");
+    let (pooled, mut connection) =
+        tokio_postgres::connect(&behind.conninfo(), tokio_postgres::NoTls).await.unwrap();
+    assert_eq!(connection.parameter(READ_ONLY), Some("on"));
+
+    std::fs::rename(&hidden, &archive).unwrap();
+    behind.wait_for_output("SHOW transaction_read_only;", "off\n");
+    behind.wait_for_output("SELECT count(*) FROM airports;", "3\n");
+    let write = "RESET ALL; BEGIN; INSERT INTO airports (code) VALUES ('BER'); COMMIT";
+    tokio::select! {
+        written = pooled.batch_execute(write) => written.unwrap(),
+        ended = &mut connection => panic!("{ended:?}"),
+    }
+    assert_eq!(connection.parameter(READ_ONLY), Some("off"));
+}
+
 #[test]
 fn lost_projections_are_rebuilt_once_the_archive_is_back() {
     let directory = tempfile::tempdir().unwrap();

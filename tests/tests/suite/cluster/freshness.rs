@@ -1,13 +1,14 @@
 //! A node that cannot prove that it is current reports this in every place that depends on it.
 
+use std::process::Command;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use rotabase_tests::client::{TestClient, sqlstate};
 use rotabase_tests::cluster::{Cluster, eventually};
-use rotabase_tests::command;
 use rotabase_tests::schedule::{leg, uuid};
 use rotabase_tests::server::{DEADLINE, Server};
+use rotabase_tests::{command, tool};
 use tokio::time::timeout;
 
 const LAG: &str = "rotabase_projection_lag_seconds";
@@ -80,6 +81,26 @@ async fn member_with_a_full_disk_reports_that_it_is_behind() {
     cluster.stop(2);
     cluster.restart(2);
     wait_for_status(cluster.node(2), "/readyz?max_lag=2", "200");
+}
+
+#[test]
+fn clients_skip_a_member_with_a_full_disk_but_none_without_leaders() {
+    let selected = |servers: &[&Server]| {
+        let hosts = servers.iter().map(|it| it.address()).collect::<Vec<_>>().join(",");
+        let url = format!("postgresql://rotabase@{hosts}/rotabase?target_session_attrs=read-write");
+        let port = tool::run(Command::new("psql").args(["-XAt", &url]), "\\echo :PORT");
+        port.expect_success().trim().parse::<u16>().unwrap()
+    };
+
+    let mut cluster = leader_and_learner(&[]);
+    fill_learners_disk(&mut cluster);
+    cluster.node(2).wait_for_output("SHOW transaction_read_only;", "on\n");
+    assert_eq!(selected(&[cluster.node(2), cluster.node(1)]), cluster.node(1).port);
+
+    cluster.kill(1);
+    cluster.node(2).wait_for_output("SHOW transaction_read_only;", "off\n");
+    wait_for_status(cluster.node(2), "/readyz", "503");
+    assert_eq!(selected(&[cluster.node(2)]), cluster.node(2).port);
 }
 
 #[tokio::test]
