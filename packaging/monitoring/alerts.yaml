@@ -42,6 +42,13 @@ groups:
           description: >-
             Other nodes can reach the leaders. This node rejects writes and strong reads (57P03). Check its network, and
             search its log for "certificate" and "clone".
+      - alert: RotabaseElectionsRepeat
+        # A failed node causes one round on each other node, whatever the number of shards. Transfers cause none.
+        expr: max by (job) (increase(rotabase_election_rounds_total[15m])) > 3
+        labels: { severity: warning }
+        annotations:
+          summary: Shards lose their leaders repeatedly
+          description: Check the nodes' CPU limits, disks and network, or raise peer_round_trip_ms on every node.
       - alert: RotabaseTooFewVoters
         # A member that is catching up knows outdated voters, so the highest count applies.
         expr: max by (job) (rotabase_shard_voters_min) < min by (job) (rotabase_shard_voters_configured)
@@ -123,6 +130,19 @@ groups:
         annotations:
           summary: No backup has succeeded for 26 hours
           description: Check that the backup job runs, and read the output of `rotabase backup`.
+      # Present while the latest backup is only seconds old minute after minute, as with `backup --follow`.
+      - record: job:backup_is_continuous:group
+        expr: group by (job) (count_over_time((min by (job) (rotabase_backup_age_seconds) < 15)[5m:1m]) >= 4)
+      - alert: RotabaseContinuousBackupStopped
+        # After 26 hours, RotabaseBackupMissing takes over.
+        expr: |
+          present_over_time(job:backup_is_continuous:group[26h15m])
+          unless min by (job) (rotabase_backup_age_seconds) < 120
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: The continuous backup has stopped saving
+          description: Read the output of `rotabase backup --follow`. If you ended it for good, silence this for 27 hours.
       - alert: RotabaseClock
         expr: abs(rotabase_clock_offset_seconds) > 0.5
         for: 5m

@@ -165,3 +165,33 @@ tests:
     promql_expr_test:
       - { expr: *firing, eval_time: 20m, exp_samples: [] }
       - { expr: *firing, eval_time: 26m, exp_samples: [{ labels: '{alertname="RotabaseArchiveFailing"}', value: 1 }] }
+
+  - name: Elections repeat in one cluster, and two nodes of another crash
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_election_rounds_total{job="throttled", instance="a"}', values: "0x20 2+2x9 20x30" }
+      - { series: 'rotabase_election_rounds_total{job="crashes", instance="a"}', values: "0x20 1 2x40" }
+      - { series: 'rotabase_election_rounds_total{job="crashes", instance="b"}', values: "0x20 1 2x40" }
+    promql_expr_test:
+      - expr: &firing_by_job 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 25m
+        exp_samples:
+          - { labels: '{alertname="RotabaseElectionsRepeat", job="throttled"}', value: 1 }
+      - { expr: *firing, eval_time: 50m, exp_samples: [] }
+
+  - name: Only a continuous backup is missed within minutes
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_backup_age_seconds{job="fails", instance="a"}', values: "1x10 60+60x20 1x30" }
+      - { series: 'rotabase_backup_age_seconds{job="restarts", instance="a"}', values: "1x10 stale" }
+      - { series: 'rotabase_backup_age_seconds{job="moves", instance="a"}', values: "1x10 60+60x50" }
+      - { series: 'rotabase_backup_age_seconds{job="moves", instance="b"}', values: "_x13 1x50" }
+      - { series: 'rotabase_backup_age_seconds{job="single runs", instance="a"}', values: "1 61 1 1+60x60" }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 14m, exp_samples: [] }
+      - expr: *firing_by_job
+        eval_time: 18m
+        exp_samples:
+          - { labels: '{alertname="RotabaseContinuousBackupStopped", job="fails"}', value: 1 }
+          - &restarts { labels: '{alertname="RotabaseContinuousBackupStopped", job="restarts"}', value: 1 }
+      - { expr: *firing_by_job, eval_time: 40m, exp_samples: [*restarts] }
