@@ -8,6 +8,7 @@ use futures::future::Shared;
 use parking_lot::Mutex;
 use rotabase_engine::domain::{DecodeError, Domain};
 use rotabase_engine::position::ShardId;
+use rotabase_engine::threshold::Threshold;
 use rotabase_engine::varint::Reader;
 use tokio::sync::oneshot;
 
@@ -17,6 +18,9 @@ use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::message::LeaderRequest;
 use crate::replica::type_config::{LeaderId, NodeId, ReplicaId};
 use crate::transport::Transport;
+
+/// The maximum number of requests in flight to one peer. Beyond it, proofs wait for a response and share the next request.
+const IN_FLIGHT_MAX: Threshold = Threshold::new(16, 1);
 
 /// The saved votes of some replicas.
 #[derive(Clone, Debug, Default)]
@@ -60,30 +64,43 @@ struct UnsentRequest {
     response: VoteResponse,
 }
 
-/// A node's requests for its peers' votes. Each peer has at most one in flight and one unsent.
+/// The requests for one peer's votes.
+#[derive(Debug, Default)]
+struct PeerRequests {
+    /// The number of running tasks, each of which has at most one request in flight.
+    senders: usize,
+    unsent: Option<UnsentRequest>,
+}
+
+/// A node's requests for its peers' votes. A proof never joins one in flight, because the peer may have read its votes
+/// before that proof began. Each response goes only to the proofs of its own request, so their order does not matter.
 #[derive(Debug)]
 pub(crate) struct VoteRequests {
     transport: Arc<dyn Transport>,
-    /// Has an entry for each peer whose sending task is running.
-    unsent: Mutex<BTreeMap<NodeId, Option<UnsentRequest>>>,
+    /// Has an entry for each peer with a sending task.
+    peers: Mutex<BTreeMap<NodeId, PeerRequests>>,
 }
 
 impl VoteRequests {
     pub(crate) fn new(transport: Arc<dyn Transport>) -> Arc<Self> {
-        Arc::new(Self { transport, unsent: Mutex::default() })
+        Arc::new(Self { transport, peers: Mutex::default() })
     }
 
     /// Returns the response to a request that is sent after this call.
     pub(super) fn next_response<D: Domain>(self: &Arc<Self>, peer: NodeId) -> VoteResponse {
-        let mut unsent = self.unsent.lock();
-        let is_sending = unsent.contains_key(&peer);
-        let request = unsent.entry(peer).or_default().get_or_insert_with(|| {
-            let (reply, response) = oneshot::channel();
-            UnsentRequest { reply, response: response.shared() }
-        });
-        let response = request.response.clone();
-        drop(unsent);
-        if !is_sending {
+        let mut peers = self.peers.lock();
+        let requests = peers.entry(peer).or_default();
+        if let Some(unsent) = &requests.unsent {
+            return unsent.response.clone();
+        }
+
+        let (reply, response) = oneshot::channel();
+        let response = response.shared();
+        requests.unsent = Some(UnsentRequest { reply, response: response.clone() });
+
+        if requests.senders < IN_FLIGHT_MAX.get() {
+            requests.senders += 1;
+            drop(peers);
             crate::runtime::spawn(Arc::clone(self).send_all::<D>(peer));
         }
         response
@@ -100,10 +117,13 @@ impl VoteRequests {
 
     /// Takes a peer's next request. If there is none, the sending task must end.
     fn take_unsent(&self, peer: NodeId) -> Option<UnsentRequest> {
-        let mut unsent = self.unsent.lock();
-        let request = unsent.get_mut(&peer)?.take();
-        if request.is_none() {
-            unsent.remove(&peer);
+        let mut peers = self.peers.lock();
+        let requests = peers.get_mut(&peer).expect("each sending task is counted");
+        let request = requests.unsent.take();
+
+        requests.senders -= usize::from(request.is_none());
+        if requests.senders == 0 {
+            peers.remove(&peer);
         }
         request
     }
