@@ -14,6 +14,11 @@
 //! [`crate::transactions::resolve`] completes it. Any failure before the decision is logged means that nothing was
 //! stored. If the decision's outcome is unknown, the coordinator queries the deciding shard until it responds or this
 //! node closes. For a statement with one entry, it searches the log ([`crate::remote::lost_response`]).
+//!
+//! The response waits for the outcomes, because position tokens and read barriers must cover every acknowledged event.
+//! The decision's position would not, because the feed of another shard never waits for it. Making barriers wait for
+//! all open prepares would let a large COPY block every strong read. An earlier response would also save no entry, sync
+//! or message, and the session's next read would still wait for the outcomes.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -159,11 +164,25 @@ impl<D: Domain> Commit<D> {
                 Err(error)
             }
         };
+
         // Release the shards that were only read. They log nothing for this abort, but adopt its timestamp, so that
         // later changes to the aggregates that were read get later timestamps than this statement.
         let stored = result.as_ref().map_or(Timestamp::default(), |outcome| outcome.timestamp);
         let decision = CommitDecision::abort(self.node.inner.clock.tick_after(stored));
-        self.conclude_in(&readers, attempt, &decision).await;
+        if result.is_err() || !self.node.inner.config.networked {
+            // A retry could otherwise meet these reservations, and a single node has no round trip to save.
+            self.conclude_in(&readers, attempt, &decision).await;
+            return result;
+        }
+
+        // The client need not wait. A later change waits for the reservation, and a shard adopts the timestamp before it
+        // releases that. A closed connection or a failover ends the reservation without the timestamp. Waiting would not
+        // prevent that, because the statement has committed. Only sentinels order timestamps under such faults.
+        for reader in readers {
+            let (reply, _) = oneshot::channel();
+            let (write, decision) = (Some(self.write), decision.clone());
+            self.leader_of(reader).order(Order::Conclude { attempt, write, decision, reply });
+        }
         result
     }
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::Metadata;
 use rotabase_engine::planted::{self, Bug};
@@ -16,13 +16,25 @@ use super::{PIECE_REQUESTS_MAX, ShardRequests, Stage, Write};
 use crate::Feature;
 use crate::error::WriteError;
 use crate::node::Node;
-use crate::remote::LEADER_WAIT_TIMEOUT;
+use crate::remote::{LEADER_WAIT_TIMEOUT, LeaderHandle};
 use crate::request::Subject;
 use crate::row_locks::{LockError, RowLock};
 use crate::transactions::key_locks::following_leader;
-use crate::transactions::reservation::Wanted;
+use crate::transactions::reservation::{Wanted, WriteId};
 
 type IdsByShard<D> = BTreeMap<ShardId, Vec<<D as Domain>::Id>>;
+
+/// A request for reservations that serves only to wait for their holders. Dropping it withdraws or releases it.
+struct QueueVisit<D: Domain> {
+    leader: LeaderHandle<D>,
+    write: WriteId,
+}
+
+impl<D: Domain> Drop for QueueVisit<D> {
+    fn drop(&mut self) {
+        self.leader.abort(self.write);
+    }
+}
 
 impl<D: Domain> Node<D> {
     /// Waits for the statements that currently reserve any of these aggregates. They may have been decided before a row
@@ -30,14 +42,31 @@ impl<D: Domain> Node<D> {
     ///
     /// The wait follows leader changes. After an error, writers may remain in any of the shards.
     pub async fn wait_for_writers(&self, ids: Vec<D::Id>) -> Result<(), WriteError<D>> {
+        // All visits count as one write toward the node's limit.
+        let mut counted = self.begin(Metadata::default());
+        counted.open()?;
+
+        // Each grant is released without waiting for the other shards, so these waits cannot deadlock.
+        let mut waits = Vec::new();
         for (shard, ids) in self.ids_by_shard(ids) {
-            for piece in ids.chunks(PIECE_REQUESTS_MAX.get()) {
-                let waiting = following_leader(self, || async {
-                    let mut write = self.begin(Metadata::default());
-                    write.reserve_only(shard, piece).await
-                });
-                Box::pin(waiting).await?;
-            }
+            waits.push(self.wait_for_writers_in(shard, ids));
+        }
+        try_join_all(waits).await.map(drop)
+    }
+
+    async fn wait_for_writers_in(
+        &self,
+        shard: ShardId,
+        ids: Vec<D::Id>,
+    ) -> Result<(), WriteError<D>> {
+        for piece in ids.chunks(PIECE_REQUESTS_MAX.get()) {
+            let waiting = following_leader(self, || async {
+                let until = tokio::time::Instant::now() + LEADER_WAIT_TIMEOUT;
+                let leader = self.inner.find_leader(shard, until).await?;
+                let visit = QueueVisit { leader, write: self.next_write() };
+                visit.leader.reserve(visit.write, piece.to_vec().into(), true).await
+            });
+            waiting.await?;
         }
         Ok(())
     }
