@@ -65,6 +65,12 @@ pub trait Domain: Debug + Send + Sync + Sized + 'static {
         Some(OWN_PART)
     }
 
+    /// Encodes the current value of a [part](Domain::changed_part). Returns `None` if the aggregate lacks it, or if only
+    /// the version can validate a read of it. Different values must have different encodings, even across releases.
+    fn encode_part(_state: &Self::State, _part: u128) -> Option<Vec<u8>> {
+        None
+    }
+
     /// Returns whether a command requires that its aggregate exists, because another aggregate of the write will refer
     /// to it.
     fn is_reference(_command: &Self::Command) -> bool {

@@ -142,11 +142,15 @@ pub enum Bug {
     LockingQueriesLag,
     /// A locking transaction gets a serialization failure if another commit makes one of its writes violate a constraint.
     ConstraintReportedAsConflict,
+    /// A leader accepts an outdated version check if the legs that were read still exist, even with other values.
+    ReadValuesIgnored,
+    /// The commit of a locking transaction does not validate its locked rows, although a leader change can lose their locks.
+    LostLockTrusted,
 }
 
 impl Bug {
     /// All planted bugs.
-    pub const ALL: [Self; 66] = [
+    pub const ALL: [Self; 68] = [
         Self::AckBeforeSync,
         Self::VoteNotSynced,
         Self::SyncErrorIgnored,
@@ -213,6 +217,8 @@ impl Bug {
         Self::LockingSnapshotStalls,
         Self::LockingQueriesLag,
         Self::ConstraintReportedAsConflict,
+        Self::ReadValuesIgnored,
+        Self::LostLockTrusted,
     ];
 }
 

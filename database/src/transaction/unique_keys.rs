@@ -14,7 +14,9 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{Command, LegId, Refusal, Schedule};
 use rotabase_queries::projection::{IdempotencyKey, LegIdChanges, NewLegIds};
 use rotabase_raft::remote::RetryBudget;
-use rotabase_raft::{KeyLocks, Node, Outcome, Request, Timeouts, WaitLimits, Write, WriteError};
+use rotabase_raft::{
+    KeyLocks, Node, Outcome, ReadValues, Request, Timeouts, WaitLimits, Write, WriteError,
+};
 use tokio::time::{Instant, timeout_at};
 
 use crate::state::node::leg_ids::{LegIdSource, wait_for_projections};
@@ -106,20 +108,32 @@ pub(crate) async fn settle(node: &Node<Schedule>, key: &IdempotencyKey) -> Resul
 
 /// Stores one statement as [`Node::execute`] does, with its keys checked. With `nowait` it fails with
 /// [`WriteError::Conflict`] instead of waiting for aggregates, as [`Node::execute_computed`] does.
-pub(crate) async fn execute(
+pub(crate) fn execute(
     database: &Database,
-    (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
+    requests: (Vec<Request<Schedule>>, LegIdSource),
     metadata: Metadata,
     limits: impl Into<WaitLimits>,
     nowait: bool,
+) -> impl Future<Output = Result<Outcome>> {
+    let (values, limits) = (ReadValues::default(), limits.into());
+    execute_with_read_values(database, requests, values, metadata, limits, nowait)
+}
+
+/// Like [`execute`]. A version check also passes at a later version that has its `values`.
+pub(super) async fn execute_with_read_values(
+    database: &Database,
+    (requests, ids): (Vec<Request<Schedule>>, LegIdSource),
+    values: ReadValues<Schedule>,
+    metadata: Metadata,
+    limits: WaitLimits,
+    nowait: bool,
 ) -> Result<Outcome> {
-    let limits: WaitLimits = limits.into();
     let changes = leg_ids::to_check(&requests, ids);
     if changes.additions() > 0 || metadata.idempotency_key.is_some() {
-        return Box::pin(execute_checked(database, (requests, changes), metadata, &limits, nowait))
-            .await;
+        let statement = (requests, values, changes);
+        return Box::pin(execute_checked(database, statement, metadata, &limits, nowait)).await;
     }
-    database.node().execute_with_limits(requests, metadata, limits, nowait).await
+    database.node().execute_with_read_values(requests, values, metadata, limits, nowait).await
 }
 
 /// Like [`execute`], for commands that belong to no session. Later reads on this node see their events.
@@ -136,7 +150,7 @@ pub(crate) async fn execute_for_node(
 /// Like [`execute`], for a statement that has an idempotency key or adds legs with the ids in `changes`.
 async fn execute_checked(
     database: &Database,
-    (requests, changes): (Vec<Request<Schedule>>, LegIdChanges),
+    (requests, values, changes): (Vec<Request<Schedule>>, ReadValues<Schedule>, LegIdChanges),
     metadata: Metadata,
     limits: &WaitLimits,
     nowait: bool,
@@ -150,7 +164,7 @@ async fn execute_checked(
         && changes.additions() <= INLINE_IDS_MAX
         && let Ok(ids) = changes.clone().into_new_ids()
     {
-        let statement = (requests.as_slice(), &metadata);
+        let statement = (requests.as_slice(), &values, &metadata);
         match execute_in_one_step(database, statement, &ids, (until, limits)).await {
             Ok(Some(outcome)) => return Ok(outcome),
             Ok(None) | Err(WriteError::Conflict) => {}
@@ -160,7 +174,8 @@ async fn execute_checked(
 
     let mut moves = RetryBudget::default();
     loop {
-        let mut write = node.begin(metadata.clone()).nowait(nowait);
+        let mut write =
+            node.begin(metadata.clone()).nowait(nowait).with_read_values(values.clone());
         let checked = wait_to_start(until, limits, async {
             let decided = write.decide(requests.clone(), timeouts.started).await?;
             let checked = check(&mut write, database, changes.clone()).await;
@@ -197,7 +212,7 @@ async fn execute_checked(
 /// be taken. A holder of key locks must not wait, so a reserved aggregate fails with [`WriteError::Conflict`].
 async fn execute_in_one_step(
     database: &Database,
-    (requests, metadata): (&[Request<Schedule>], &Metadata),
+    (requests, values, metadata): (&[Request<Schedule>], &ReadValues<Schedule>, &Metadata),
     ids: &NewLegIds,
     (until, limits): (Instant, &WaitLimits),
 ) -> Result<Option<Outcome>> {
@@ -210,6 +225,7 @@ async fn execute_in_one_step(
 
     let node = node.clone();
     let requests = requests.to_vec();
+    let values = values.clone();
     let metadata = metadata.clone();
     let started = until.saturating_duration_since(Instant::now());
     let cancellation = limits.cancellation.clone();
@@ -217,7 +233,7 @@ async fn execute_in_one_step(
     let stored = tokio::spawn(rotabase_raft::runtime::controlled(async move {
         let timeouts = Timeouts { started, ended: OUTCOME_TIMEOUT };
         let limits = WaitLimits { timeouts, cancellation };
-        let outcome = node.execute_with_limits(requests, metadata, limits, true).await;
+        let outcome = node.execute_with_read_values(requests, values, metadata, limits, true).await;
         drop(turn);
         outcome
     }));

@@ -206,6 +206,17 @@ impl Domain for Schedule {
         }
     }
 
+    /// Only legs are compared by value.
+    fn encode_part(state: &AggregateState, part: u128) -> Option<Vec<u8>> {
+        let id = LegId(uuid::Uuid::from_u128(part));
+        let leg = match state {
+            AggregateState::Rotation(rotation) => rotation.leg(id),
+            AggregateState::Flight(flight) => flight.leg(id),
+            _ => None,
+        };
+        leg.map(codec::encode_leg)
+    }
+
     fn is_reference(command: &Command) -> bool {
         matches!(command, Command::RequireRotation)
     }

@@ -33,6 +33,7 @@ pub use airplane::{Airplane, RegisteredAirplane};
 pub use airport::Airport;
 pub use calendar::DAY_MINUTES;
 pub use child::{ChildKey, ChildRow, Children, GroundTimeRule, MaintenancePeriod};
+pub use codec::encode_leg;
 pub use codec::event::{EVENT_TYPES, EventType, event_name, leg_of_event};
 pub use command::Command;
 pub use conflicts::resolve_conflict;

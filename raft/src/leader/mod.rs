@@ -425,15 +425,17 @@ impl<D: Domain> LeaderTask<D> {
 
     /// Decides a statement and adds either all or none of its events to the current entry.
     fn try_decide(&mut self, statement: &ShardStatement<D>) -> Result<Decided, DecideError<D>> {
-        let ShardStatement { requests, metadata, .. } = statement;
+        let ShardStatement { requests, read_values, metadata, .. } = statement;
         self.claims.check_free(requests)?;
 
-        if let [request] = requests.as_slice() {
+        let mut draft = Draft::default();
+        let requests = &*self.speculation.renew_checks(&draft, requests, read_values)?;
+        if let [request] = requests {
             let decided = self.speculation.decide_one(request, metadata, &mut self.entry)?;
             return Ok(Decided { versions: vec![decided.0], emitted: vec![decided.1] });
         }
+
         let mark = self.entry.mark();
-        let mut draft = Draft::default();
         match self.speculation.decide_all(&mut draft, requests, metadata, &mut self.entry) {
             Ok(decided) => {
                 self.speculation.accept(draft, self.speculation.sequence());

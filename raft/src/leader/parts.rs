@@ -58,7 +58,8 @@ impl<D: Domain> LeaderTask<D> {
         (timestamp, time): (Timestamp, Timestamp),
         job: PartJob<D>,
     ) {
-        let PartJob { write, attempt, deciding, continues, requests, metadata, reply } = job;
+        let PartJob { write, attempt, deciding, continues, requests, read_values, metadata, reply } =
+            job;
         if reply.is_closed() {
             return;
         }
@@ -84,6 +85,7 @@ impl<D: Domain> LeaderTask<D> {
         let StatementPart { claim, draft, entries, .. } = &mut part;
         let decided = crate::offload::run_if_large(requests.len(), || {
             claim.extend(&requests)?;
+            let requests = self.speculation.renew_checks(draft, &requests, &read_values)?;
             let parallelism = crate::runtime::parallelism();
             self.speculation.decide_long(draft, &requests, &metadata, entries, parallelism)
         });

@@ -21,6 +21,7 @@ use tokio::sync::mpsc;
 use uuid::Uuid;
 
 use crate::error::WriteError;
+use crate::read_values::ReadValues;
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request};
 use crate::transactions::orders::{PartFailure, PartJob};
@@ -49,6 +50,7 @@ pub(crate) enum Job<D: Domain> {
 #[derive(Debug)]
 pub(crate) struct ShardStatement<D: Domain> {
     pub(crate) requests: Vec<Request<D>>,
+    pub(crate) read_values: ReadValues<D>,
     pub(crate) metadata: Metadata,
     pub(crate) transaction: Uuid,
     /// The id shared by pipelined statements, which are decided in submission order.

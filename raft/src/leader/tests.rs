@@ -13,7 +13,8 @@ use tokio::sync::oneshot;
 use uuid::Uuid;
 
 use super::reply::{Reply, StatementReply};
-use crate::node::execute::QueueOptions;
+use crate::node::execute::{QueueOptions, StatementInput};
+use crate::read_values::ReadValues;
 use crate::remote::LeaderHandle;
 use crate::remote::message::PartRequest;
 use crate::router::Router;
@@ -71,7 +72,7 @@ impl Leader {
     }
 
     fn queue_statement(&self, request: Request<Schedule>) -> Reply<StatementReply<Schedule>> {
-        let statement = (vec![request], Metadata::default(), Uuid::nil());
+        let statement = StatementInput::new(vec![request], Metadata::default(), Uuid::nil());
         self.node.put(SHARD, statement, QueueOptions::default())
     }
 
@@ -87,6 +88,7 @@ impl Leader {
             continues: false,
             metadata: Arc::default(),
             requests,
+            read_values: ReadValues::default(),
         })
     }
 

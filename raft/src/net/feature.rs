@@ -42,6 +42,8 @@ pub enum Feature {
     Withdrawals,
     /// The order to store an entry with a timestamp after the confirmation of its reads.
     OrderedCommits,
+    /// The [values](crate::ReadValues) that accompany version checks.
+    ReadValues,
 }
 
 impl Feature {
@@ -61,6 +63,7 @@ impl Feature {
             | Self::AccessLists => 8,
             Self::BoundWrites | Self::SharedReservations => 9,
             Self::Withdrawals | Self::OrderedCommits => 10,
+            Self::ReadValues => 11,
         }
     }
 }

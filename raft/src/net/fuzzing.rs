@@ -19,6 +19,7 @@ use super::handshake::{Hello, Rejection};
 use super::message::{Address, AppendResponse, Streamed, Transferred};
 use crate::cluster::control::Control;
 use crate::cluster::{AdminRequest, AdminResponse};
+use crate::read_values::ReadValues;
 use crate::remote::barrier::BarrierResponse;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::remote::message::LeaderRequest;
@@ -100,6 +101,7 @@ pub fn seeds(requests: Vec<Request<Schedule>>) -> Vec<Vec<u8>> {
             transaction: Uuid::nil(),
             metadata: Metadata::default(),
             requests: vec![request],
+            read_values: ReadValues::default(),
             nowait: false,
             leadership: None,
         };

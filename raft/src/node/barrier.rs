@@ -55,7 +55,8 @@ impl<D: Domain> Barrier<D> {
     /// proposals have committed.
     pub(crate) fn statement(&self, shard: ShardId) -> StatementInput<D> {
         let fences = if self.own_shards.contains(&shard) { &[][..] } else { &self.fences };
-        (fences.iter().cloned().map(Request::lock).collect(), Metadata::default(), Uuid::nil())
+        let locks = fences.iter().cloned().map(Request::lock).collect();
+        StatementInput::new(locks, Metadata::default(), Uuid::nil())
     }
 
     pub(crate) fn timeouts(&self) -> Timeouts {

@@ -17,6 +17,7 @@ use crate::error::WriteError;
 use crate::leader::reply::{
     Job, QueuedBarrier, Reply, ShardStatement, StatementReply, Withdrawal, reply_channel,
 };
+use crate::read_values::ReadValues;
 use crate::remote::{LEADER_WAIT_TIMEOUT, RetryBudget};
 use crate::replica::type_config::LeaderId;
 use crate::request::{Outcome, Request, Timeouts};
@@ -26,8 +27,31 @@ use crate::transactions::write::Write;
 /// The maximum number of requests in a statement that takes the single-shard fast path.
 const STATEMENT_REQUESTS_MAX: Threshold = Threshold::new(1024, 1);
 
-/// A statement's requests, metadata and transaction id.
-pub(crate) type StatementInput<D> = (Vec<Request<D>>, Metadata, Uuid);
+/// A statement as its coordinator submits it.
+#[derive(Debug)]
+pub(crate) struct StatementInput<D: Domain> {
+    pub(crate) requests: Vec<Request<D>>,
+    pub(crate) read_values: ReadValues<D>,
+    pub(crate) metadata: Metadata,
+    pub(crate) transaction: Uuid,
+}
+
+impl<D: Domain> StatementInput<D> {
+    pub(crate) fn new(requests: Vec<Request<D>>, metadata: Metadata, transaction: Uuid) -> Self {
+        Self { requests, read_values: ReadValues::default(), metadata, transaction }
+    }
+}
+
+impl<D: Domain> Clone for StatementInput<D> {
+    fn clone(&self) -> Self {
+        Self {
+            requests: self.requests.clone(),
+            read_values: self.read_values.clone(),
+            metadata: self.metadata.clone(),
+            transaction: self.transaction,
+        }
+    }
+}
 
 /// The options for queueing a statement in a shard.
 #[derive(Clone, Copy, Debug, Default)]
@@ -99,13 +123,28 @@ impl<D: Domain> Node<D> {
         limits: WaitLimits,
         nowait: bool,
     ) -> Result<Outcome, WriteError<D>> {
-        let executed = self.execute_in_time(requests, metadata, limits, nowait).await;
+        self.execute_with_read_values(requests, ReadValues::default(), metadata, limits, nowait)
+            .await
+    }
+
+    /// Like [`Node::execute_with_limits`]. A version check also passes at a later version that has its `read_values`.
+    pub async fn execute_with_read_values(
+        &self,
+        requests: Vec<Request<D>>,
+        read_values: ReadValues<D>,
+        metadata: Metadata,
+        limits: WaitLimits,
+        nowait: bool,
+    ) -> Result<Outcome, WriteError<D>> {
+        let read_values = read_values.if_supported_by(self);
+        let executed = self.execute_in_time(requests, read_values, metadata, limits, nowait).await;
         executed.map_err(|error| self.inner.explain(error))
     }
 
     async fn execute_in_time(
         &self,
         requests: Vec<Request<D>>,
+        read_values: ReadValues<D>,
         mut metadata: Metadata,
         limits: WaitLimits,
         nowait: bool,
@@ -119,23 +158,24 @@ impl<D: Domain> Node<D> {
 
         let transaction = self.transaction_of(&mut metadata);
         let until = &Deadlines::from_now(limits);
-        let statement = (requests, metadata, transaction);
+        let statement = StatementInput { requests, read_values, metadata, transaction };
 
         if self.inner.config.networked {
             let executed = Box::pin(self.execute_at_leader(statement, until, nowait)).await;
             return executed.inspect(|outcome| self.inner.observe_outcome(outcome));
         }
 
-        let Some(shard) = self.only_shard(&statement.0) else {
+        let Some(shard) = self.only_shard(&statement.requests) else {
             let moves = &mut RetryBudget::default();
             return Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await;
         };
 
+        let read_values = statement.read_values.clone();
         let options = QueueOptions { nowait, ..QueueOptions::default() };
         match self.execute_in(shard, statement, until.left(), options).await? {
             StatementReply::Done(result) => result,
             StatementReply::TooLong(requests, metadata) => {
-                let statement = (requests, metadata, transaction);
+                let statement = StatementInput { requests, read_values, metadata, transaction };
                 let moves = &mut RetryBudget::default();
                 Box::pin(self.execute_in_pieces(statement, until, nowait, moves)).await
             }
@@ -158,13 +198,15 @@ impl<D: Domain> Node<D> {
     /// Executes a statement through a [`Write`]. Reports progress to `moves` once all requests are decided.
     pub(crate) async fn execute_in_pieces(
         &self,
-        (requests, metadata, transaction): StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction }: StatementInput<D>,
         until: &Deadlines,
         nowait: bool,
         moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
         let id = self.next_write();
-        let mut write = Write::new(self.clone(), id, metadata, transaction).nowait(nowait);
+        let mut write = Write::new(self.clone(), id, metadata, transaction)
+            .nowait(nowait)
+            .with_read_values(read_values);
 
         let limits = until.left();
         let deciding = Box::pin(write.decide(requests, limits.timeouts.started));
@@ -192,12 +234,13 @@ impl<D: Domain> Node<D> {
     pub(crate) fn put(
         &self,
         shard: ShardId,
-        (requests, metadata, transaction): StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction }: StatementInput<D>,
         QueueOptions { pipeline_id, has_followers, nowait, barrier, leadership }: QueueOptions,
     ) -> Reply<StatementReply<D>> {
         let (sender, reply) = reply_channel(has_followers);
         let job = Job::Statement(ShardStatement {
             requests,
+            read_values,
             metadata,
             transaction,
             pipeline_id,

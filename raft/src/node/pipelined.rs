@@ -24,7 +24,7 @@ use crate::cancellation::WaitLimits;
 use crate::error::WriteError;
 use crate::leader::reply::{Reply, StatementReply};
 use crate::node::Node;
-use crate::node::execute::{Deadlines, QueueOptions};
+use crate::node::execute::{Deadlines, QueueOptions, StatementInput};
 use crate::request::{Outcome, Request};
 
 /// A submitted statement's shard and pending reply.
@@ -102,7 +102,8 @@ impl<D: Domain> Node<D> {
             let has_followers = last_hop.is_some_and(|last| number <= last);
             let options =
                 QueueOptions { pipeline_id: Some(id), has_followers, ..QueueOptions::default() };
-            waiting.push((shard, self.put(shard, (requests, metadata, transaction), options)));
+            let statement = StatementInput::new(requests, metadata, transaction);
+            waiting.push((shard, self.put(shard, statement, options)));
         }
 
         for (shard, reply) in waiting {

@@ -42,7 +42,7 @@ impl<D: Domain> Node<D> {
         moves: &mut RetryBudget,
     ) -> Result<Outcome, WriteError<D>> {
         let started = tokio::time::Instant::now();
-        if let Some(shard) = self.only_shard(&statement.0)
+        if let Some(shard) = self.only_shard(&statement.requests)
             && let Some(outcome) =
                 self.execute_in_one_entry(shard, statement, until, nowait).await?
         {
@@ -83,8 +83,7 @@ impl<D: Domain> Node<D> {
             return Err(WriteError::Unavailable { shard });
         }
 
-        let (requests, _, transaction) = statement;
-        let write = (*transaction, requests.as_slice());
+        let write = (statement.transaction, statement.requests.as_slice());
         Box::pin(self.inner.learn_outcome(shard, binding, write, until.left().timeouts.ended))
             .await
             .map(Some)

@@ -15,6 +15,7 @@ use super::codec::Codec;
 use crate::error::WriteError;
 use crate::leader::votes::Votes;
 use crate::node::barrier::Barrier;
+use crate::read_values::ReadValues;
 use crate::replica::type_config::{LeaderId, NodeId};
 use crate::request::Request;
 use crate::row_locks::{LockError, RowLock};
@@ -34,6 +35,7 @@ pub(crate) enum LeaderRequest<D: Domain> {
         transaction: Uuid,
         metadata: Metadata,
         requests: Vec<Request<D>>,
+        read_values: ReadValues<D>,
         /// Whether to fail instead of waiting for reserved aggregates.
         nowait: bool,
         /// If set, the only leadership that may store the statement.
@@ -78,6 +80,7 @@ pub(crate) struct PartRequest<D: Domain> {
     pub(crate) continues: bool,
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) requests: Vec<Request<D>>,
+    pub(crate) read_values: ReadValues<D>,
 }
 
 /// An [`Order`](crate::transactions::orders::Order) without its reply channel.
@@ -162,6 +165,10 @@ impl<D: Domain> Codec for PartRequest<D> {
         self.continues.put(out);
         self.metadata.put(out);
         self.requests.put(out);
+        // The part ends its message, which stays readable for older releases if it has no values.
+        if !self.read_values.is_empty() {
+            self.read_values.put(out);
+        }
     }
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
@@ -172,6 +179,7 @@ impl<D: Domain> Codec for PartRequest<D> {
             continues: Codec::get(from)?,
             metadata: Arc::new(Metadata::get(from)?),
             requests: Codec::get(from)?,
+            read_values: get_values_if(from.remaining() > 0, from)?,
         })
     }
 }
@@ -186,15 +194,25 @@ impl<D: Domain> Codec for LeaderRequest<D> {
                 transaction,
                 metadata,
                 requests,
+                read_values,
                 nowait,
                 leadership,
             } => {
-                out.push(if *nowait { 8 } else { 1 });
+                let has_values = !read_values.is_empty();
+                out.push(match (has_values, *nowait) {
+                    (false, false) => 1,
+                    (false, true) => 8,
+                    (true, false) => 24,
+                    (true, true) => 25,
+                });
                 shard.put(out);
                 deadline.put(out);
                 transaction.put(out);
                 metadata.put(out);
                 requests.put(out);
+                if has_values {
+                    read_values.put(out);
+                }
                 put_leadership(*leadership, out);
             }
             Self::Reserve { shard, write, may_wait, wanted } => {
@@ -270,13 +288,14 @@ impl<D: Domain> Codec for LeaderRequest<D> {
 
     fn get(from: &mut Reader<'_>) -> Read<Self> {
         Ok(match from.byte()? {
-            kind @ (1 | 8) => Self::Execute {
+            kind @ (1 | 8 | 24 | 25) => Self::Execute {
                 shard: Codec::get(from)?,
                 deadline: Codec::get(from)?,
                 transaction: Codec::get(from)?,
                 metadata: Codec::get(from)?,
                 requests: Codec::get(from)?,
-                nowait: kind == 8,
+                read_values: get_values_if(matches!(kind, 24 | 25), from)?,
+                nowait: matches!(kind, 8 | 25),
                 leadership: get_leadership(from)?,
             },
             kind @ (2 | 16) => Self::Reserve {
@@ -317,6 +336,10 @@ impl<D: Domain> Codec for LeaderRequest<D> {
             kind => return Err(from.error(format!("unknown request type {kind}"))),
         })
     }
+}
+
+fn get_values_if<D: Domain>(are_present: bool, from: &mut Reader<'_>) -> Read<ReadValues<D>> {
+    if are_present { Codec::get(from) } else { Ok(ReadValues::default()) }
 }
 
 /// Ends a request with the leadership that it is bound to. An unbound request stays readable for older releases.

@@ -152,7 +152,7 @@ impl RemoteLeader {
     /// sent in pieces.
     pub(crate) async fn execute<D: Domain>(
         &self,
-        (requests, metadata, transaction): &StatementInput<D>,
+        StatementInput { requests, read_values, metadata, transaction }: &StatementInput<D>,
         limits: WaitLimits,
         QueueOptions { nowait, leadership, .. }: QueueOptions,
     ) -> Result<Option<Outcome>, WriteError<D>> {
@@ -162,6 +162,7 @@ impl RemoteLeader {
             transaction: *transaction,
             metadata: metadata.clone(),
             requests: requests.clone(),
+            read_values: read_values.clone(),
             nowait,
             leadership,
         };
@@ -422,8 +423,9 @@ fn decide<D: Domain>(
     part: PartRequest<D>,
 ) -> impl Future<Output = Result<PartDecided, PartFailure<D>>> + Send + use<D> {
     let (reply, mut response) = oneshot::channel();
-    let PartRequest { write, attempt, deciding, continues, metadata, requests } = part;
-    let job = PartJob { write, attempt, deciding, continues, requests, metadata, reply };
+    let PartRequest { write, attempt, deciding, continues, metadata, requests, read_values } = part;
+    let job =
+        PartJob { write, attempt, deciding, continues, requests, read_values, metadata, reply };
     shard.enqueue(Job::Part(job));
     async move {
         let unavailable = || Err(PartFailure::Other(WriteError::Unavailable { shard: shard.id }));

@@ -203,11 +203,12 @@ impl<D: Domain> NodeSession<D> {
                 transaction,
                 metadata,
                 requests,
+                read_values,
                 nowait,
                 leadership,
             } => {
                 let options = QueueOptions { nowait, leadership, ..QueueOptions::default() };
-                let statement = (requests, metadata, transaction);
+                let statement = StatementInput { requests, read_values, metadata, transaction };
                 self.execute(node.clone(), shard, statement, deadline, options)
             }
             LeaderRequest::Withdraw { transaction } => self.withdraw(transaction),
@@ -283,7 +284,7 @@ impl<D: Domain> NodeSession<D> {
         options: QueueOptions,
     ) -> BoxFuture<'static, Bytes> {
         // The connection's next request may be the withdrawal, and can precede the first poll of the future.
-        let transaction = statement.2;
+        let transaction = statement.transaction;
         let cancellation = Cancellation::default();
         let executing = Arc::clone(&self.executing);
         executing.lock().insert(transaction, cancellation.clone());

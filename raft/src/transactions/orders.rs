@@ -14,6 +14,7 @@ use rotabase_engine::position::{Position, ShardId, Version};
 use tokio::sync::oneshot;
 
 use crate::error::WriteError;
+use crate::read_values::ReadValues;
 use crate::replica::type_config::{LeaderId, NodeAddress};
 use crate::request::Request;
 use crate::transactions::reservation::WriteId;
@@ -29,6 +30,7 @@ pub(crate) struct PartJob<D: Domain> {
     /// Whether this shard decided earlier requests of the statement. If so, their draft must still exist.
     pub(crate) continues: bool,
     pub(crate) requests: Vec<Request<D>>,
+    pub(crate) read_values: ReadValues<D>,
     pub(crate) metadata: Arc<Metadata>,
     pub(crate) reply: oneshot::Sender<Result<PartDecided, PartFailure<D>>>,
 }

@@ -1,6 +1,6 @@
 //! A minimal test domain: accounts that cannot be overdrawn. Each event carries a tag by which tests identify it.
 
-use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events};
+use rotabase_engine::domain::{DecodeError, Domain, EventKind, Events, OWN_PART};
 
 #[derive(Debug)]
 pub(crate) struct Accounts;
@@ -56,6 +56,10 @@ impl Domain for Accounts {
                 Ok([Event { amount: 0, tag, note: bytes }].into_iter().collect())
             }
         }
+    }
+
+    fn encode_part(balance: &i64, part: u128) -> Option<Vec<u8>> {
+        (part == OWN_PART).then(|| balance.to_be_bytes().to_vec())
     }
 
     fn evolve(balance: &mut i64, event: &Event) {

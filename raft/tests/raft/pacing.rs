@@ -40,6 +40,7 @@ const WARM_UP: Duration = Duration::from_millis(700);
 struct Links {
     random: Seeded,
     silenced: Mutex<Option<NodeId>>,
+    fixed_delay: Mutex<Option<Duration>>,
     /// A node that still sends messages, but receives none.
     deaf: Mutex<Option<NodeId>>,
     extra_delay: Mutex<Duration>,
@@ -48,6 +49,7 @@ struct Links {
 impl NetworkConditions for Links {
     fn fate(&self, from: NodeId, to: NodeId) -> Vec<Duration> {
         let delay = Duration::from_millis(1 + self.random.below(DELAY_MAX));
+        let delay = self.fixed_delay.lock().unwrap_or(delay);
         let arrives = self.is_open(from, to) && *self.deaf.lock() != Some(to);
         if arrives { vec![delay + *self.extra_delay.lock()] } else { Vec::new() }
     }
@@ -64,19 +66,20 @@ impl NetworkConditions for Links {
 }
 
 /// Three voters and, if requested, a fourth node that is a learner of every shard.
-struct TestCluster {
+pub(crate) struct TestCluster {
     links: Arc<Links>,
     clusters: Vec<Cluster>,
-    nodes: Vec<Node<Accounts>>,
+    pub(crate) nodes: Vec<Node<Accounts>>,
 }
 
 const LEARNER: NodeId = NodeId(4);
 
 impl TestCluster {
-    async fn start(has_learner: bool) -> Self {
+    pub(crate) async fn start(has_learner: bool) -> Self {
         let links = Arc::new(Links {
             random: Seeded::new(1),
             silenced: Mutex::default(),
+            fixed_delay: Mutex::default(),
             deaf: Mutex::default(),
             extra_delay: Mutex::default(),
         });
@@ -125,6 +128,11 @@ impl TestCluster {
         cluster.reconcile(&node);
         self.clusters.push(cluster);
         self.nodes.push(node);
+    }
+
+    /// Gives all later messages the same one-way delay.
+    pub(crate) fn fix_delay(&self, delay: Duration) {
+        *self.links.fixed_delay.lock() = Some(delay);
     }
 
     /// Returns whether every node knows exactly these voters in every shard.

@@ -95,7 +95,7 @@ use workload::{Statement, Workload};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The planted bugs that need sessions, each with the workload that finds it.
-const SQL_BUGS: [(Bug, SqlWorkload); 23] = [
+const SQL_BUGS: [(Bug, SqlWorkload); 25] = [
     (Bug::StaleTaken, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::RowLocksIgnored, SqlWorkload::Concurrent(Concurrent::RowLocks)),
     (Bug::CascadeSkipped, SqlWorkload::Concurrent(Concurrent::References)),
@@ -119,6 +119,8 @@ const SQL_BUGS: [(Bug, SqlWorkload); 23] = [
     (Bug::LockingSnapshotStalls, SqlWorkload::Overlaps),
     (Bug::LockingQueriesLag, SqlWorkload::Increments),
     (Bug::ConstraintReportedAsConflict, SqlWorkload::Overlaps),
+    (Bug::ReadValuesIgnored, SqlWorkload::ReadLegs),
+    (Bug::LostLockTrusted, SqlWorkload::LostLocks),
 ];
 
 /// The planted bugs that only a cluster with write nodes can have.

@@ -352,7 +352,7 @@ const FIRST_SEEDS: &[(Bug, u64)] = &[
     (Bug::ShardsAwaitedAtOnce, 3),
     (Bug::ReadersIgnored, 3),
     (Bug::PipelineIgnoresIsolation, 7),
-    (Bug::ReadGuardSkipped, 1),
+    (Bug::ReadGuardSkipped, 5),
     (Bug::NewKeysUnlocked, 1),
     (Bug::LockingQueriesLag, 2),
 ];

@@ -49,7 +49,7 @@ impl CommitAttempt<'_> {
         let is_newer = newest.positions().covers(request.base.positions());
         let snapshot = if is_newer { newest } else { request.base.clone() };
         let sentinels = request.fast_sentinels(node);
-        let requests = request.offload_if_large(move || -> Attempted<_> {
+        let (requests, values) = request.offload_if_large(move || -> Attempted<_> {
             let checked = request.check_without_reservations(&snapshot, &statement.cancel());
             checked.map_err(|error| {
                 // A change that this node has not applied yet may have resolved the conflict.
@@ -70,12 +70,21 @@ impl CommitAttempt<'_> {
             statement.check()?;
             let limits = statement.wait_limits();
             let requests = (requests, request.leg_ids);
-            let stored =
-                unique_keys::execute(&context.database, requests, metadata, limits, !may_wait);
+            let stored = unique_keys::execute_with_read_values(
+                &context.database,
+                requests,
+                values,
+                metadata,
+                limits,
+                !may_wait,
+            );
             return stored.await.map_err(|error| self.classify(error));
         }
 
-        let mut write = node.begin(metadata).only_reading(request.only_read(node, sentinels));
+        let mut write = node
+            .begin(metadata)
+            .only_reading(request.only_read(node, sentinels))
+            .with_read_values(values);
         self.decide(&mut write, requests).await?;
         self.store(write, sentinels).await
     }

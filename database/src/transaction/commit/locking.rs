@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use rotabase_engine::planted::{self, Bug};
 use rotabase_engine::schedule::{AggregateId, Event, Refusal};
 use rotabase_queries::error::{Result, SqlError};
 use rotabase_queries::exec::{Cancel, Footprint, ReadSet};
@@ -14,6 +15,10 @@ use crate::transaction::open::{CommitRequest, inserted_into, of_stored_rows};
 impl CommitRequest {
     /// Fails if a row that the transaction has locked has changed in `newest`.
     pub(super) fn check_locked_rows(&self, newest: &Snapshot, cancel: &Cancel) -> Result<()> {
+        if planted::has(Bug::LostLockTrusted) {
+            return Ok(());
+        }
+
         let mut changed = BTreeSet::new();
         for (id, base) in &self.bases {
             if newest.version(id)? != *base {

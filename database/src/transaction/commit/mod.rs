@@ -5,8 +5,8 @@
 //! checked path   reserve ──▶ read the latest state ──▶ look for conflicts ──▶ rehearse ──▶ commands at those versions
 //! ```
 //!
-//! Both paths add a version check for each aggregate that was only read. On the fast path, a command can
-//! [expect a leg](expected_legs) instead of a version.
+//! Both paths add a version check for each aggregate that was only read. On the fast path, commands and checks can
+//! [expect legs](expected_legs) instead of a version.
 //!
 //! The checked path runs if the fast path fails, or if the transaction has reads that no version or key lock covers, such
 //! as predicates. [Sentinels](sentinel) protect those reads.

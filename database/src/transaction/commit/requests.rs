@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AggregateId, Command, Schedule};
 use rotabase_queries::error::Result;
 use rotabase_queries::projection::Snapshot;
 use rotabase_raft::schedule_locks::{Sentinel, may_be_lock};
-use rotabase_raft::{Node, Request, RowLock};
+use rotabase_raft::{Node, ReadValues, Request, RowLock};
 
 use super::sentinel::Sentinels;
 use crate::transaction::open::{CommitRequest, PendingEvent, command_of};
@@ -124,25 +124,29 @@ impl CommitRequest {
         ids
     }
 
-    /// Returns the requests of the fast path, in shard order. The shards accept them only if all that the transaction read or
-    /// wrote is still as in `validated`.
+    /// Returns the requests of the fast path, in shard order, and the values for their checks. The shards accept them only if
+    /// all that the transaction read or wrote is still as in `validated`.
     pub(super) fn fast_requests(
         &self,
         node: &Node<Schedule>,
         sentinels: Sentinels,
         validated: &Snapshot,
-    ) -> Result<Vec<Request<Schedule>>> {
-        let mut requests = self.commands(self.indexes(), validated)?;
-        self.expect_legs(&mut requests, validated)?;
+    ) -> Result<(Vec<Request<Schedule>>, ReadValues<Schedule>)> {
+        let mut commands = self.commands(self.indexes(), validated)?;
+        let values = self.expect_legs(node, &mut commands, validated)?;
 
-        for id in self.seen_versions().into_keys().filter(|id| !self.writes(id)) {
-            requests.push(Request::check(id, validated.version(&id)?));
+        let mut requests = Vec::new();
+        for id in self.seen_versions().into_keys() {
+            if !self.writes(&id) || values.contains(&id) {
+                requests.push(Request::check(id, validated.version(&id)?));
+            }
         }
+        requests.append(&mut commands);
         requests.extend(sentinels.each(node).map(Sentinel::request));
 
-        // The sort is stable, so the commands for one aggregate keep their order.
+        // The sort is stable, so the requests for one aggregate keep their order.
         requests.sort_by_cached_key(|request| node.shard_of(&request.id));
-        Ok(requests)
+        Ok((requests, values))
     }
 
     /// Returns the commands at `indexes`. The first command for each aggregate expects its version in `snapshot`.

@@ -1,7 +1,7 @@
 //! The binary encodings of the schedule's ids, events, states, commands and refusals.
 //!
 //! The encodings are separate from the domain types, so that a refactoring cannot change a stored format.
-//! `docs/internals/format.md` specifies them, and `tests/golden/` keeps a sample of every version of every event.
+//! Each module specifies its encoding, and `tests/golden/` keeps a sample of every version of every event.
 //! Decoders validate their input: arbitrary bytes yield a value or an error, never a panic.
 
 mod child;
@@ -13,9 +13,17 @@ mod leg;
 mod scenario;
 pub(super) mod state;
 
+use super::Leg;
 use super::value::{AircraftType, MinimumGroundTime, TimeZoneName};
 use crate::domain::DecodeError;
 use crate::varint::{Reader, write_bytes, write_signed};
+
+/// Encodes all fields of a leg, as [`Domain::encode_part`](crate::domain::Domain::encode_part) does.
+pub fn encode_leg(value: &Leg) -> Vec<u8> {
+    let mut out = Vec::with_capacity(size_of::<Leg>());
+    leg::encode(value, &mut out);
+    out
+}
 
 fn write_ground_time(ground_time: MinimumGroundTime, out: &mut Vec<u8>) {
     let (months, days, microseconds) = ground_time.parts();

@@ -1,6 +1,8 @@
 //! Decides statements with several requests atomically. Changes go to a private draft, which takes effect only if all
 //! requests succeed.
 
+use std::borrow::Cow;
+
 use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::Domain;
 use rotabase_engine::entry::{EntryError, Metadata, StoredEvent};
@@ -9,6 +11,7 @@ use rustc_hash::FxHashMap;
 
 use super::entries::EntrySink;
 use super::{DecideError, Speculation, SpeculativeState, advanced, emitted, push_events};
+use crate::read_values::ReadValues;
 use crate::request::{Decided, Request};
 use crate::storage::aggregate_source::AggregateSource;
 
@@ -116,6 +119,37 @@ impl<D: Domain> Speculation<D> {
             Some((number, refusal)) => Err(DecideError::Refused(number, refusal)),
             None => Ok(decided),
         }
+    }
+
+    /// Returns the requests with those checks [renewed](crate::read_values) whose aggregates still have their `values`. The
+    /// result holds only for the current speculative state, so it must be decided at once.
+    pub(crate) fn renew_checks<'r>(
+        &mut self,
+        draft: &Draft<D>,
+        requests: &'r [Request<D>],
+        values: &ReadValues<D>,
+    ) -> Result<Cow<'r, [Request<D>]>, StoreError> {
+        let mut renewed = Cow::Borrowed(requests);
+        if values.is_empty() {
+            return Ok(renewed);
+        }
+
+        let source = self.source.as_mut().expect("the aggregate cache is present between loads");
+        for (number, request) in requests.iter().enumerate() {
+            let Request { id, expected_version: Some(expected), command: None } = request else {
+                continue;
+            };
+            // A draft has replaced the state from before the statement.
+            if draft.states.contains_key(id) {
+                continue;
+            }
+
+            let (state, version) = current(&self.ahead, &mut **source, id)?;
+            if version > *expected && values.match_state(id, state) {
+                renewed.to_mut()[number].expected_version = Some(version);
+            }
+        }
+        Ok(renewed)
     }
 
     fn expectation_holds(

@@ -21,6 +21,7 @@ use uuid::Uuid;
 
 use crate::error::{KeyError, WriteError};
 use crate::node::Node;
+use crate::read_values::ReadValues;
 use crate::remote::message::PartRequest;
 use crate::remote::{LEADER_RETRY, LEADER_WAIT_TIMEOUT, LeaderHandle};
 use crate::request::{Decided, Outcome, Request};
@@ -51,6 +52,7 @@ pub struct Write<D: Domain> {
     held: Vec<D::Id>,
     /// The aggregates whose reservations the write shares with other readers.
     shared: BTreeSet<D::Id>,
+    read_values: ReadValues<D>,
     /// The aggregates that the write [refers to](super::references). A single node loses no reservations, and lists none.
     referenced: BTreeSet<D::Id>,
     /// The row locks taken by [`Write::hold`].
@@ -121,6 +123,7 @@ impl<D: Domain> Write<D> {
             leaders: BTreeMap::new(),
             held: Vec::new(),
             shared: BTreeSet::new(),
+            read_values: ReadValues::default(),
             referenced: BTreeSet::new(),
             rows: None,
             key_queue: None,
@@ -137,6 +140,14 @@ impl<D: Domain> Write<D> {
     #[must_use]
     pub fn nowait(mut self, nowait: bool) -> Self {
         self.nowait = nowait;
+        self
+    }
+
+    /// Sets the values with which the write's version checks also pass at later versions. Such a check must precede the
+    /// commands for its aggregate.
+    #[must_use]
+    pub fn with_read_values(mut self, values: ReadValues<D>) -> Self {
+        self.read_values = values.if_supported_by(&self.node);
         self
     }
 
@@ -345,6 +356,7 @@ impl<D: Domain> Write<D> {
             deciding,
             continues,
             metadata,
+            read_values: self.read_values.for_requests(&requests),
             requests,
         })
     }

@@ -66,6 +66,7 @@ fn aimed_fault(workload: Workload) -> Option<Fault> {
         // A computed write waits for the entries that its node has, so lagging projections only delay it.
         Workload::StaleRows => Some(Fault::LaggingLog),
         Workload::KnownLegs => Some(Fault::LaggingProjections),
+        Workload::LostLocks => Some(Fault::TransferAtCommit),
         Workload::LargeWrites => Some(Fault::StallAfterDecision),
         Workload::AbsentIds | Workload::SnapshotOrder | Workload::OverflowedReads => {
             Some(Fault::TransferBeforeDecision)

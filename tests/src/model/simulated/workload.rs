@@ -64,11 +64,15 @@ pub enum Workload {
     NewKeys,
     /// Clients move two legs towards each other, and then read the other leg.
     Overlaps,
+    /// Below SERIALIZABLE, clients read or lock one leg and write another, often in the same rotation.
+    ReadLegs,
+    /// A transaction adds to a row while a leader changes, and single statements add to it too.
+    LostLocks,
 }
 
 impl Workload {
     /// The workloads from which a seed chooses.
-    pub const ALL: [Self; 26] = [
+    pub const ALL: [Self; 28] = [
         Self::Concurrent(Concurrent::Keys),
         Self::Concurrent(Concurrent::References),
         Self::Concurrent(Concurrent::RowLocks),
@@ -95,6 +99,8 @@ impl Workload {
         Self::Increments,
         Self::NewKeys,
         Self::Overlaps,
+        Self::ReadLegs,
+        Self::LostLocks,
     ];
 
     /// Returns the name that selects it on the command line.
@@ -112,14 +118,19 @@ impl Workload {
 
     /// Whether all its rounds mix locking and optimistic sessions.
     pub(super) fn aims_at_locking(self) -> bool {
-        matches!(self, Self::Increments | Self::NewKeys | Self::Overlaps)
+        matches!(
+            self,
+            Self::Increments | Self::NewKeys | Self::Overlaps | Self::ReadLegs | Self::LostLocks
+        )
     }
 
-    /// Gives most sessions `rotabase.concurrency = locking`. Some keep an isolation level at which it has no effect.
+    /// Gives a share of the sessions `rotabase.concurrency = locking`. Some keep an isolation level at which it has no effect.
     pub(super) fn mix_in_locking(self, scripts: &mut [Script], random: &SplitMix) {
         let needs_serializable =
             matches!(self, Self::Concurrent(_) | Self::SnapshotOrder | Self::Pipelines);
-        for script in scripts.iter_mut().filter(|_| random.chance(700)) {
+        // A locking transaction does not validate its queries.
+        let share = if self == Self::ReadLegs { 200 } else { 700 };
+        for script in scripts.iter_mut().filter(|_| random.chance(share)) {
             script.concurrency = Concurrency::Locking;
             if !(needs_serializable && script.is_serializable()) && random.chance(850) {
                 script.isolation = Isolation::ReadCommitted;
@@ -206,8 +217,8 @@ impl Workload {
         let rows = [(); 2].map(|()| rows.swap_remove(random.index(rows.len())));
         let common_level = match self {
             Self::SnapshotOrder | Self::Pipelines => Some(Isolation::Serializable),
-            Self::KnownLegs => Some(Isolation::ReadCommitted),
-            Self::StaleRows | Self::AbsentIds | Self::OverflowedReads => {
+            Self::KnownLegs | Self::LostLocks => Some(Isolation::ReadCommitted),
+            Self::StaleRows | Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs => {
                 Some(*random.pick(&ISOLATION_LEVELS[..2]))
             }
             _ => random.chance(500).then(|| *random.pick(&ISOLATION_LEVELS)),
@@ -219,14 +230,16 @@ impl Workload {
             let isolation = common_level.unwrap_or_else(|| *random.pick(&ISOLATION_LEVELS));
             let mut script = explicit(label, client.steps(self, number), isolation);
 
-            if self == Self::StaleRows || script.is_pipelined() {
+            let takes_no_locks = self == Self::LostLocks && number > 0;
+            if self == Self::StaleRows || takes_no_locks || script.is_pipelined() {
                 script.framing = Framing::Single;
             } else if script.steps.iter().all(Step::is_write) && random.chance(500) {
                 let is_single = script.steps.len() == 1 && random.chance(700);
                 script.framing = if is_single { Framing::Single } else { Framing::QueryString };
             }
             script.validates_reads =
-                matches!(self, Self::AbsentIds | Self::OverflowedReads) || random.chance(600);
+                matches!(self, Self::AbsentIds | Self::OverflowedReads | Self::ReadLegs)
+                    || random.chance(600);
             script.idempotency_key = (self == Self::Retries).then_some(generator.step);
             script.is_protected = self == Self::OwnLegs || script.waits_for_writers();
             script
@@ -323,6 +336,11 @@ fn update(key: &Key, (column, value): (Column, Value)) -> Step {
     Write::Update { table: key.0, filter: by_key(key), set }.into()
 }
 
+fn increment(airport: &Key) -> Step {
+    let set = vec![(MinimumGroundTime, Expression::Plus(1))];
+    Write::Update { table: Table::Airports, filter: by_key(airport), set }.into()
+}
+
 fn shift(key: &Key, minutes: i64) -> Step {
     let set = [DepartureTime, ArrivalTime].map(|it| (it, Expression::Plus(minutes))).to_vec();
     Write::Update { table: Table::Legs, filter: by_key(key), set }.into()
@@ -364,6 +382,8 @@ impl Client<'_> {
             (Workload::Increments, _) => generator.several(3, || self.increment_step()),
             (Workload::NewKeys, _) => vec![self.new_key_step()],
             (Workload::Overlaps, _) => approach_and_read(number),
+            (Workload::ReadLegs, _) => self.read_and_write_legs(number),
+            (Workload::LostLocks, _) => vec![increment(&airport(0))],
             (Workload::LargeWrites, 0..5) if number == 0 => self.large_write(),
 
             (Workload::SnapshotOrder, _) if number == 0 => vec![read(other), self.change(own)],
@@ -450,10 +470,7 @@ impl Client<'_> {
     fn increment_step(&self) -> Step {
         let (airport, leg) = (airport(0), leg_key(LEGS[0]));
         match self.generator.random.below(10) {
-            0..3 => {
-                let set = vec![(MinimumGroundTime, Expression::Plus(1))];
-                Write::Update { table: Table::Airports, filter: by_key(&airport), set }.into()
-            }
+            0..3 => increment(&airport),
             3..6 => shift(&leg, -1),
             6 => self.move_leg(&leg),
             7 => read(&leg),
@@ -632,6 +649,20 @@ impl Client<'_> {
             }
             _ => vec![self.repeat(&own)],
         }
+    }
+
+    /// Pairs of clients read each other's legs, which is write skew. The other pair's writes only change the versions.
+    fn read_and_write_legs(&self, number: usize) -> Vec<Step> {
+        let random = self.generator.random;
+        let [own, other] = [number, number ^ 1].map(|it| leg_key(LEGS[it % LEGS.len()]));
+
+        let first = match random.below(8) {
+            0 => lock(&other),
+            1 => self.repeat(&other),
+            2..4 => read_whole_leg(&other),
+            _ => read(&other),
+        };
+        vec![first, if random.chance(200) { self.move_leg(&own) } else { self.change(&own) }]
     }
 
     fn one_rotation(&self) -> Vec<Step> {

@@ -351,12 +351,10 @@ async fn check_clusters(release: &'static str) {
     for (name, nodes, full_nodes) in [("cluster5", 5, 5), ("cluster-write", 6, 2)] {
         let fixture = Fixture::new(release, name);
         let servers = fixture.start_cluster(nodes);
-        if BEFORE_0_1_4.contains(&release) {
-            eventually("a member logs the irreversible step", || {
-                let logs: String = servers.iter().map(Server::log).collect();
-                logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
-            });
-        }
+        eventually("a member logs the irreversible step", || {
+            let logs: String = servers.iter().map(Server::log).collect();
+            logs.contains("raising the cluster's protocol version").then_some(()).ok_or(logs)
+        });
 
         for server in &servers[..sized(1, full_nodes)] {
             fixture.check_reads(server).await;

@@ -44,6 +44,67 @@ async fn update_of_a_read_leg_does_not_miss_an_acknowledged_overlap() {
     assert_takes_barrier(session, &shift(240, &by_id)).await;
 }
 
+/// Only the checked path takes a barrier.
+#[tokio::test]
+async fn commit_takes_the_checked_path_only_if_a_read_leg_has_changed() {
+    let rotation = uuid(1);
+    let (cluster, by_id) = cluster_that_missed(&format!(
+        "{}; {}; UPDATE legs SET rotation_id = NULL WHERE flight_number = 3",
+        shift(5, "flight_number = 1"),
+        shift(-5, "flight_number = 1"),
+    ));
+    let unchanged = format!("SELECT * FROM legs WHERE {by_id}");
+
+    // All statements come first, because later ones would wait for the node's own commits.
+    let mut sessions = Vec::new();
+    for (query, is_fast) in [
+        (unchanged.as_str(), true),
+        ("SELECT * FROM legs WHERE flight_number <= 2", false),
+        ("SELECT * FROM legs WHERE flight_number >= 2", false),
+        (&format!("{unchanged}; SELECT name FROM rotations"), false),
+    ] {
+        for owner in [Some(rotation.as_str()), None] {
+            let number = 20 + sessions.len();
+            let session = begin_with(&cluster, query).await;
+            session.run(&leg(owner, number, number, "FRA", "MUC")).await;
+            sessions.push((session, is_fast));
+        }
+    }
+
+    for (session, is_fast) in sessions {
+        if is_fast {
+            session.run("COMMIT").await;
+        } else {
+            assert_takes_barrier(session, "COMMIT").await;
+        }
+    }
+    assert_eq!(cluster.node(1).run("SELECT count(*) FROM legs").trim(), "5");
+}
+
+#[tokio::test]
+async fn commit_validates_open_legs_by_value_unless_it_has_read_too_many() {
+    let mut cluster = leader_and_learner(&[]);
+    cluster.node(1).run(
+        "INSERT INTO legs (id, carrier, flight_number, leg_sequence, day_of_origin, departure_airport,
+            arrival_airport, departure_time, arrival_time)
+        SELECT lpad(n::text, 32, '0')::uuid, 'LH', 1, 1, date '2026-03-01' + n, 'FRA', 'MUC',
+            timestamptz '2026-03-01 08:00Z' + n * interval '1 day',
+            timestamptz '2026-03-01 09:00Z' + n * interval '1 day'
+        FROM generate_series(1, 300) n",
+    );
+    cluster.node(2).retry("SET rotabase.consistency = strong; SELECT count(*) FROM legs");
+    fill_learners_disk(&mut cluster);
+    cluster.node(1).run(&shift(5, "day_of_origin = date '2026-03-01' + 300"));
+
+    let few = begin_with(&cluster, "SELECT * FROM legs WHERE day_of_origin < '2026-04-01'").await;
+    let all = begin_with(&cluster, "SELECT * FROM legs").await;
+    few.run(&leg(None, 2, 8, "FRA", "MUC")).await;
+    all.run(&leg(None, 3, 8, "FRA", "MUC")).await;
+
+    few.run("COMMIT").await;
+    assert_takes_barrier(all, "COMMIT").await;
+}
+
 #[tokio::test]
 async fn commit_looks_up_only_generated_ids_that_the_client_can_know() {
     let (cluster, _) = cluster_that_missed("DELETE FROM legs WHERE flight_number = 3");

@@ -1,0 +1,113 @@
+//! Lets a version check survive changes to the parts of an aggregate that its write did not read.
+//!
+//! The write sends its [checks](Request::check) as usual, and beside them the values that it read at those versions. If an
+//! aggregate has a later version but still has those values, the leader *renews* the check: it decides it as a check of the
+//! later version. The write could have read the same values there, and have sent that check itself.
+//!
+//! Reservations, claims, row locks and timestamps see only the request, so they treat it like any version check. The leader
+//! compares and decides in one step, on the same state. Without its values, a check is only stricter.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use rotabase_engine::domain::{DecodeError, Domain};
+use rotabase_engine::planted::{self, Bug};
+use rotabase_engine::varint::{Reader, write_bytes};
+
+use crate::Feature;
+use crate::node::Node;
+use crate::remote::codec::Codec;
+use crate::request::Request;
+
+/// The key of a part, and its [encoded value](Domain::encode_part).
+type PartValue = (u128, Vec<u8>);
+
+type PartsByAggregate<Id> = BTreeMap<Id, Vec<PartValue>>;
+
+/// The parts that a write has read in some aggregates. An aggregate that is listed must have all parts on which its check
+/// depends.
+#[derive(Debug)]
+pub struct ReadValues<D: Domain>(Option<Arc<PartsByAggregate<D::Id>>>);
+
+impl<D: Domain> Default for ReadValues<D> {
+    fn default() -> Self {
+        Self(None)
+    }
+}
+
+impl<D: Domain> Clone for ReadValues<D> {
+    fn clone(&self) -> Self {
+        Self(self.0.clone())
+    }
+}
+
+impl<D: Domain> ReadValues<D> {
+    /// Adds a part's value, in the encoding of [`Domain::encode_part`].
+    pub fn add(&mut self, id: D::Id, part: u128, value: Vec<u8>) {
+        Arc::make_mut(self.0.get_or_insert_default()).entry(id).or_default().push((part, value));
+    }
+
+    /// Returns whether the aggregate `id` is listed.
+    pub fn contains(&self, id: &D::Id) -> bool {
+        self.parts(id).is_some()
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// Drops the values if some member could not decode them.
+    pub(crate) fn if_supported_by(self, node: &Node<D>) -> Self {
+        Self(self.0.filter(|_| node.supports(Feature::ReadValues)))
+    }
+
+    /// Returns only the values for the aggregates of `requests`.
+    pub(crate) fn for_requests(&self, requests: &[Request<D>]) -> Self {
+        let listed = |id: &D::Id| self.parts(id).map(|parts| (id.clone(), parts.clone()));
+        let kept: BTreeMap<_, _> = requests.iter().filter_map(|it| listed(&it.id)).collect();
+        Self((!kept.is_empty()).then(|| Arc::new(kept)))
+    }
+
+    /// Returns whether the aggregate `id` is listed, and `state` has all its values.
+    pub(crate) fn match_state(&self, id: &D::Id, state: &D::State) -> bool {
+        let is_unchanged = |(part, value): &PartValue| {
+            D::encode_part(state, *part)
+                .is_some_and(|current| current == *value || planted::has(Bug::ReadValuesIgnored))
+        };
+        self.parts(id).is_some_and(|parts| parts.iter().all(is_unchanged))
+    }
+
+    fn parts(&self, id: &D::Id) -> Option<&Vec<PartValue>> {
+        self.0.as_ref()?.get(id)
+    }
+}
+
+impl<D: Domain> Codec for ReadValues<D> {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.0.as_deref().map_or(0, BTreeMap::len).put(out);
+
+        let mut encoded_id = Vec::new();
+        for (id, parts) in self.0.as_deref().into_iter().flatten() {
+            encoded_id.clear();
+            D::encode_id(id, &mut encoded_id);
+            write_bytes(&encoded_id, out);
+
+            parts.len().put(out);
+            for (part, value) in parts {
+                part.put(out);
+                write_bytes(value, out);
+            }
+        }
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let mut values = Self::default();
+        for _ in 0..usize::get(from)? {
+            let id = D::decode_id(from.bytes()?)?;
+            for _ in 0..usize::get(from)? {
+                values.add(id.clone(), u128::get(from)?, from.bytes()?.to_vec());
+            }
+        }
+        Ok(values)
+    }
+}
