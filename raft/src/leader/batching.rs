@@ -24,7 +24,7 @@ pub(crate) struct Batching {
     wakes: Vec<Arc<Notify>>,
     counts: Mutex<Counts>,
     /// The coordination of the shards that have other replicas.
-    pub(super) waves: Waves,
+    pub(crate) waves: Waves,
 }
 
 #[derive(Debug)]

@@ -10,6 +10,9 @@
 //! Below [`PacingConfig::wave_statements`](crate::PacingConfig::wave_statements), shards propose independently. Only the
 //! last two waves count as in flight, so a shard that has lost its quorum does not delay the others for long.
 //! [`super::batching`] has the same role for shards without other replicas.
+//!
+//! Clients in read barriers are a round trip away from their next statement. A database with one shard does not wait for
+//! them, and proposes independently. With more shards, a wave also saves syncs and frames, so it still waits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,6 +34,9 @@ const INTERVAL_MAX: Duration = Duration::from_millis(100);
 /// The number of commits over which the commit latency is averaged.
 const LATENCY_SAMPLES: u32 = 8;
 
+/// The number of concurrent read barriers that shows clients' activity. A single one can be the node's proof of freshness.
+const CLIENT_BARRIERS: usize = 2;
+
 /// Decides when the leaders of a node's replicated shards may propose.
 #[derive(Debug)]
 pub(crate) struct Waves {
@@ -44,7 +50,7 @@ pub(crate) struct Waves {
 /// The response to a leader that wants to propose.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Turn {
-    /// The load is light, and the shard decides on its own.
+    /// No wave forms, and the shard decides on its own.
     Independent,
     /// The shard's wave has been released.
     Now,
@@ -60,6 +66,16 @@ pub(crate) struct Ticket {
     proposed: Instant,
 }
 
+/// Counts a read barrier until it is dropped.
+#[derive(Debug)]
+pub(crate) struct InBarrier<'w>(&'w Waves);
+
+impl Drop for InBarrier<'_> {
+    fn drop(&mut self) {
+        self.0.state.lock().barriers -= 1;
+    }
+}
+
 #[derive(Debug)]
 struct State {
     /// The number of the last released wave.
@@ -71,6 +87,8 @@ struct State {
     peaks: [usize; 2],
     /// The number of statements that wait for the next wave, across all shards.
     waiting: usize,
+    /// The number of read barriers that wait for a proof of leadership, if the database has one shard.
+    barriers: usize,
     shards: Vec<ShardState>,
     /// The moving average of the commit latency.
     latency: Duration,
@@ -91,6 +109,7 @@ impl Waves {
             in_flight: [0; 2],
             peaks: [0; 2],
             waiting: 0,
+            barriers: 0,
             shards: vec![ShardState::Idle; wakes.len()],
             latency: Duration::ZERO,
         };
@@ -105,7 +124,8 @@ impl Waves {
             return Turn::Now;
         }
         let peak = state.peaks[0].max(state.peaks[1]);
-        if peak < self.statements_min && before == ShardState::Idle {
+        let is_light = peak < self.statements_min && before == ShardState::Idle;
+        if is_light || state.barriers >= CLIENT_BARRIERS {
             return Turn::Independent;
         }
         let waiting = state.waiting + statements;
@@ -123,6 +143,18 @@ impl Waves {
         state.peaks = [0, if has_paused { 0 } else { state.peaks[0].max(waiting) }];
         self.release(&mut state, now);
         Turn::Now
+    }
+
+    /// Counts a read barrier of a database with one shard, and wakes the leader if it should no longer wait.
+    pub(crate) fn enter_barrier(&self) -> Option<InBarrier<'_>> {
+        let [wake] = self.wakes.as_slice() else { return None };
+        let mut state = self.state.lock();
+        state.barriers += 1;
+
+        if state.barriers >= CLIENT_BARRIERS && state.waiting > 0 {
+            wake.notify_one();
+        }
+        Some(InBarrier(self))
     }
 
     /// Withdraws a shard's waiting statements, because it proposes them on its own or no longer leads.
@@ -173,5 +205,36 @@ impl State {
             self.waiting -= statements;
         }
         before
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures::FutureExt as _;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_single_shard_stops_waiting_for_clients_in_barriers() {
+        for shards in [1, 2] {
+            let waves = Waves::new((0..shards).map(|_| Arc::default()).collect(), 8);
+            for _ in 0..LATENCY_SAMPLES {
+                waves.turn(ShardId(0), 16);
+                let ticket = waves.proposed(16);
+                tokio::time::sleep(Duration::from_millis(5)).await;
+                waves.ended(ticket);
+            }
+            let is_waiting = || matches!(waves.turn(ShardId(0), 4), Turn::Wait(_));
+
+            let _first = waves.enter_barrier();
+            assert!(is_waiting());
+
+            let second = waves.enter_barrier();
+            assert_eq!(waves.wakes[0].notified().now_or_never().is_some(), shards == 1);
+            assert_eq!(is_waiting(), shards > 1);
+
+            drop(second);
+            assert!(is_waiting());
+        }
     }
 }

@@ -258,7 +258,11 @@ impl<D: Domain> Node<D> {
         }
 
         let led: Vec<_> = stored.iter().map(Arc::as_ref).collect();
+        let replicated = stored.first().filter(|_| self.inner.config.networked);
+        let in_barrier = replicated.and_then(|shard| shard.batching.waves.enter_barrier());
         let proofs = prove_leaderships(&led, votes).await?;
+        drop(in_barrier);
+
         let mut indexes: Vec<_> = proofs.iter().map(|proof| proof.index).collect();
         let Some(instant) = barrier.instant else { return Ok(indexes) };
 
