@@ -30,12 +30,22 @@ pub(super) struct Move {
     pub(super) now: Leg,
 }
 
+impl Move {
+    /// Returns the places in which the leg can succeed another, in the order of preference: its new day with its current
+    /// route, and with its filed one. A planner's rerouting thus keeps the leg in its series.
+    fn places(&self) -> [DatedRoute; 2] {
+        [dated_route(&self.now), (self.now.designator, self.filed.arrival_airport)]
+    }
+}
+
+/// A flight, day and departure airport, with the destination.
+type DatedRoute = (FlightDesignator, AirportCode);
+
 fn day(leg: &Leg) -> i32 {
     leg.designator.day_of_origin.0
 }
 
-/// Returns the flight, day and route, which a moved leg must share with a filed one to succeed it.
-fn dated_route(leg: &Leg) -> (FlightDesignator, AirportCode) {
+fn dated_route(leg: &Leg) -> DatedRoute {
     (leg.designator, leg.arrival_airport)
 }
 
@@ -78,8 +88,8 @@ pub(super) fn remove_reverted(
     }
 
     let mut next = 0;
-    while let Some(occupied) = moves.get(next).map(|it| dated_route(&it.now)) {
-        moves.extend(reverted.remove(&occupied).unwrap_or_default());
+    while let Some(places) = moves.get(next).map(Move::places) {
+        moves.extend(places.iter().find_map(|it| reverted.remove(it)).unwrap_or_default());
         next += 1;
     }
 }
@@ -139,22 +149,24 @@ pub(super) fn refile_returned(stored: &mut StoredFlight) {
     }
 }
 
-/// Pairs the index of each move with that of a move which has left its new day and route. Equal movements pair first.
+/// Pairs the index of each move with that of a move which has left one of its places. Equal movements pair first.
 fn successions(moves: &[Move]) -> Vec<(usize, usize)> {
     let mut arrived: Vec<usize> = (0..moves.len()).collect();
     arrived.sort_shared_by_key(|index| (moves[*index].now.block.departure(), moves[*index].now.id));
     let mut left: Vec<usize> = (0..moves.len()).collect();
 
     let mut pairs = Vec::new();
-    for is_exact in [true, false] {
-        let key = |leg: &Leg| (dated_route(leg), is_exact.then(|| movement(leg)));
+    for (place, is_exact) in [(0, true), (0, false), (1, false)] {
+        let key = |route: DatedRoute, leg: &Leg| (route, is_exact.then(|| movement(leg)));
         let mut vacant: BTreeMap<_, VecDeque<usize>> = BTreeMap::new();
         for index in left {
-            vacant.entry(key(&moves[index].filed)).or_default().push_back(index);
+            let filed = &moves[index].filed;
+            vacant.entry(key(dated_route(filed), filed)).or_default().push_back(index);
         }
 
         arrived.retain(|index| {
-            let taken = vacant.get_mut(&key(&moves[*index].now)).and_then(VecDeque::pop_front);
+            let wanted = key(moves[*index].places()[place], &moves[*index].now);
+            let taken = vacant.get_mut(&wanted).and_then(VecDeque::pop_front);
             pairs.extend(taken.map(|it| (*index, it)));
             taken.is_none()
         });
