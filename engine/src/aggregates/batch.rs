@@ -21,7 +21,7 @@ use crate::threshold::Threshold;
 const BATCH_BYTES_MAX: Threshold = Threshold::new(64 << 20, 1024);
 
 /// The expected growth of a state with each event, which determines the number of aggregates in a batch.
-const EVENT_STATE_BYTES: usize = 192;
+const EVENT_STATE_BYTES: usize = 256;
 
 /// The aggregates that share one pass over the log.
 struct Batch<'i, D: Domain> {
@@ -44,7 +44,7 @@ struct PartialAggregate<'i, D: Domain> {
     has_more_runs: bool,
 }
 
-impl<D: Domain> Batch<'_, D> {
+impl<'i, D: Domain> Batch<'i, D> {
     fn is_full(&self) -> bool {
         self.bytes.saturating_add(self.expected_growth) > self.bytes_max
     }
@@ -55,6 +55,14 @@ impl<D: Domain> Batch<'_, D> {
         self.expected_growth += events * EVENT_STATE_BYTES;
     }
 
+    /// Removes the last aggregate if the states have outgrown the limit, unless it is the only one.
+    fn pop_excess(&mut self) -> Option<&'i D::Id> {
+        let is_over = self.bytes > self.bytes_max && self.aggregates.len() > 1;
+        let last = self.aggregates.pop_if(|_| is_over)?;
+        self.bytes -= state_bytes::<D>(&last.cached.state);
+        Some(last.id)
+    }
+
     /// Returns the entry that the aggregate at position `at` needs next, as a key that puts the oldest entry first.
     fn next_entry(&self, at: usize) -> Option<Reverse<(LogIndex, usize)>> {
         self.aggregates[at].runs.front().map(|run| Reverse((run.index, at)))
@@ -63,25 +71,36 @@ impl<D: Domain> Batch<'_, D> {
 
 impl<D: Domain> Aggregates<D> {
     /// Loads aggregates into the cache, in batches that read each log entry once. Skips [damaged](Self::is_damaged) ones.
+    /// After an error, the aggregates before the unreadable one are still loaded.
     pub fn load_all(&mut self, ids: &[D::Id]) -> Result<(), StoreError> {
         let bytes_max = BATCH_BYTES_MAX.get().min(self.states_bytes_max);
         let mut seen = FxHashSet::default();
-        let mut ids = ids.iter().filter(|id| seen.insert(*id)).peekable();
+        let mut waiting: VecDeque<&D::Id> = ids.iter().filter(|id| seen.insert(*id)).collect();
 
-        while ids.peek().is_some() {
+        while !waiting.is_empty() {
             let mut batch =
                 Batch { aggregates: Vec::new(), bytes: 0, expected_growth: 0, bytes_max };
-            while let Some(id) = ids.next_if(|_| !batch.is_full()) {
-                let added = self.add_to(&mut batch, id);
-                self.ignore_damage(id, added)?;
-            }
+            let filled = self.fill(&mut batch, &mut waiting);
+            let replayed = self.replay_together(&mut batch, &mut waiting);
 
-            self.replay_together(&mut batch)?;
             for aggregate in batch.aggregates {
                 let id = aggregate.id;
                 let finished = self.finish(aggregate);
                 self.ignore_damage(id, finished)?;
             }
+            replayed.and(filled)?;
+        }
+        Ok(())
+    }
+
+    fn fill<'i>(
+        &mut self,
+        batch: &mut Batch<'i, D>,
+        waiting: &mut VecDeque<&'i D::Id>,
+    ) -> Result<(), StoreError> {
+        while let Some(id) = waiting.pop_front_if(|_| !batch.is_full()) {
+            let added = self.add_to(batch, id);
+            self.ignore_damage(id, added)?;
         }
         Ok(())
     }
@@ -91,7 +110,6 @@ impl<D: Domain> Aggregates<D> {
         if self.cached_slot(id).is_some() {
             return Ok(());
         }
-        count(&self.counters.misses);
 
         let mut encoded = Vec::new();
         D::encode_id(id, &mut encoded);
@@ -114,39 +132,57 @@ impl<D: Domain> Aggregates<D> {
         Ok(())
     }
 
-    /// Applies the runs of all aggregates in log order. Stops early if the states outgrow the batch's limit.
-    fn replay_together(&mut self, batch: &mut Batch<'_, D>) -> Result<(), StoreError> {
+    /// Applies the runs of all aggregates in log order. If the states outgrow the limit, the last aggregates return to
+    /// `waiting`. An unreadable aggregate leaves the batch with all later ones.
+    fn replay_together<'i>(
+        &mut self,
+        batch: &mut Batch<'i, D>,
+        waiting: &mut VecDeque<&'i D::Id>,
+    ) -> Result<(), StoreError> {
         let mut next: BinaryHeap<_> =
             (0..batch.aggregates.len()).filter_map(|at| batch.next_entry(at)).collect();
+        let mut outcome = Ok(());
 
-        while batch.bytes <= batch.bytes_max
-            && let Some(Reverse((index, at))) = next.pop()
-        {
-            let PartialAggregate { id, encoded, cached, runs, .. } = &mut batch.aggregates[at];
-            let store = self.writer.store();
-            let entry = self.entries.read(store, self.shard, index)?;
+        while let Some(Reverse((_, at))) = next.pop() {
+            let Some(aggregate) = batch.aggregates.get_mut(at) else { continue };
+            let (id, bytes_before) = (aggregate.id, state_bytes::<D>(&aggregate.cached.state));
+            let applied = self.apply_next_run(aggregate);
+            batch.bytes = batch.bytes - bytes_before + state_bytes::<D>(&aggregate.cached.state);
 
-            let bytes_before = state_bytes::<D>(&cached.state);
-            let state = (&mut cached.state, &mut cached.version);
-            let folded =
-                fold_run::<D>(store, (self.shard, encoded), state, None, (&runs[0], &entry));
-            batch.bytes = batch.bytes - bytes_before + state_bytes::<D>(&cached.state);
-            if let Err(error) = folded {
-                // The aggregate keeps this run, so `finish` fails on it too and caches no partial state.
-                self.ignore_damage(id, Err(error))?;
-                continue;
+            if applied.is_ok() {
+                next.extend(batch.next_entry(at));
+            } else if !self.is_damaged(id) {
+                batch.aggregates.truncate(at);
+                outcome = applied;
             }
 
-            cached.replayed_entries += 1;
-            runs.pop_front();
-            next.extend(batch.next_entry(at));
+            while let Some(deferred) = batch.pop_excess() {
+                waiting.push_front(deferred);
+            }
             self.passivate_for(batch.bytes);
         }
+        outcome
+    }
+
+    /// Applies and removes an aggregate's first run. A run that fails stays, so `finish` caches no partial state.
+    fn apply_next_run(
+        &mut self,
+        aggregate: &mut PartialAggregate<'_, D>,
+    ) -> Result<(), StoreError> {
+        let PartialAggregate { encoded, cached, runs, .. } = aggregate;
+        let (store, run) = (self.writer.store(), &runs[0]);
+        let entry = self.entries.read(store, self.shard, run.index)?;
+        let state = (&mut cached.state, &mut cached.version);
+        _ = fold_run::<D>(store, (self.shard, encoded), state, None, (run, &entry))?;
+
+        cached.replayed_entries += 1;
+        runs.pop_front();
         Ok(())
     }
 
     /// Applies the events that did not fit the batch, and caches the aggregate.
     fn finish(&mut self, mut aggregate: PartialAggregate<'_, D>) -> Result<(), StoreError> {
+        count(&self.counters.misses);
         if aggregate.has_more_runs || !aggregate.runs.is_empty() {
             self.replay(&aggregate.encoded, &mut aggregate.cached)?;
         }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 use rotabase_engine::aggregates::SNAPSHOT_EVENTS;
+use rotabase_engine::entry::{Entry, StoredEvent};
 use rotabase_engine::index::{Effect, Indexer};
 use rotabase_engine::position::{LogIndex, Version};
 use rotabase_test_size::sized;
 
-use crate::support::{SHARD, Shard, entry, step};
+use crate::support::{LARGE, SHARD, Shard, entry, step};
 
 const NAMES: [&str; 6] = ["a", "ab", "b", "ba", "c", "\u{1}"];
 
@@ -177,10 +178,10 @@ const ENTRIES: u32 = 12;
 const CACHE_BYTES: usize = 256 << 10;
 
 /// Gives each of 400 aggregates one event in every entry, and returns their ids. None of them is cached.
-fn spread(shard: &mut Shard) -> Vec<String> {
+fn spread(shard: &mut Shard, added: fn(u32) -> i64) -> Vec<String> {
     let ids: Vec<String> = (0..400).map(|number| format!("counter {number}")).collect();
     for number in 0..ENTRIES {
-        let (sequence, added) = (u64::from(number), i64::from(number));
+        let (sequence, added) = (u64::from(number), added(number));
         let events: Vec<_> = ids.iter().map(|id| (id.as_str(), sequence + 1, added)).collect();
         assert_eq!(shard.commit(entry(sequence, &events)), Effect::Events);
     }
@@ -208,7 +209,7 @@ fn cold_reads(shard: &mut Shard, ids: &[String], together: bool) -> u64 {
 fn aggregates_that_load_together_read_each_entry_once() {
     let directory = tempfile::tempdir().unwrap();
     let mut shard = Shard::open(directory.path(), CACHE_BYTES);
-    let (ids, entries) = (spread(&mut shard), u64::from(ENTRIES));
+    let (ids, entries) = (spread(&mut shard, i64::from), u64::from(ENTRIES));
 
     assert_eq!(cold_reads(&mut shard, &ids[..4], false), 4 * entries);
     assert_eq!(cold_reads(&mut shard, &ids[4..8], true), entries);
@@ -223,7 +224,7 @@ fn aggregates_that_load_together_read_each_entry_once() {
 fn load_that_reads_many_entries_writes_one_snapshot() {
     let directory = tempfile::tempdir().unwrap();
     let mut shard = Shard::open(directory.path(), CACHE_BYTES);
-    let ids = spread(&mut shard);
+    let ids = spread(&mut shard, i64::from);
 
     for (ids, together) in [(&ids[..4], false), (&ids[4..44], true)] {
         assert!(cold_reads(&mut shard, ids, together) > 0);
@@ -251,4 +252,35 @@ fn damaged_aggregate_does_not_fail_its_batch() {
         assert!(shard.aggregates.load(&ids[0]).is_err());
         assert_eq!(*shard.aggregates.peek(&ids[1]).unwrap().state, [1, 2]);
     }
+}
+
+#[test]
+fn states_that_outgrow_their_batch_share_later_passes() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut shard = Shard::open(directory.path(), CACHE_BYTES);
+    let ids = spread(&mut shard, |_| LARGE);
+
+    shard.aggregates.load_all(&ids[..40]).unwrap();
+    step(&shard.writer);
+    for id in &ids[..40] {
+        assert_eq!(shard.aggregates.load(id).unwrap().version, Version(ENTRIES.into()));
+    }
+
+    let passes = shard.aggregates.entries_read() / u64::from(ENTRIES);
+    assert!((3..=5).contains(&passes), "{passes} passes");
+}
+
+#[test]
+fn aggregates_before_an_unreadable_one_are_loaded() {
+    let directory = tempfile::tempdir().unwrap();
+    let mut shard = Shard::open(directory.path(), CACHE_BYTES);
+    let valid = entry(0, &[("b", 1, 1)]);
+    let events = valid.events.iter().map(|event| StoredEvent { payload: &[], ..event }).collect();
+    shard.commit(Entry { events, ..valid });
+    shard.commit(entry(1, &[("a", 1, 1)]));
+
+    let ids = ["a", "b"].map(str::to_owned);
+    assert!(shard.aggregates.load_all(&ids).is_err());
+    assert_eq!(*shard.aggregates.peek(&ids[0]).unwrap().state, [1]);
+    assert!(shard.aggregates.peek(&ids[1]).is_none());
 }

@@ -99,9 +99,12 @@ impl Domain for Counters {
     }
 
     fn state_bytes(state: &Vec<i64>) -> usize {
-        state.len() * 8
+        state.iter().map(|added| if *added == LARGE { 1000 } else { 8 }).sum()
     }
 }
+
+/// A number that counts as a kilobyte of a counter's state.
+pub(crate) const LARGE: i64 = i64::MAX;
 
 pub(crate) const SHARD: ShardId = ShardId(1);
 
