@@ -246,7 +246,16 @@ impl Topic {
     }
 
     fn warning(self, input: Input) -> SqlError {
-        let (message, hint) = match self {
+        let (message, hint) = self.message_and_hint(input);
+        let warning = SqlError::new(SqlState::WARNING, message).with_hint(hint);
+        if (self, input) == (Self::Precedence, Input::File) {
+            return warning.with_remedy(Remedy::WithdrawAdHoc);
+        }
+        warning
+    }
+
+    fn message_and_hint(self, input: Input) -> (&'static str, &'static str) {
+        match self {
             Self::Move => (
                 "the file conflicts with legs that a planner has moved to another day or flight",
                 "A moved leg belongs to its new day and flight number. \
@@ -311,13 +320,7 @@ impl Topic {
                 "To accept the change of one date, apply it as an SSM with NEW XASM or CNL XASM. \
                  To accept all, add OVERWRITE, which reverts the other ASMs and planners' edits too.",
             ),
-        };
-
-        let warning = SqlError::new(SqlState::WARNING, message).with_hint(hint);
-        if (self, input) == (Self::Precedence, Input::File) {
-            return warning.with_remedy(Remedy::WithdrawAdHoc);
         }
-        warning
     }
 }
 
