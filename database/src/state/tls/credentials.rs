@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use rustls_pki_types::{ServerName, UnixTime};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::client::danger::ServerCertVerifier as _;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
 use tokio_rustls::rustls::server::danger::ClientCertVerifier;
@@ -103,17 +103,23 @@ impl Credentials {
                 return Err(unusable(&self.files.certificate, reason));
             }
         }
-        Ok(())
+
+        match (self.issuer_problem(current.pair.chain()), current.date_problem()) {
+            (Some(reason), None) => Err(unusable(&self.files.certificate, reason)),
+            _ => Ok(()),
+        }
     }
 
     /// Returns a warning if the certificate is rejected now, or expires soon.
     pub(super) fn warning(&self) -> Option<String> {
-        let soon = UnixTime::now().as_secs() + EXPIRY_WARNING_SECONDS;
-        let expiry = self.expires_at().filter(|expiry| *expiry < soon);
+        let now = UnixTime::now().as_secs();
+        let expiry =
+            self.expires_at().filter(|at| (now..now + EXPIRY_WARNING_SECONDS).contains(at));
         let expiry =
             expiry.map(|at| format!("{} expires at {}: renew it", self.first_to_expire(), utc(at)));
 
-        let reason = self.problem().or_else(|| self.path_problem()).or(expiry)?;
+        let reason = self.problem().or_else(|| self.path_problem()).or(expiry);
+        let reason = reason.or_else(|| self.issuer_problem(&[]))?;
         Some(format!("\"{}\": {reason}", self.files.certificate.display()))
     }
 
@@ -125,17 +131,19 @@ impl Credentials {
         self.pair.date_problem()
     }
 
-    /// Like [`Self::date_problem`], but also for the issuers.
+    /// Like [`Self::date_problem`], but also for the issuers up to a known authority.
     fn path_problem(&self) -> Option<String> {
         self.date_problem().or_else(|| {
-            let now = UnixTime::now().as_secs();
-            if self.authority.is_none() {
-                return path::issuer_problem(self.pair.chain(), now);
-            }
-
-            let expiry = self.expires_at().filter(|at| *at < now)?;
+            self.authority.as_ref()?;
+            let expiry = self.expires_at().filter(|at| *at < UnixTime::now().as_secs())?;
             Some(format!("{} expired at {}: renew it", self.first_to_expire(), utc(expiry)))
         })
+    }
+
+    /// Describes an invalid issuer below an unknown authority, unless the `working` chain shows that clients trust it.
+    fn issuer_problem(&self, working: &[CertificateDer<'_>]) -> Option<String> {
+        let problem = path::issuer_problem(self.pair.chain(), working, UnixTime::now().as_secs());
+        problem.filter(|_| self.authority.is_none())
     }
 
     /// Names the certificate that decides [`Self::expires_at`].

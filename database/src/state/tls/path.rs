@@ -22,15 +22,39 @@ pub(super) fn expiry(chain: &[CertificateDer<'_>], roots: &[CertificateDer<'_>])
     Some(expiry_from(&leaf, &intermediates, &roots, ISSUERS_MAX))
 }
 
-/// Describes why the intermediate that has issued the first certificate of a `chain` is not valid at `now`. Every client
-/// needs that one, whereas a later one can be a cross-signed copy of a root that clients trust directly.
-pub(super) fn issuer_problem(chain: &[CertificateDer<'_>], now: u64) -> Option<String> {
-    let (leaf, intermediates) = parse(chain)?;
-    let issuers = intermediates.iter().filter(|it| it.has_issued(&leaf));
+/// Describes the first intermediate on the path of a `chain` that is not valid at `now`.
+///
+/// The clients' roots are unknown, so that intermediate could be a cross-signed copy of one. It counts as such if the
+/// `working` chain, which may be empty, also does without a valid certificate for that issuer.
+pub(super) fn issuer_problem(
+    chain: &[CertificateDer<'_>],
+    working: &[CertificateDer<'_>],
+    now: u64,
+) -> Option<String> {
+    let (last, others) = follow_valid_issuers(chain, now)?;
+    let invalid = others.iter().find(|it| it.has_issued(&last))?;
+    if follow_valid_issuers(working, now).is_some_and(|(last, _)| invalid.has_issued(&last)) {
+        return None;
+    }
 
-    // One valid issuer suffices.
-    let problems: Option<Vec<_>> = issuers.map(|it| it.date_problem(now)).collect();
-    Some(format!("an intermediate certificate {}", problems?.first()?))
+    Some(format!(
+        "an intermediate certificate {}; if it is a cross-signed root, remove it from the file",
+        invalid.date_problem(now)?
+    ))
+}
+
+/// Returns the last certificate that the leaf reaches through valid issuers, and the intermediates off that path.
+fn follow_valid_issuers<'c>(
+    chain: &'c [CertificateDer<'_>],
+    now: u64,
+) -> Option<(Fields<'c>, Vec<Fields<'c>>)> {
+    let (mut last, mut others) = parse(chain)?;
+    while let Some(at) =
+        others.iter().position(|it| it.has_issued(&last) && it.date_problem(now).is_none())
+    {
+        last = others.remove(at);
+    }
+    Some((last, others))
 }
 
 /// Returns the leaf and the intermediates of a chain. It omits roots, because clients use their own copies.

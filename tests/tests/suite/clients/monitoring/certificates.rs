@@ -180,6 +180,31 @@ fn a_chain_may_end_with_an_expired_cross_signed_root() {
 
     assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
     wait_for_expiry(&site.start("second", &[]).unwrap(), "tls_certificate", 40.0);
+
+    // The working chain shows that clients trust this issuer directly.
+    site.issue("ca", 90, LOOPBACK);
+    site.append("node.crt", "cross.crt");
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "t\n");
+}
+
+#[test]
+fn an_expired_upper_intermediate_does_not_replace_a_working_chain() {
+    let (site, renewed) = (Site::new(), Site::new());
+    site.issue_chain(40);
+    let server = site.start("data", &[]).unwrap();
+
+    renewed.issue_chain(-1);
+    renewed.openssl(&format!("req {NEW_KEY} -subj /CN=lower -keyout lower.key -out lower.csr"));
+    renewed.openssl("x509 -req -in lower.csr -CA middle.crt -CAkey middle.key -out lower.crt");
+    renewed.issue("lower", 90, LOOPBACK);
+    renewed.append("node.crt", "lower.crt");
+    renewed.append("node.crt", "middle.crt");
+    for file in ["node.crt", "node.key"] {
+        fs::copy(renewed.path(file), site.path(file)).unwrap();
+    }
+
+    assert_eq!(server.run("SELECT pg_reload_conf();"), "f\n");
+    server.wait_for_log("if it is a cross-signed root, remove it from the file");
 }
 
 #[test]
