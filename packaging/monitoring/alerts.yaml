@@ -43,7 +43,7 @@ groups:
             Other nodes can reach the leaders. This node rejects writes and strong reads (57P03). Check its network, and
             search its log for "certificate" and "clone".
       - alert: RotabaseElectionsRepeat
-        # A failed node causes one round on each other node, whatever the number of shards. Transfers cause none.
+        # A failed node causes one round on each other node, for any number of shards. Transfers cause none.
         expr: max by (job) (increase(rotabase_election_rounds_total[15m])) > 3
         labels: { severity: warning }
         annotations:
