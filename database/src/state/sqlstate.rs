@@ -57,6 +57,10 @@ pub(crate) fn write_error(error: WriteError<Schedule>) -> SqlError {
         WriteError::Deadline => {
             error!(CANNOT_CONNECT_NOW, "write timed out before it was submitted to the log")
                 .with_detail("Nothing was stored.")
+                .with_hint(
+                    "Retry. If the error persists, look for a long write, a transaction that \
+                     holds these rows, or a stalled disk.",
+                )
         }
         WriteError::Overloaded => error!(TOO_MANY_CONNECTIONS, "too many commands are waiting")
             .with_detail("Nothing was stored."),

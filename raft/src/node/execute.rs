@@ -268,7 +268,7 @@ impl<D: Domain> Node<D> {
         let limits: WaitLimits = limits.into();
         let all = Deadlines::from_now(limits.timeouts.into());
         let mut until = all.started;
-        let leads = || self.inner.shard(shard).is_some_and(|here| here.leads());
+        let leads = || self.inner.shard(shard).is_some_and(|here| here.makes_progress());
 
         loop {
             let left = until.saturating_duration_since(tokio::time::Instant::now());

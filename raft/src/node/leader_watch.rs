@@ -27,6 +27,7 @@ impl LeaderWatch {
     pub(super) async fn run<D: Domain>(self: Arc<Self>, node: Weak<NodeInner<D>>) {
         while timeout(INTERVAL, self.stopped.notified()).await.is_err() {
             let Some(inner) = node.upgrade() else { return };
+            inner.shards.iter().for_each(|shard| shard.check_stall(INTERVAL));
             Node { inner }.leaders_last_seen();
         }
     }

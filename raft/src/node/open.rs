@@ -54,7 +54,7 @@ use crate::replica::type_config::{NodeAddress, ReplicaId, TypeConfig};
 use crate::row_locks::RowLocks;
 use crate::row_locks::held_rows::RemoteWaits;
 use crate::runtime::with_seed;
-use crate::shard::{Group, Shard};
+use crate::shard::{Group, Shard, StallWatch};
 use crate::storage::aggregate_source::Store;
 use crate::storage::shard_log::ShardLog;
 use crate::transactions::orders::PartOrders;
@@ -290,6 +290,7 @@ impl<D: Domain> Common<D> {
             orphaned: Arc::clone(&self.orphaned),
             leading: AtomicBool::new(false),
             leadership: AtomicU64::new(0),
+            stall: StallWatch::default(),
             stopping: AtomicBool::new(false),
         });
 

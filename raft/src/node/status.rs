@@ -90,7 +90,7 @@ impl<D: Domain> Node<D> {
     }
 
     /// Returns the shards in which this node cannot write now, because it cannot reach the leader, or is the leader and
-    /// has lost its quorum.
+    /// has lost its quorum or has stalled.
     pub fn leaderless(&self) -> impl Iterator<Item = ShardId> + '_ {
         let shards = if self.inner.follower.is_some() { 0 } else { self.shards() };
         (0..shards).map(ShardId).filter(|shard| !self.is_led(*shard))
@@ -98,7 +98,7 @@ impl<D: Domain> Node<D> {
 
     fn is_led(&self, shard: ShardId) -> bool {
         if let Some(here) = self.inner.shard(shard).filter(|here| here.leads()) {
-            return !here.has_lost_quorum();
+            return !here.has_lost_quorum() && !here.is_stalled();
         }
         self.inner.config.networked && self.inner.known_leader(shard).is_some()
     }

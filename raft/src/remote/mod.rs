@@ -417,7 +417,7 @@ pub(crate) async fn wait_for_rows<D: Domain>(
 }
 
 /// Queues a part in a local shard immediately. The returned future waits for the result. It times out only if the shard
-/// has other replicas and this node does not lead it.
+/// has other replicas, and has stalled or is not led by this node.
 fn decide<D: Domain>(
     shard: Arc<Shard<D>>,
     part: PartRequest<D>,
@@ -432,7 +432,7 @@ fn decide<D: Domain>(
         loop {
             match tokio::time::timeout(LEADER_WAIT_TIMEOUT, &mut response).await {
                 Ok(response) => return response.unwrap_or_else(|_| unavailable()),
-                Err(_) if shard.leads() || !shard.has_others() => {}
+                Err(_) if shard.makes_progress() || !shard.has_others() => {}
                 // If the part is decided later, the coordinator aborts it.
                 Err(_) => return unavailable(),
             }

@@ -1,5 +1,6 @@
 //! The shared state of one local shard: its replica, its leader task's queues, and its reservations and row locks.
 
+mod stall;
 mod status;
 pub(crate) mod write_search;
 
@@ -17,6 +18,7 @@ use rotabase_engine::threshold::Threshold;
 use tokio::sync::Notify;
 use uuid::Uuid;
 
+pub(crate) use self::stall::StallWatch;
 pub use self::status::ShardStatus;
 use crate::cluster::fitness::LeaderFitness;
 use crate::error::WriteError;
@@ -117,12 +119,17 @@ pub(crate) struct Shard<D: Domain> {
     pub(crate) leading: AtomicBool,
     /// The node-wide serial number of this shard's latest leadership, which orders leaderships by age.
     pub(crate) leadership: AtomicU64,
+    pub(crate) stall: StallWatch,
     pub(crate) stopping: AtomicBool,
 }
 
 impl<D: Domain> Shard<D> {
-    /// Queues a job for the leader task, or rejects it if the queue is full or closed.
+    /// Queues a job for the leader task, or rejects it if the queue is full or closed. A stalled shard rejects commands.
     pub(crate) fn enqueue(&self, job: Job<D>) {
+        if self.is_stalled() && job.requests().iter().any(|request| request.command.is_some()) {
+            return job.refuse(WriteError::Unavailable { shard: self.id });
+        }
+
         match self.queue.put(job) {
             None => {}
             Some((job, NotQueued::Closed)) => job.refuse(self.closed()),
@@ -154,8 +161,8 @@ impl<D: Domain> Shard<D> {
         }
     }
 
-    /// Reserves aggregates for a write. Never waits on a replica that does not lead, because the prepares of an earlier
-    /// leadership may stay reserved there indefinitely.
+    /// Reserves aggregates for a write. Never waits on a replica that does not lead or has stalled, because prepares
+    /// may stay reserved there indefinitely.
     pub(crate) fn reserve(
         &self,
         write: WriteId,
@@ -164,7 +171,9 @@ impl<D: Domain> Shard<D> {
     ) -> Reserved {
         let reserved = self.reservations.reserve(write, wanted.into(), may_wait);
         match reserved {
-            Reserved::Waiting(_) if !self.leads() && self.has_others() => Reserved::Elsewhere,
+            Reserved::Waiting(_) if !self.makes_progress() && self.has_others() => {
+                Reserved::Elsewhere
+            }
             reserved => reserved,
         }
     }

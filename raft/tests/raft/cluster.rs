@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::accounts::Accounts;
 use crate::history::entries;
-use crate::world::{Answer, execute, open};
+use crate::world::{Answer, execute, open, open_as};
 
 pub(crate) const NODES: u32 = 3;
 
@@ -27,11 +27,17 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     pub(crate) async fn start(shards: u16) -> Self {
+        Self::start_as(shards, false).await
+    }
+
+    /// Starts a cluster. `networked` nodes retry statements, and limit their wait for a leader.
+    pub(crate) async fn start_as(shards: u16, networked: bool) -> Self {
         let router = Router::new();
         let (mut logs, mut nodes) = (Vec::new(), Vec::new());
         for id in 1..=NODES {
             let log = MemoryLog::new(shards);
-            nodes.push(open(id, NODES, MemoryStore::new(Arc::clone(&log)), &router).await);
+            let store = MemoryStore::new(Arc::clone(&log));
+            nodes.push(open_as(id, NODES, networked, store, &router).await);
             logs.push(log);
         }
         Self { router, logs, nodes }

@@ -19,6 +19,7 @@ mod restart;
 mod round_trips;
 mod single_node;
 mod sockets;
+mod stalled_leader;
 mod transactions;
 mod versions;
 mod world;
