@@ -305,7 +305,10 @@ impl Merger<'_> {
             row.owner.rotation().is_some() || !row.leg.eq_ignoring_revision(known.leg())
         };
         if known.is_at_boundary && !has_flight && known.now.is_none_or(is_planned) {
-            self.result.tally.warnings.push(&LegWarning::CancelledAtBoundary(*known.leg()));
+            self.result.tally.warnings.push(&match known.now {
+                Some(_) => LegWarning::CancelledAtBoundary(*known.leg()),
+                None => LegWarning::UnfiledAtBoundary(*known.leg()),
+            });
         }
 
         if let Some(now) = known.now {

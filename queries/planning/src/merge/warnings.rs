@@ -72,6 +72,8 @@ pub(super) enum LegWarning {
     Doubled { added: Leg, outside: Leg },
     /// The file cancels a leg with planners' work, although its day of origin continues in the adjacent period.
     CancelledAtBoundary(Leg),
+    /// The same for a leg that a planner has deleted or moved, so that only its filing is removed.
+    UnfiledAtBoundary(Leg),
     /// The file adds or changes a leg of a flight and day of which another leg stays deleted.
     Incomplete { changed: Leg, deleted: Leg },
     /// A retiming across local midnight gives a leg the day of origin `day`.
@@ -123,7 +125,8 @@ impl LegWarning {
             Self::KeptOutside(_)
             | Self::Straddling(_)
             | Self::Doubled { .. }
-            | Self::CancelledAtBoundary(_) => Topic::Boundary,
+            | Self::CancelledAtBoundary(_)
+            | Self::UnfiledAtBoundary(_) => Topic::Boundary,
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
             Self::Displaced { .. } | Self::Revived { .. } => Topic::Displacement,
@@ -168,6 +171,9 @@ impl LegWarning {
             }
             Self::CancelledAtBoundary(leg) => {
                 (leg, "is cancelled, and loses its edits if the adjacent period has it".to_owned())
+            }
+            Self::UnfiledAtBoundary(leg) => {
+                (leg, "was moved or deleted, but returns if the adjacent period has it".to_owned())
             }
             Self::Incomplete { changed, deleted } => {
                 (changed, format!("follows the file, but {} stays deleted", deleted.label()))

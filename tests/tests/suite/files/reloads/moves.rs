@@ -284,6 +284,19 @@ async fn a_retiming_into_a_utc_period_names_both_legs() {
 }
 
 #[tokio::test]
+async fn a_moved_leg_at_a_boundary_is_not_reported_as_cancelled() {
+    let it = Series::new(&[1], DAY - 10).await;
+    it.planner((2, 2), Action::Move(3)).await;
+
+    let report = it.load(&timetable(&[], 0), (1, 1), REPLACE).await;
+    assert_eq!(it.days().await, [5]);
+    assert!(report.boundary.contains("was moved or deleted, but returns"), "{report:?}");
+
+    it.load(&timetable(&[2], 10), (2, 2), REPLACE).await;
+    assert_eq!(it.days().await, [2, 5]);
+}
+
+#[tokio::test]
 async fn a_leg_that_is_delayed_out_of_the_period_is_not_cancelled() {
     let it = Series::new(&[1], DAY - 10).await;
     it.planner((2, 2), Action::Delay(20)).await;
