@@ -10,6 +10,7 @@ use rotabase_queries::exec::Part;
 use rotabase_raft::{LockError, Row, RowLock};
 
 use super::commit::conflict_error;
+use super::concurrency::is_locking;
 use crate::state::node::COMMAND_DEADLINE;
 use crate::state::session::running;
 use crate::state::sqlstate;
@@ -67,8 +68,11 @@ pub(crate) async fn wait_for_writers(
     let ids: BTreeSet<_> = locked.iter().map(|(id, _)| *id).collect();
     let waiting = context.database.node().wait_for_writers(ids.into_iter().collect());
     tokio::select! { biased;
-        // Ignore a failed wait, because COMMIT still detects a concurrent change to a locked row.
-        _ = waiting => Ok(()),
+        waited = waiting => match waited {
+            Err(error) if is_locking(context) => Err(sqlstate::write_error(error)),
+            // COMMIT still detects a change to a locked row, and an optimistic transaction may fail there with 40001.
+            _ => Ok(()),
+        },
         error = lock_wait_ended(context, statement) => Err(error),
     }
 }
