@@ -51,7 +51,8 @@ impl CommitRequest {
 
     /// Returns the constraint that the event at `index` violates, if the transaction is locking.
     pub(super) fn violation_at(&self, index: usize, refusal: Option<&Refusal>) -> Option<SqlError> {
-        self.upserted.violation(&self.events, index, refusal).filter(|_| self.is_locking)
+        let violation = self.upserted.violation(&self.events, &self.replacements, index, refusal);
+        violation.filter(|_| self.is_locking)
     }
 
     /// Like [`Self::violation_at`], for the constraints that span aggregates, which the rehearsal does not check.

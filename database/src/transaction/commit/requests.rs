@@ -172,7 +172,9 @@ impl CommitRequest {
         match self.revisions.command(index, &self.events) {
             // Add the rotation instead of replacing one, because a concurrent transaction may have assigned another
             // rotation to the airplane.
-            Command::AssignRotation(rotation) if self.adds_rotations => {
+            Command::AssignRotation(rotation)
+                if self.adds_rotations && !self.replacements.contains(&index) =>
+            {
                 Command::AddRotation(rotation)
             }
             command => command,

@@ -63,8 +63,8 @@ impl OpenTransaction {
             Obstacle::Invalid { index, refusal } => (index, refusal),
         };
 
-        let events = self.draft.events();
-        match (self.upserted.violation(events, index, refusal.as_deref()), refusal) {
+        let (events, replacements) = (self.draft.events(), self.draft.replacements());
+        match (self.upserted.violation(events, replacements, index, refusal.as_deref()), refusal) {
             (Some(violation), _) => {
                 let context =
                     "rechecking an earlier write of this transaction after another commit";

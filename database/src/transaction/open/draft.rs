@@ -152,6 +152,10 @@ impl Draft {
         &self.events
     }
 
+    pub(super) fn replacements(&self) -> &BTreeSet<usize> {
+        &self.replacements
+    }
+
     /// Returns the approximate memory use in bytes.
     pub(super) fn bytes(&self) -> usize {
         self.bytes + self.held_bytes + self.legs.len() * 2 * size_of::<(LegId, usize)>()

@@ -4,7 +4,7 @@
 //! COMMIT validates the stored rows before these, so that a lost lock is not reported as a violation. A taken key of an
 //! upsert returns 40001, because its retry succeeds.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use rotabase_engine::planted::{self, Bug};
@@ -35,10 +35,12 @@ impl UpsertedEvents {
     }
 
     /// Returns the constraint that the event at `index` violates after another commit, or `None` for a conflict. Without a
-    /// `refusal`, its command would now have no effect.
+    /// `refusal`, its command would now have another effect. The `replacements` of an airplane's rotation are updates,
+    /// which violate no key.
     pub(crate) fn violation(
         &self,
         events: &[PendingEvent],
+        replacements: &BTreeSet<usize>,
         index: usize,
         refusal: Option<&Refusal>,
     ) -> Option<SqlError> {
@@ -53,7 +55,9 @@ impl UpsertedEvents {
         };
 
         let is_violation = match error.state {
-            SqlState::UNIQUE_VIOLATION => !self.0.iter().any(|it| it.contains(&index)),
+            SqlState::UNIQUE_VIOLATION => {
+                !replacements.contains(&index) && !self.0.iter().any(|it| it.contains(&index))
+            }
             SqlState::EXCLUSION_VIOLATION | SqlState::FOREIGN_KEY_VIOLATION => true,
             _ => false,
         };

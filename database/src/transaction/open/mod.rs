@@ -156,6 +156,9 @@ pub(crate) struct CommitRequest {
     /// An optimistic transaction needs recorded reads for that: if it saw an airplane without a rotation, it expects its
     /// own to be the only one.
     pub(crate) adds_rotations: bool,
+    /// The indexes of a locking transaction's events that have set `airplanes.rotation_id`. They are never added to
+    /// another assignment, because no validated read would reveal it after a lost lock.
+    pub(crate) replacements: BTreeSet<usize>,
     /// Whether its statements have locked the stored rows that they wrote.
     pub(crate) is_locking: bool,
     pub(crate) upserted: UpsertedEvents,
@@ -523,6 +526,8 @@ impl OpenTransaction {
         let serializable = has_events && self.is_serializable();
         let adds_rotations = self.adds_rotations();
         let is_locking = self.is_locking();
+        let replacements =
+            if is_locking { self.draft.replacements().clone() } else { BTreeSet::new() };
         let advice = self.conflict_advice();
         let first = self.view.first();
         let base = self.view.base().cloned();
@@ -558,6 +563,7 @@ impl OpenTransaction {
             leg_ids: self.leg_ids,
             serializable,
             adds_rotations,
+            replacements,
             is_locking,
             upserted: self.upserted,
             advice,

@@ -244,6 +244,7 @@ impl OpenTransaction {
             upserted: super::UpsertedEvents::default(),
             advice: super::ConflictAdvice::None,
             adds_rotations: false,
+            replacements: BTreeSet::new(),
         };
         Ok(Some(request))
     }

@@ -140,3 +140,42 @@ async fn a_transaction_that_has_lost_its_lock_cannot_overwrite_an_update() {
     holder.refused("COMMIT", "40001").await;
     assert_eq!(writer.one(MINUTES).await, "40");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn an_update_of_an_airplanes_rotation_conflicts_after_a_lost_lock() {
+    let cluster = Cluster::start_with_shards(3, 1);
+    let first = leader(&cluster, 1);
+    let (second, third) = (first % 3 + 1, (first + 1) % 3 + 1);
+    let writer = TestClient::strong(cluster.node(second)).await;
+    writer.run("INSERT INTO rotations (name) VALUES ('own'), ('other')").await;
+    let assign = |airplane: usize, rotation: &str| {
+        format!(
+            "UPDATE airplanes SET rotation_id = (SELECT id FROM rotations WHERE name = '{rotation}')
+             WHERE registration = 'D-RB{airplane}'"
+        )
+    };
+
+    // Each case has the writer's rotation, and the holder's next statement.
+    let query = "TABLE airplanes";
+    let cases = [("own", "COMMIT"), ("other", "COMMIT"), ("own", query), ("other", query)];
+    let mut holders = Vec::new();
+    for airplane in 0..cases.len() {
+        let insert = format!("INSERT INTO airplanes (registration) VALUES ('D-RB{airplane}')");
+        let holder = TestClient::strong(cluster.node(third)).await;
+        let locking = "SET rotabase.concurrency = locking";
+        holder.run_all(&[&insert, locking, "BEGIN", &assign(airplane, "own")]).await;
+        holders.push(holder);
+    }
+
+    cluster.node(third).signal("-STOP");
+    cluster.command(first, &["transfer-leader", "0", &second.to_string()]).expect_success();
+    for (airplane, (rotation, _)) in cases.iter().enumerate() {
+        writer.run(&assign(airplane, rotation)).await;
+    }
+    cluster.node(third).signal("-CONT");
+
+    for (holder, (_, statement)) in holders.iter().zip(cases) {
+        holder.refused(statement, "40001").await;
+    }
+    assert_eq!(writer.one("SELECT count(*) FROM airplane_rotations").await, "4");
+}
