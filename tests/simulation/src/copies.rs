@@ -5,14 +5,14 @@
 //! earlier one ([`crate::survivor`]). Each must serve and contain the expected events.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use object_store::memory::InMemory;
 use rotabase_backup::{Backup, BackupError, BackupWriter, Location, RecoveryTarget, RestoreTarget};
 use rotabase_engine::env::{Clock as _, Timestamp};
-use rotabase_engine::position::{Positions, ShardId};
+use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::writer::WriteTask;
 use uuid::Uuid;
 
@@ -38,12 +38,32 @@ pub(crate) struct Backups {
     place: Location,
     /// Whether the backup's end time came from a clock that was ahead. Later events may then have earlier timestamps.
     is_early: AtomicBool,
+    /// The positions that the barrier for that time returned.
+    barrier: Mutex<Positions>,
 }
 
 impl Backups {
     pub(crate) fn new() -> Arc<Self> {
         let place = Location::new("simulated", Arc::new(InMemory::new()));
-        Arc::new(Self { place, is_early: AtomicBool::new(false) })
+        Arc::new(Self { place, is_early: AtomicBool::new(false), barrier: Mutex::default() })
+    }
+
+    /// Returns the events that the backup must have if their timestamps precede its end time.
+    ///
+    /// A barrier advances only the clocks of the current leaders. A later leader whose clock is behind can give a later
+    /// write an earlier timestamp, which is the exception to invariant 9.
+    fn due(&self, all: &[CommittedEvent], world: &World, process: &Process) -> BTreeSet<Event> {
+        let barrier = self.barrier.lock().expect("nothing panics while it holds the positions");
+        let has_slow_clock = world.all_hosts().iter().any(|host| host.clock.was_behind());
+        let term = |shard, position: Position| {
+            process.store.log_store().leader_at(shard, position.index()).map(|leader| leader.term)
+        };
+
+        let mut due = all.to_vec();
+        if has_slow_clock {
+            due.retain(|it| term(it.shard, it.position) <= term(it.shard, barrier.get(it.shard)));
+        }
+        same(&due)
     }
 }
 
@@ -92,6 +112,11 @@ async fn take(
         {
             writer.save(*at).await?;
             copies.is_early.store(*is_early, Ordering::Relaxed);
+            copies
+                .barrier
+                .lock()
+                .expect("nothing panics while it holds the positions")
+                .clone_from(positions);
             wanted = None;
         }
         if wanted.is_none() {
@@ -116,9 +141,10 @@ pub(crate) async fn check(
     let complete: Vec<_> = hosts.iter().filter(|host| host.role != Role::WriteNode).collect();
     let sound = complete.iter().find_map(|host| {
         let process = host.process()?;
-        Some(happened(&entries(&*process.node.feed()).ok()?))
+        let all = happened(&entries(&*process.node.feed()).ok()?);
+        Some((copies.due(&all, world, &process), all))
     });
-    let Some(all) = sound else { return 0 };
+    let Some((due, all)) = sound else { return 0 };
     for host in &hosts {
         host.kill(false, |unsynced| unsynced);
     }
@@ -132,7 +158,7 @@ pub(crate) async fn check(
         }
         Err(error) => world.history.wrong(format!("no database of host {}: {error}", left.id)),
     }
-    if let Err(error) = check_copy(&all, copies, site, random).await {
+    if let Err(error) = check_copy(&all, &due, copies, site, random).await {
         world.history.wrong(format!("a database of a copy: {error}"));
     }
     survivor.check(&all, site, random).await.unwrap_or_else(|error| {
@@ -163,6 +189,7 @@ async fn of_disk(
 
 async fn check_copy(
     all: &[CommittedEvent],
+    due: &BTreeSet<Event>,
     copies: &Backups,
     site: &Site,
     random: &SeededRandom,
@@ -181,7 +208,7 @@ async fn check_copy(
     let until =
         instant.filter(|_| random.chance(500)).map_or(RecoveryTarget::End, RecoveryTarget::Instant);
     let events = restore(copy, until.clone(), site, random).await?;
-    compare(all, &events, &until, at)
+    compare(all, due, &events, &until, at)
 }
 
 /// Restores a backup on a new host, and returns its events.
@@ -208,6 +235,7 @@ pub(crate) async fn restore(
 
 fn compare(
     all: &[CommittedEvent],
+    due: &BTreeSet<Event>,
     events: &[CommittedEvent],
     until: &RecoveryTarget,
     at: i64,
@@ -221,7 +249,7 @@ fn compare(
         RecoveryTarget::Instant(instant) => (*instant, true),
         _ => (at, false),
     };
-    if let Some(missing) = happened.iter().find(|it| wanted(it.3, complete) && !has.contains(*it)) {
+    if let Some(missing) = due.iter().find(|it| wanted(it.3, complete) && !has.contains(*it)) {
         return Err(format!("{until:?}, complete up to {at}: it lacks {missing:?}"));
     }
     if exact && let Some(later) = has.iter().find(|it| !wanted(it.3, complete)) {

@@ -2,7 +2,7 @@
 //! projections on production's storage code, driven step by step.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -69,11 +69,18 @@ const MEMORY_BYTES: u64 = 1 << 30;
 pub(crate) struct HostClock {
     tasks: Arc<Tasks>,
     wrong_by: AtomicI64,
+    was_behind: AtomicBool,
 }
 
 impl HostClock {
     pub(crate) fn jump(&self, microseconds: i64) {
         self.wrong_by.store(microseconds, Ordering::Relaxed);
+        self.was_behind.fetch_or(microseconds < 0, Ordering::Relaxed);
+    }
+
+    /// Whether the clock has ever been behind simulated time.
+    pub(crate) fn was_behind(&self) -> bool {
+        self.was_behind.load(Ordering::Relaxed)
     }
 
     /// Whether the clock is ahead of simulated time.
@@ -209,7 +216,11 @@ impl Host {
         site: &Site,
         random: SeededRandom,
     ) -> Arc<Self> {
-        let clock = HostClock { tasks: Arc::clone(&site.tasks), wrong_by: AtomicI64::new(0) };
+        let clock = HostClock {
+            tasks: Arc::clone(&site.tasks),
+            wrong_by: AtomicI64::new(0),
+            was_behind: AtomicBool::new(false),
+        };
         let address = members.get(&id).cloned().unwrap_or_else(|| format!("host{id}"));
         Arc::new(Self {
             id,
