@@ -38,7 +38,7 @@ pub(crate) struct Backups {
     place: Location,
     /// Whether the backup's end time came from a clock that was ahead. Later events may then have earlier timestamps.
     is_early: AtomicBool,
-    /// The positions that the barrier for that time returned.
+    /// The positions that the barrier for that time returned, or that a member had already applied.
     barrier: Mutex<Positions>,
 }
 
@@ -51,7 +51,8 @@ impl Backups {
     /// Returns the events that the backup must have if their timestamps precede its end time.
     ///
     /// A barrier advances only the clocks of the current leaders. A later leader whose clock is behind can give a later
-    /// write an earlier timestamp, which is the exception to invariant 9.
+    /// write an earlier timestamp, which is the exception to invariant 9. Once any clock was behind, later terms
+    /// therefore do not count.
     fn due(&self, all: &[CommittedEvent], world: &World, process: &Process) -> BTreeSet<Event> {
         let barrier = self.barrier.lock().expect("nothing panics while it holds the positions");
         let has_slow_clock = world.all_hosts().iter().any(|host| host.clock.was_behind());
@@ -61,7 +62,10 @@ impl Backups {
 
         let mut due = all.to_vec();
         if has_slow_clock {
-            due.retain(|it| term(it.shard, it.position) <= term(it.shard, barrier.get(it.shard)));
+            due.retain(|it| {
+                let terms = term(it.shard, it.position).zip(term(it.shard, barrier.get(it.shard)));
+                terms.is_none_or(|(event, barrier)| event <= barrier)
+            });
         }
         same(&due)
     }
@@ -103,6 +107,7 @@ async fn take(
     let mut arriving = follow(world, conditions, source, client, &writer.resume(), true);
     let clock = world.clock_of(source.life.node_id);
     let mut wanted: Option<(i64, bool, Positions)> = None;
+    let mut applied = Positions::default();
     while let Some(message) = next(&mut arriving).await {
         if let Message::Rows(shard, rows) = message {
             writer.push(shard, &rows).await?;
@@ -112,14 +117,14 @@ async fn take(
         {
             writer.save(*at).await?;
             copies.is_early.store(*is_early, Ordering::Relaxed);
-            copies
-                .barrier
-                .lock()
-                .expect("nothing panics while it holds the positions")
-                .clone_from(positions);
+            applied.merge(positions);
+            *copies.barrier.lock().expect("nothing panics while it holds them") = applied.clone();
             wanted = None;
         }
         if wanted.is_none() {
+            for member in world.processes(Role::Member) {
+                applied.merge(&member.node.applied());
+            }
             let (now, is_early) = (clock.now_microseconds(), clock.is_ahead());
             let barrier = source.node.timestamp_barrier(Timestamp::from_microseconds(now), BARRIER);
             // More events can follow in the current microsecond. A real backup takes its time from an earlier heartbeat.
