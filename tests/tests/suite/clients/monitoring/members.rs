@@ -44,7 +44,9 @@ fn an_original_is_read_only_after_its_clone_has_taken_its_place() {
     cluster.change_peer_address(3);
     cluster.restart(3);
     let reached = "SELECT address FROM rotabase.nodes WHERE node = 3 AND connected;";
-    cluster.node(1).wait_for_output(reached, &format!("{}\n", cluster.peer(3)));
+    for peer in [1, 2] {
+        cluster.node(peer).wait_for_output(reached, &format!("{}\n", cluster.peer(3)));
+    }
 
     let original = Server::start_on(&original, &["--peer", &address]);
     original.wait_for_log(&format!("the cluster reaches node 3 at {}", cluster.peer(3)));
