@@ -268,7 +268,7 @@ impl<D: Domain> Node<D> {
         let limits: WaitLimits = limits.into();
         let all = Deadlines::from_now(limits.timeouts.into());
         let mut until = all.started;
-        let leads = || self.inner.shard(shard).is_some_and(|here| here.makes_progress());
+        let makes_progress = || self.inner.shard(shard).is_some_and(|here| here.makes_progress());
 
         loop {
             let left = until.saturating_duration_since(tokio::time::Instant::now());
@@ -279,7 +279,7 @@ impl<D: Domain> Node<D> {
             let response = tokio::time::timeout(slice, receive(&mut reply, &limits)).await;
             let error = match response {
                 Ok(Some(response)) => return Ok(response),
-                Err(_) if slice < left && (leads() || !reply.is_queued()) => continue,
+                Err(_) if slice < left && (makes_progress() || !reply.is_queued()) => continue,
                 // The leader has started on the statement, so wait longer for its outcome.
                 Err(_) if until < all.ended && !reply.is_queued() => {
                     until = all.ended;

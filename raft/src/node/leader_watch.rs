@@ -1,4 +1,4 @@
-//! Records when a node last knew a leader of every shard.
+//! Checks a node's shards for stalls, and records when it last knew a leader of every shard.
 //!
 //! A statement that has waited in a leader's queue needs this time to distinguish a leader transfer from a lost quorum.
 

@@ -3,8 +3,8 @@
 //! A leader task normally learns of a lost quorum when openraft rejects its next proposal. With a full window, it makes
 //! no next proposal. A stalled disk causes no rejection at all, because the heartbeats continue.
 //!
-//! A stall only keeps new writes out of the task's queue. The task itself keeps waiting, so the entries that it has
-//! proposed still commit if the quorum recovers.
+//! A stall keeps new writes out of the task's queue, and ends the waits of the queued ones. The task itself keeps
+//! waiting, so the entries that it has proposed still commit if the quorum recovers.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
