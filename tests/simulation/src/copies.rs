@@ -51,22 +51,23 @@ impl Backups {
     /// Returns the events that the backup must have if their timestamps precede its end time.
     ///
     /// A barrier advances only the clocks of the current leaders. A later leader whose clock is behind can give a later
-    /// write an earlier timestamp, which is the exception to invariant 9. Once any clock was behind, later terms
-    /// therefore do not count.
+    /// write an earlier timestamp, which is the exception to invariant 9. The events of such a leader therefore do not
+    /// count.
     fn due(&self, all: &[CommittedEvent], world: &World, process: &Process) -> BTreeSet<Event> {
         let barrier = self.barrier.lock().expect("nothing panics while it holds the positions");
-        let has_slow_clock = world.all_hosts().iter().any(|host| host.clock.was_behind());
-        let term = |shard, position: Position| {
-            process.store.log_store().leader_at(shard, position.index()).map(|leader| leader.term)
-        };
+        let leader = |shard, at: Position| process.store.log_store().leader_at(shard, at.index());
+        let hosts = world.all_hosts();
+        let was_behind =
+            |node| hosts.iter().any(|it| u64::from(it.id.0) == node && it.clock.was_behind());
 
         let mut due = all.to_vec();
-        if has_slow_clock {
-            due.retain(|it| {
-                let terms = term(it.shard, it.position).zip(term(it.shard, barrier.get(it.shard)));
-                terms.is_none_or(|(event, barrier)| event <= barrier)
-            });
-        }
+        due.retain(|it| {
+            let leaders =
+                leader(it.shard, it.position).zip(leader(it.shard, barrier.get(it.shard)));
+            leaders.is_none_or(|(of_event, of_barrier)| {
+                of_event.term <= of_barrier.term || !was_behind(of_event.node)
+            })
+        });
         same(&due)
     }
 }
