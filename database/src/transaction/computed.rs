@@ -17,7 +17,7 @@ use uuid::Uuid;
 
 use super::cascade::missing_cascade;
 use super::concurrency::is_locking;
-use super::locked_writes::{Repeatable, lock_and_repeat, note_upserted, note_written};
+use super::locked_writes::{Repeatable, lock_and_repeat, note_planned, note_upserted};
 use super::open_write::{Attempt, AttemptResult, classify, failed, has_changed, in_one_write};
 use super::stalled::StalledSnapshot;
 use super::{Commands, newest_snapshot, submit};
@@ -116,9 +116,7 @@ impl ComputedChange {
 
         match self.origin {
             Origin::Restored => note_upserted(context, &requests),
-            Origin::Planned { .. } => {
-                note_written(context, || requests.iter().map(Request::subject).collect());
-            }
+            Origin::Planned { .. } => note_planned(context, &requests),
         }
 
         for piece in self.pieces(requests) {

@@ -122,6 +122,13 @@ pub(crate) fn note_upserted(context: &mut StatementContext, requests: &[Request<
     });
 }
 
+/// Records the rows of a plan. It inserts only free keys, so a concurrently taken one returns 40001. Those keys need no
+/// further locks: new ids are generated, and a moved leg or an assignment's airplane is among the written rows.
+pub(crate) fn note_planned(context: &mut StatementContext, requests: &[Request<Schedule>]) {
+    note_written(context, || requests.iter().map(Request::subject).collect());
+    note_new_keys(context, Vec::new);
+}
+
 /// Ends one write of a `WITH`, or the whole run.
 pub(crate) fn end_part(context: &mut StatementContext) {
     if let (Some(written), Some(txn)) = (&mut context.parts.to_lock, context.transaction.open_mut())

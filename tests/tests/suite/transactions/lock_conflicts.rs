@@ -179,3 +179,33 @@ async fn an_update_of_an_airplanes_rotation_conflicts_after_a_lost_lock() {
     }
     assert_eq!(writer.one("SELECT count(*) FROM airplane_rotations").await, "4");
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_planned_assignment_conflicts_after_a_lost_lock() {
+    let cluster = Cluster::start_with_shards(3, 1);
+    let first = leader(&cluster, 1);
+    let (second, third) = (first % 3 + 1, (first + 1) % 3 + 1);
+    let writer = TestClient::strong(cluster.node(second)).await;
+    let schedule = [
+        AIRPORTS,
+        "INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-RBA', '320')",
+        "INSERT INTO rotations (name) VALUES ('open')",
+        "INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, aircraft_type,
+             departure_airport, arrival_airport, departure_time, arrival_time)
+         SELECT id, 'RB', 1, '2027-05-02', '320', 'FRA', 'MUC', '2027-05-02 08:00Z',
+             '2027-05-02 09:00Z' FROM rotations",
+    ];
+    writer.run_all(&schedule).await;
+
+    let assign = "CALL assign_open_rotations()";
+    let holder = TestClient::strong(cluster.node(third)).await;
+    holder.run_all(&["SET rotabase.concurrency = locking", "BEGIN", assign]).await;
+
+    cluster.node(third).signal("-STOP");
+    cluster.command(first, &["transfer-leader", "0", &second.to_string()]).expect_success();
+    writer.run(assign).await;
+    cluster.node(third).signal("-CONT");
+
+    holder.refused("COMMIT", "40001").await;
+    assert_eq!(writer.one("SELECT count(*) FROM airplane_rotations").await, "1");
+}
