@@ -300,6 +300,14 @@ impl Inner {
         {
             return Err(format!("{rollback}: use another node"));
         }
+        // An exchange of members would lead the peers back to this node, and could displace the clone too.
+        if let Some(clone) = self.displaced_by()
+            && request != AdminRequest::Status
+        {
+            return Err(format!(
+                "a clone at {clone} has taken this node's place: use another node"
+            ));
+        }
 
         match request {
             AdminRequest::Join { address, token } => {

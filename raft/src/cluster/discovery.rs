@@ -2,6 +2,9 @@
 //!
 //! The exchange uses the admin protocol, which authenticates a peer but does not require its membership. It changes only
 //! the [`AddressBook`]. Each Raft group still decides which replicas vote.
+//!
+//! An exchange can also reveal a clone. Two processes with one number can vote for two leaders in one term, so a node
+//! that finds its clone stops all Raft traffic and exchanges until it restarts.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,8 +45,7 @@ pub(super) struct OtherAddress {
 impl Cluster {
     /// Returns the address of a clone that has taken this node's place.
     pub fn displaced_by(&self) -> Option<String> {
-        let other = self.inner.other_address.lock().clone()?;
-        other.is_confirmed.then_some(other.address)
+        self.inner.displaced_by()
     }
 
     /// Sets the address of a further node that knows the members. Only the first call has an effect.
@@ -53,6 +55,11 @@ impl Cluster {
 }
 
 impl Inner {
+    pub(super) fn displaced_by(&self) -> Option<String> {
+        let other = self.other_address.lock().clone()?;
+        other.is_confirmed.then_some(other.address)
+    }
+
     /// Changes the address book, and passes the result to the network.
     pub(super) fn update_addresses(&self, change: impl FnOnce(&mut AddressBook)) {
         // Without the lock, an older list could overtake a newer one, whose new members would then count as removed.
@@ -62,13 +69,13 @@ impl Inner {
         self.network.admitted_up_to(book.list().last);
     }
 
-    /// Runs until the cluster is closed.
+    /// Runs until the cluster is closed, or a clone has displaced this node.
     pub(super) async fn discover(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
         let discovering = async {
             // A node does not notice that its peers lack its address, so it sends that address after each start.
             let mut is_introduced = false;
-            loop {
+            while self.displaced_by().is_none() {
                 tokio::time::sleep(INTERVAL).await;
                 let suspects_clone = self.other_address.lock().is_some();
                 if (!is_introduced || suspects_clone || self.lacks_peers())
@@ -101,7 +108,7 @@ impl Inner {
             async move {
                 match response.await.map(|it| unpack::<Result<AdminResponse, String>>(&it)) {
                     Some(Ok(Ok(AdminResponse::Members(known)))) => {
-                        self.detect_clone(&address, &known);
+                        self.detect_clone(&address, &known).await;
                         self.learn_members(known).is_ok()
                     }
                     _ => false,
@@ -111,11 +118,11 @@ impl Inner {
         join_all(exchanges).await.contains(&true)
     }
 
-    /// Records an [`OtherAddress`] in the response from the address `sender`, and warns once.
-    fn detect_clone(&self, sender: &str, known: &KnownMembers) {
+    /// Records an [`OtherAddress`] in the response from the address `sender`, warns once, and yields to a clone.
+    async fn detect_clone(&self, sender: &str, known: &KnownMembers) {
         let node = self.node_address.id;
         let Some(other) = known.reachable.get(&node) else { return };
-        if known.cluster != self.network.identity().0 {
+        if known.cluster != self.network.identity().0 || self.displaced_by().is_some() {
             return;
         }
         if *other == self.node_address.address {
@@ -123,13 +130,16 @@ impl Inner {
             return;
         }
 
-        let is_from_clone = sender == other;
-        match &mut *self.other_address.lock() {
-            Some(recorded) if recorded.address == *other => recorded.is_confirmed |= is_from_clone,
+        let is_from_other = sender == other;
+        let is_suspect = match &mut *self.other_address.lock() {
+            Some(recorded) if recorded.address == *other => is_from_other,
             // A process that no peer reaches has displaced no node.
-            _ if is_from_clone => {}
-            slot => *slot = Some(OtherAddress { address: other.clone(), is_confirmed: false }),
-        }
+            _ if is_from_other => false,
+            slot => {
+                *slot = Some(OtherAddress { address: other.clone(), is_confirmed: false });
+                false
+            }
+        };
 
         self.clone_warning.call_once(|| {
             tracing::warn!(
@@ -138,6 +148,21 @@ impl Inner {
                  clone or replace it with a node that has an empty directory"
             );
         });
+
+        if is_suspect && self.has_own_number(other).await {
+            self.network.yield_to_clone(other);
+            *self.other_address.lock() =
+                Some(OtherAddress { address: other.clone(), is_confirmed: true });
+            tracing::error!("a clone runs at {other}, so this node no longer votes or replicates");
+        }
+    }
+
+    /// Returns whether the process at `address` has this node's number. Its member list is no proof, because another
+    /// member can have moved to an address that it still lists for this node.
+    async fn has_own_number(&self, address: &str) -> bool {
+        let response = self.network.ask(address.to_owned(), pack(&AdminRequest::Status)).await;
+        let response = response.map(|it| unpack::<Result<AdminResponse, String>>(&it));
+        matches!(response, Some(Ok(Ok(AdminResponse::Status(it)))) if it.node_id == self.node_address.id)
     }
 
     pub(super) fn known_members(&self) -> KnownMembers {

@@ -46,6 +46,10 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
         None
     }
 
+    /// Stops all traffic with the members, because the process at the address `clone` has this node's number. A network
+    /// with one endpoint per number has no clones.
+    fn yield_to_clone(&self, _clone: &str) {}
+
     /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
 
@@ -96,6 +100,10 @@ impl ClusterNetwork for Network {
 
     fn rollback(&self) -> Option<&Rollback> {
         Self::rollback(self)
+    }
+
+    fn yield_to_clone(&self, clone: &str) {
+        Self::yield_to_clone(self, clone);
     }
 
     fn identity(&self) -> (Uuid, u16) {

@@ -162,8 +162,8 @@ impl IncomingConnection {
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("the peer is no longer a cluster member"));
             }
-            if let Some(rollback) = self.shared.rollback.detected() {
-                return Err(io::Error::other(rollback.to_string()));
+            if let Some(reason) = self.shared.exclusion() {
+                return Err(io::Error::other(reason));
             }
             let mut batch = None;
             for message in frame::messages(&body)? {

@@ -160,6 +160,8 @@ struct NetworkState {
     versions: Versions,
     peer_versions: PeerVersions,
     rollback: RollbackDetector,
+    /// The address of a clone that has taken this node's place.
+    displaced_by: OnceLock<String>,
     supervisor: Supervisor,
     security: Arc<dyn Security>,
     members: RwLock<Members>,
@@ -209,6 +211,7 @@ impl Network {
             versions,
             peer_versions: PeerVersions::default(),
             rollback: RollbackDetector::default(),
+            displaced_by: OnceLock::new(),
             supervisor: Supervisor::current(),
             security,
             members: RwLock::default(),
@@ -289,6 +292,13 @@ impl Network {
     /// Returns whether the data connection to a node is up.
     pub fn reaches(&self, node_id: NodeId) -> bool {
         self.shared.live(node_id, Purpose::Data).is_some()
+    }
+
+    /// Stops all traffic with the members, because the process at the address `clone` has this node's number.
+    pub(crate) fn yield_to_clone(&self, clone: &str) {
+        self.shared.displaced_by.get_or_init(|| clone.to_owned());
+        // A leader's replication streams would otherwise keep their connections.
+        std::mem::take(&mut *self.shared.links.lock()).values().for_each(|link| link.end());
     }
 
     /// Sends an admin request over a guest connection. Returns `None` if there is no response.
@@ -384,6 +394,13 @@ impl NetworkState {
         secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
+    /// Returns the reason why this node takes no part in Raft, if there is one.
+    fn exclusion(&self) -> Option<String> {
+        let displaced = |clone| format!("a clone at {clone} has taken this node's place");
+        let rollback = self.rollback.detected().map(Rollback::to_string);
+        rollback.or_else(|| self.displaced_by.get().map(displaced))
+    }
+
     /// Returns the reason to reject a connection, if there is one.
     fn examine(&self, hello: &Hello, version: u16) -> Option<Rejection> {
         if hello.purpose == Purpose::Guest {
@@ -405,8 +422,8 @@ impl NetworkState {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)
         } else if hello.to != here {
             format!("this is node {here}, not {}", hello.to)
-        } else if let Some(rollback) = self.rollback.detected() {
-            rollback.to_string()
+        } else if let Some(reason) = self.exclusion() {
+            reason
         } else if version < self.peer_versions.level() {
             format!(
                 "the cluster uses protocol version {}, not {version}",
@@ -452,12 +469,16 @@ impl NetworkState {
             return None;
         }
         let mut links = self.links.lock();
+        if self.displaced_by.get().is_some() {
+            return None;
+        }
+
         let start = || Link::start(node_id, purpose, self);
         Some(Arc::clone(links.entry((node_id, purpose)).or_insert_with(start)))
     }
 
     fn live(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
-        self.link(node_id, purpose)?.live().filter(|_| self.rollback.detected().is_none())
+        self.link(node_id, purpose)?.live().filter(|_| self.exclusion().is_none())
     }
 
     fn replica(&self, address: Address) -> Option<Replica> {

@@ -35,7 +35,7 @@ fn a_clone_does_not_start_until_the_operator_clears_it() {
 }
 
 #[test]
-fn an_original_is_read_only_after_its_clone_has_taken_its_place() {
+fn an_original_neither_writes_nor_votes_after_its_clone_has_taken_its_place() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let (original, address) = (cluster.directory().join("original"), cluster.peer(3).to_owned());
     // A killed node still knows its leaders after a restart.
@@ -55,6 +55,16 @@ fn an_original_is_read_only_after_its_clone_has_taken_its_place() {
 
     assert_eq!(cluster.node(3).run("SHOW transaction_read_only;"), "off\n");
     cluster.node(3).retry(insert);
+
+    // With the original's vote, node 2 would have a quorum.
+    cluster.kill(1);
+    cluster.kill(3);
+    cluster.kill(2);
+    cluster.restart(2);
+    let read = "SET rotabase.consistency = strong; TABLE airports;";
+    let error = cluster.node(2).psql_with(&["-v", "VERBOSITY=verbose"], read).err;
+    assert!(error.contains("57P03"), "{error}");
+    assert_eq!(original.run("SHOW transaction_read_only;"), "on\n");
 }
 
 #[test]
