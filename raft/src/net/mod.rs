@@ -298,7 +298,10 @@ impl Network {
     pub(crate) fn yield_to_clone(&self, clone: &str) {
         self.shared.displaced_by.get_or_init(|| clone.to_owned());
         // A leader's replication streams would otherwise keep their connections.
-        std::mem::take(&mut *self.shared.links.lock()).values().for_each(|link| link.end());
+        let links = std::mem::take(&mut *self.shared.links.lock());
+        for link in links.values() {
+            link.end();
+        }
     }
 
     /// Sends an admin request over a guest connection. Returns `None` if there is no response.
