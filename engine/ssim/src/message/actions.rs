@@ -372,7 +372,11 @@ impl<'a> Editor<'a> {
     /// Returns the departure on another day of origin that an SSM in UTC replaces with `legs`.
     fn retimed_by_new(&self, date: i32, legs: &[PlannedLeg]) -> Option<Selection> {
         let it = self.router.instruction;
-        let batch = self.batch.filter(|_| (it.kind, it.mode) == (Kind::Ssm, TimeMode::Utc))?;
+        if (it.kind, it.mode) != (Kind::Ssm, TimeMode::Utc) || it.remarks.keeps_other_days {
+            return None;
+        }
+
+        let batch = self.batch?;
         let new = on_local_date(first_leg(legs).filter(|first| utc_date(first) == date)?);
         let days = self.flights.get(&it.flight)?;
         let [selection] = select(days, date, it.kind, it.mode)[..] else { return None };
@@ -394,6 +398,7 @@ impl<'a> Editor<'a> {
             flight_day.withdraw_ad_hoc();
         }
         flight_day.has_utc_addition |= is_utc && it.kind == Kind::Asm;
+        flight_day.keeps_other_days |= it.remarks.keeps_other_days;
         // When clocks change, two UTC dates can have the same local date. Both departures then operate.
         let existing = departures(flight_day.visible(it.kind));
         let scheduled = if is_utc && it.kind == Kind::Asm { date } else { utc_date(&first) };

@@ -71,6 +71,8 @@ pub(super) struct FlightDay {
     pub(super) former_basic: Option<Vec<PlannedLeg>>,
     /// Whether an ASM in UTC has applied NEW to this day.
     pub(super) has_utc_addition: bool,
+    /// Whether a NEW has stated that this day operates beside the adjacent ones.
+    pub(super) keeps_other_days: bool,
     /// The findings are part of the day, so that skipping a message discards them too.
     pub(super) findings: Option<Box<MessageFindings>>,
 }

@@ -36,7 +36,7 @@ pub(super) struct Body {
     pub(super) stations: String,
     /// The equipment and leg lines.
     pub(super) lines: Vec<String>,
-    /// The segment lines and the remark.
+    /// The segment lines and the remarks.
     pub(super) segments: Vec<String>,
     pub(super) renumbered: Option<FlightId>,
 }

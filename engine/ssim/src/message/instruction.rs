@@ -11,6 +11,19 @@ use crate::value::TimeMode;
 /// flights, and exports must convey them. Without the remark they are refused.
 pub(super) const OVERLAP_REMARK: &str = "SI LEGS OVERLAP AS PLANNED";
 
+/// The remark with which a sender states that a NEW in UTC is no retiming of a flight on the other side of local
+/// midnight. Exports need it if both flights share a UTC date, and local time cannot represent the new one.
+pub(super) const OTHER_DAYS_REMARK: &str = "SI KEEP OTHER LOCAL DATES";
+
+/// The remarks of a sub-message that have an effect.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Remarks {
+    /// Whether it has [`OVERLAP_REMARK`].
+    pub(super) allows_overlap: bool,
+    /// Whether it has [`OTHER_DAYS_REMARK`].
+    pub(super) keeps_other_days: bool,
+}
+
 /// A departure airport and an arrival airport.
 pub(super) type Route = (AirportCode, AirportCode);
 
@@ -180,8 +193,7 @@ pub struct Instruction {
     pub(super) action: Action,
     /// Whether the SSM has `XASM`.
     pub(super) withdraws_ad_hoc: bool,
-    /// Whether the sub-message has [`OVERLAP_REMARK`].
-    pub(super) allows_overlap: bool,
+    pub(super) remarks: Remarks,
     pub(super) flight: FlightId,
     /// The dates. For REV, these are the present dates.
     pub(super) periods: Vec<DatePeriod>,

@@ -6,7 +6,7 @@ use super::dates::{MessageOptions, resembles_date};
 use super::envelope::{self, InputLine, MessageText};
 use super::error::{Cause, MessageError, MessagesRefused};
 use super::groups::{ParsedMessage, Reference, groups};
-use super::instruction::{Action, Instruction, Kind, OVERLAP_REMARK};
+use super::instruction::{Action, Instruction, Kind, OTHER_DAYS_REMARK, OVERLAP_REMARK, Remarks};
 use super::sub_message::{ActionLine, SubMessage, is_bare_action, resembles_data};
 use super::syntax;
 use super::unused::{Leftovers, quoted};
@@ -259,8 +259,12 @@ impl Parser {
             let (own, remark) = own.split_at(own.iter().position(is_remark).unwrap_or(own.len()));
             if let Some((first, lines)) = own.split_first() {
                 has_action = true;
-                let allows_overlap = remark.iter().any(|line| line.text == OVERLAP_REMARK);
-                let parsed = ActionLine::parse(first, (text.kind, mode), allows_overlap)
+                let has = |text: &str| remark.iter().any(|line| line.text == text);
+                let remarks = Remarks {
+                    allows_overlap: has(OVERLAP_REMARK),
+                    keeps_other_days: has(OTHER_DAYS_REMARK),
+                };
+                let parsed = ActionLine::parse(first, (text.kind, mode), remarks)
                     .and_then(|action| self.sub_message(&action, lines));
                 if let Err(cause) = parsed {
                     self.fail(first.number, cause);
@@ -279,7 +283,8 @@ impl Parser {
     /// `next` line, because it may be free text or belong to a message with a mistyped heading.
     fn remark(&mut self, lines: &[InputLine], next: Option<&InputLine>) {
         let Messages { leftovers, remark_lines, remark_line_count, .. } = &mut self.messages;
-        for line in lines.iter().filter(|line| line.text != OVERLAP_REMARK) {
+        let has_effect = |text: &str| [OVERLAP_REMARK, OTHER_DAYS_REMARK].contains(&text);
+        for line in lines.iter().filter(|line| !has_effect(&line.text)) {
             if is_remark(line) {
                 leftovers.text.add(line.number, &line.text, "a remark");
                 continue;

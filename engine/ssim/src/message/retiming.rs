@@ -61,7 +61,7 @@ pub fn displaced_legs(
 /// local midnight separates them. `exists` returns whether such an earlier leg is stored under its flight.
 pub(super) fn doubled(days: &FlightDays, exists: &dyn Fn(&PlannedLeg) -> bool) -> Vec<(Leg, Leg)> {
     let mut pairs = Vec::new();
-    for (day, own) in days.iter().filter(|(_, it)| it.has_utc_addition) {
+    for (day, own) in days.iter().filter(|(_, it)| it.has_utc_addition && !it.keeps_other_days) {
         let Some(added) = first_leg(own.effective().iter().filter(|it| it.is_stated)) else {
             continue;
         };
@@ -147,6 +147,10 @@ fn straddling(days: &FlightDays, changed: &[i32], pairs: &BTreeMap<i32, (Leg, Le
     for day in changed {
         let own = &days[day];
         if !pairs.contains_key(day) {
+            if own.keeps_other_days {
+                continue;
+            }
+
             let unchanged = neighbours(days, *day).filter(|it| it.former_basic.is_none());
             let unchanged = unchanged.flat_map(|it| first_legs(&it.basic));
             legs.extend(

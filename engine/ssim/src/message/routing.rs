@@ -335,7 +335,7 @@ impl Router<'_> {
         let it = self.instruction;
         let predecessors: Vec<Option<usize>> = legs
             .iter()
-            .map(|leg| predecessor(legs, &leg.leg).filter(|_| !it.allows_overlap))
+            .map(|leg| predecessor(legs, &leg.leg).filter(|_| !it.remarks.allows_overlap))
             .collect();
         let mut listed: Vec<(usize, &LegLine)> = indexes.iter().copied().zip(&it.legs).collect();
         listed.sort_by_key(|(at, _)| legs[*at].leg.block.departure());
@@ -368,7 +368,7 @@ impl Router<'_> {
         replaced: &[PlannedLeg],
     ) -> Result<Vec<PlannedLeg>, Cause> {
         let it = self.instruction;
-        let times = self.times(&it.legs, date, replaced, it.allows_overlap)?;
+        let times = self.times(&it.legs, date, replaced, it.remarks.allows_overlap)?;
         let mut legs = Vec::with_capacity(times.len());
         for ((leg_sequence, line), times) in (1..).zip(&it.legs).zip(times) {
             let departure_airport = line.departure.airport;

@@ -8,7 +8,9 @@ use super::dates::{MessageOptions, resembles_date};
 use super::elements::{share_terminal, unstored_part};
 use super::envelope::InputLine;
 use super::error::{Cause, MessageErrorKind};
-use super::instruction::{Action, DatePeriod, Element, Equipment, Instruction, Kind, LegLine};
+use super::instruction::{
+    Action, DatePeriod, Element, Equipment, Instruction, Kind, LegLine, Remarks,
+};
 use super::syntax;
 use super::unused::Leftovers;
 use crate::value::TimeMode;
@@ -63,7 +65,7 @@ pub(super) struct ActionLine<'a> {
     /// Whether TIM applies as well.
     also_retimes: bool,
     withdraws_ad_hoc: bool,
-    allows_overlap: bool,
+    remarks: Remarks,
     /// The secondary actions that add nothing, and the reasons.
     unused: Vec<&'a str>,
 }
@@ -72,7 +74,7 @@ impl<'a> ActionLine<'a> {
     pub(super) fn parse(
         line: &'a InputLine,
         (kind, mode): (Kind, TimeMode),
-        allows_overlap: bool,
+        remarks: Remarks,
     ) -> Result<Self, Cause> {
         use Action::{Ack, Adm, Con, Eqt, Nac, Tim};
         let expected = format!("an action of an {}, such as NEW, CNL or TIM", kind.code());
@@ -114,7 +116,7 @@ impl<'a> ActionLine<'a> {
             primary,
             also_retimes,
             withdraws_ad_hoc,
-            allows_overlap,
+            remarks,
             unused,
         })
     }
@@ -235,7 +237,7 @@ impl<'a> SubMessage<'a> {
             mode: action.mode,
             action: action.primary,
             withdraws_ad_hoc: action.withdraws_ad_hoc,
-            allows_overlap: action.allows_overlap,
+            remarks: action.remarks,
             flight: syntax::designator(flight.split(['/', ' ']).next().unwrap_or_default())?,
             periods: Vec::new(),
             revised_periods: Vec::new(),

@@ -23,7 +23,7 @@ use rotabase_engine::schedule::{AirportCode, DayOfOrigin, FlightId, Leg, LegId};
 use super::clock::{self, UtcOffsets, local_date, utc_date};
 use super::dates::{date_text, period_line};
 use super::difference::{Body, Notation};
-use super::instruction::{Action, Kind};
+use super::instruction::{Action, Kind, OTHER_DAYS_REMARK};
 use super::sent_leg::{SentLeg, are_alike, are_renumbered};
 use super::syntax;
 use super::unsent::{UnsentField, UnsentFields};
@@ -303,11 +303,16 @@ impl<'a> MessageWriter<'a> {
         {
             return None;
         }
-        let bodies = match change.renumbered {
+        let mut bodies = match change.renumbered {
             Some(flight) => vec![Body { renumbered: Some(flight), ..Body::of(Action::Flt) }],
             None => Notation { kind, mode, date, offsets: self.offsets }
                 .describe(&change.before, &change.after)?,
         };
+        if mode == TimeMode::Utc && change.identity != Identity::Stable {
+            for body in bodies.iter_mut().filter(|it| it.action == Action::New) {
+                body.segments.push(OTHER_DAYS_REMARK.to_owned());
+            }
+        }
         Some(Described { kind, mode, date, bodies })
     }
 

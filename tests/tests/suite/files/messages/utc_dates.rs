@@ -75,3 +75,24 @@ fn flights_without_a_time_zone_leave_a_date_before_others_move_onto_it() {
     publish(&servers, &edit, ")");
     publish(&servers, &shift(-40, "true"), ")");
 }
+
+#[test]
+fn new_flight_in_the_repeated_hour_keeps_the_flight_before_local_midnight() {
+    // Both flights depart on 24 October in UTC. The new one arrives at the first 02:30, which needs UTC.
+    let insert = "INSERT INTO legs (carrier, flight_number, day_of_origin, departure_airport,
+            arrival_airport, departure_time, arrival_time)
+        VALUES ('RB', 100, '2026-10-25', 'FRA', 'MUC', '2026-10-24 23:30Z', '2026-10-25 00:30Z')";
+
+    for options in [")", AD_HOC] {
+        let [sender, partner] = [with_airports(), with_airports()];
+        for server in [&sender, &partner] {
+            apply(server, "SSM|LT|NEW|RB100|24OCT26 24OCT26 6|J 320 Y|FRA2000 MUC2100");
+        }
+
+        let messages = messages_for(&sender, insert, options);
+        let notices = deliver(&partner, &messages);
+        assert!(messages[3..].starts_with("|UTC|NEW|"), "{messages}");
+        assert_eq!(schedule(&partner), schedule(&sender), "{messages}");
+        assert!(!notices.contains("WARNING"), "{notices}");
+    }
+}
