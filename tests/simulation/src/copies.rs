@@ -24,7 +24,8 @@ use crate::network_conditions::Conditions;
 use crate::oracles::entries;
 use crate::random::SeededRandom;
 use crate::survivor::Survivor;
-use rotabase_raft::type_config::NodeId;
+use rotabase_raft::placement::first_replica_id;
+use rotabase_raft::type_config::{NodeId, ReplicaId};
 
 /// The time limit for a restored or recovered database to start serving.
 const TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,15 +58,20 @@ impl Backups {
         let barrier = self.barrier.lock().expect("nothing panics while it holds the positions");
         let leader = |shard, at: Position| process.store.log_store().leader_at(shard, at.index());
         let hosts = world.all_hosts();
-        let was_behind =
-            |node| hosts.iter().any(|it| u64::from(it.id.0) == node && it.clock.was_behind());
+        let was_behind = |shard, replica| {
+            match hosts.iter().find(|it| first_replica_id(it.id, shard) == replica) {
+                Some(host) => host.clock.was_behind(),
+                // A write node's replica gets a new id with each move, so any write node may have hosted it.
+                None => hosts.iter().any(|it| it.role == Role::WriteNode && it.clock.was_behind()),
+            }
+        };
 
         let mut due = all.to_vec();
         due.retain(|it| {
             let leaders =
                 leader(it.shard, it.position).zip(leader(it.shard, barrier.get(it.shard)));
             leaders.is_none_or(|(of_event, of_barrier)| {
-                of_event.term <= of_barrier.term || !was_behind(of_event.node)
+                of_event.term <= of_barrier.term || !was_behind(it.shard, ReplicaId(of_event.node))
             })
         });
         same(&due)
