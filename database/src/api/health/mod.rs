@@ -352,6 +352,9 @@ impl Health for DatabaseHealth {
                 if let Some(rollback) = self.database.rollback() {
                     return Err(format!("{rollback}. {}", rollback.remedy()));
                 }
+                if let Some(clone) = self.database.displaced_by() {
+                    return Err(format!("a clone at {clone} has taken this node's place"));
+                }
                 if self.database.is_removed() {
                     return Err("this node was removed from the cluster".to_owned());
                 }

@@ -48,9 +48,12 @@ fn an_original_neither_writes_nor_votes_after_its_clone_has_taken_its_place() {
         cluster.node(peer).wait_for_output(reached, &format!("{}\n", cluster.peer(3)));
     }
 
-    let original = Server::start_on(&original, &["--peer", &address]);
+    // A node that is killed just after its join may not have recorded a commit index, and then knows only this peer.
+    let original = Server::start_on(&original, &["--peer", &address, "--join", cluster.peer(1)]);
     original.wait_for_log(&format!("the cluster reaches node 3 at {}", cluster.peer(3)));
     original.wait_for_output("SHOW transaction_read_only;", "on\n");
+    let (status, reason) = original.http("/readyz");
+    assert!(status.contains("503") && reason.contains("a clone at"), "{status}: {reason}");
     let insert = "INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING;";
 
     assert_eq!(cluster.node(3).run("SHOW transaction_read_only;"), "off\n");
