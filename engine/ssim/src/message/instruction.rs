@@ -16,12 +16,29 @@ pub(super) const OVERLAP_REMARK: &str = "SI LEGS OVERLAP AS PLANNED";
 pub(super) const OTHER_DAYS_REMARK: &str = "SI KEEP OTHER LOCAL DATES";
 
 /// The remarks of a sub-message that have an effect.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Remarks {
     /// Whether it has [`OVERLAP_REMARK`].
     pub(super) allows_overlap: bool,
-    /// Whether it has [`OTHER_DAYS_REMARK`].
+    /// Whether it is a NEW with [`OTHER_DAYS_REMARK`].
     pub(super) keeps_other_days: bool,
+}
+
+impl Remarks {
+    pub(super) fn of(action: Action, has_line: impl Fn(&str) -> bool) -> Self {
+        Self {
+            allows_overlap: has_line(OVERLAP_REMARK),
+            keeps_other_days: action == Action::New && has_line(OTHER_DAYS_REMARK),
+        }
+    }
+
+    pub(super) fn contains(self, line: &str) -> bool {
+        match line {
+            OVERLAP_REMARK => self.allows_overlap,
+            OTHER_DAYS_REMARK => self.keeps_other_days,
+            _ => false,
+        }
+    }
 }
 
 /// A departure airport and an arrival airport.

@@ -6,7 +6,7 @@ use super::dates::{MessageOptions, resembles_date};
 use super::envelope::{self, InputLine, MessageText};
 use super::error::{Cause, MessageError, MessagesRefused};
 use super::groups::{ParsedMessage, Reference, groups};
-use super::instruction::{Action, Instruction, Kind, OTHER_DAYS_REMARK, OVERLAP_REMARK, Remarks};
+use super::instruction::{Action, Instruction, Kind, Remarks};
 use super::sub_message::{ActionLine, SubMessage, is_bare_action, resembles_data};
 use super::syntax;
 use super::unused::{Leftovers, quoted};
@@ -257,21 +257,19 @@ impl Parser {
             (own, rest) =
                 rest.split_at(1 + following.iter().position(ends).unwrap_or(following.len()));
             let (own, remark) = own.split_at(own.iter().position(is_remark).unwrap_or(own.len()));
+
+            let mut applied = Remarks::default();
             if let Some((first, lines)) = own.split_first() {
                 has_action = true;
-                let has = |text: &str| remark.iter().any(|line| line.text == text);
-                let remarks = Remarks {
-                    allows_overlap: has(OVERLAP_REMARK),
-                    keeps_other_days: has(OTHER_DAYS_REMARK),
-                };
-                let parsed = ActionLine::parse(first, (text.kind, mode), remarks)
+                let parsed = ActionLine::parse(first, (text.kind, mode), remark)
+                    .inspect(|action| applied = action.remarks)
                     .and_then(|action| self.sub_message(&action, lines));
                 if let Err(cause) = parsed {
                     self.fail(first.number, cause);
                 }
             }
             if !remark.is_empty() {
-                self.remark(remark, rest.first());
+                self.remark(remark, applied, rest.first());
             }
         }
         if !has_action {
@@ -279,12 +277,11 @@ impl Parser {
         }
     }
 
-    /// Records the `lines` of a remark. Those that lack `SI` may be a mistyped sub-message. Rejects an action as the
-    /// `next` line, because it may be free text or belong to a message with a mistyped heading.
-    fn remark(&mut self, lines: &[InputLine], next: Option<&InputLine>) {
+    /// Records the `lines` of a remark that are not `applied`. Those that lack `SI` may be a mistyped sub-message.
+    /// Rejects an action as the `next` line, because it may be free text or belong to a message with a mistyped heading.
+    fn remark(&mut self, lines: &[InputLine], applied: Remarks, next: Option<&InputLine>) {
         let Messages { leftovers, remark_lines, remark_line_count, .. } = &mut self.messages;
-        let has_effect = |text: &str| [OVERLAP_REMARK, OTHER_DAYS_REMARK].contains(&text);
-        for line in lines.iter().filter(|line| !has_effect(&line.text)) {
+        for line in lines.iter().filter(|line| !applied.contains(&line.text)) {
             if is_remark(line) {
                 leftovers.text.add(line.number, &line.text, "a remark");
                 continue;

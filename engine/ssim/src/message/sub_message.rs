@@ -65,7 +65,7 @@ pub(super) struct ActionLine<'a> {
     /// Whether TIM applies as well.
     also_retimes: bool,
     withdraws_ad_hoc: bool,
-    remarks: Remarks,
+    pub(super) remarks: Remarks,
     /// The secondary actions that add nothing, and the reasons.
     unused: Vec<&'a str>,
 }
@@ -74,7 +74,7 @@ impl<'a> ActionLine<'a> {
     pub(super) fn parse(
         line: &'a InputLine,
         (kind, mode): (Kind, TimeMode),
-        remarks: Remarks,
+        remark: &[InputLine],
     ) -> Result<Self, Cause> {
         use Action::{Ack, Adm, Con, Eqt, Nac, Tim};
         let expected = format!("an action of an {}, such as NEW, CNL or TIM", kind.code());
@@ -116,7 +116,7 @@ impl<'a> ActionLine<'a> {
             primary,
             also_retimes,
             withdraws_ad_hoc,
-            remarks,
+            remarks: Remarks::of(primary, |text| remark.iter().any(|line| line.text == text)),
             unused,
         })
     }

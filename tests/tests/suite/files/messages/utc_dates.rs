@@ -93,6 +93,18 @@ fn new_flight_in_the_repeated_hour_keeps_the_flight_before_local_midnight() {
         let notices = deliver(&partner, &messages);
         assert!(messages[3..].starts_with("|UTC|NEW|"), "{messages}");
         assert_eq!(schedule(&partner), schedule(&sender), "{messages}");
-        assert!(!notices.contains("WARNING"), "{notices}");
+        assert!(!notices.contains("WARNING") && !notices.contains("SI KEEP"), "{notices}");
+    }
+}
+
+#[test]
+fn misplaced_remark_about_other_days_is_reported_as_ignored() {
+    let server = with_airports();
+    for message in [
+        "SSM|UTC|NEW|RB100|24OCT26 24OCT26 6|J 320 Y|FRA2000 MUC2100|//",
+        "SSM|UTC|TIM|RB100|24OCT26 24OCT26 6|FRA2010 MUC2110",
+    ] {
+        let notices = deliver(&server, &format!("{message}|SI KEEP OTHER LOCAL DATES"));
+        assert!(notices.contains("SI KEEP OTHER LOCAL DATES"), "{notices}");
     }
 }
