@@ -24,8 +24,10 @@ impl Sheet<'_> {
         if let Some(field) = self.field(ColumnId::Id).or(self.field(ColumnId::ExportStamp)) {
             let name = field.name();
             return Err(bad_file("a complete schedule cannot have leg ids or export stamps")
-                .with_detail(format!("The file has {name}, so it is an export."))
-                .with_hint("Import it as an update of existing rows, or remove that column."));
+                .with_detail(format!(
+                    "The file has {name}, so it is an export, which includes the planners' edits."
+                ))
+                .with_hint("Import it as an update of existing rows."));
         }
         if self.numbers_flights() {
             return Err(bad_file("a complete schedule cannot use number_flights_from")

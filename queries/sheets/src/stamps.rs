@@ -18,7 +18,7 @@ use crate::legs::date;
 use crate::parsed::Parsed;
 use crate::recognise::Recognised;
 use crate::sheet::Sheet;
-use crate::tables::{ColumnId, Kind};
+use crate::tables::{ColumnId, Kind, Usage};
 use crate::time_modes::own_base;
 use crate::values::dates::{Calendar, weekday};
 use crate::values::times::{TimeBase, moment};
@@ -207,6 +207,22 @@ pub struct Export {
     pub lacks_rows: bool,
     /// Whether a sheet of legs has the same flights. The rows are then only those of the edited flights.
     pub is_beside_legs: bool,
+    /// Whether the sheet of flights has the headings of an export, even if it lacks the ids or the stamps.
+    pub has_headings: bool,
+}
+
+/// Returns whether a sheet of flights has a read-only column of an export, or all columns that describe its legs.
+pub(crate) fn has_export_headings(sheet: &Sheet<'_>) -> bool {
+    use ColumnId::{ExportStamp, Id, Revision, RotationId};
+
+    let is_read_only = |field: &Field<'_>| {
+        field.column().is_some_and(|it| it.usage == Usage::ReadOnly && it.title() == field.heading)
+    };
+    let mut exported = sheet.table.columns.iter().filter(|it| {
+        matches!(it.usage, Usage::Required | Usage::Optional)
+            && !matches!(it.id, Id | RotationId | Revision | ExportStamp)
+    });
+    sheet.fields.iter().any(is_read_only) || exported.all(|it| sheet.has(it.id))
 }
 
 pub(crate) fn parse<'s>(sheet: &'s Sheet<'s>) -> Parsed<'s, ExportedSeries> {

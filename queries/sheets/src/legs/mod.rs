@@ -117,6 +117,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     unnumbered::number(sheet, &flights, &mut legs, &rows, &mut known.flight_numbers)?;
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
+    rows.export.has_headings = stamps::has_export_headings(sheet);
 
     sort_by_flight(&mut legs, &rows);
     through_rows::check(sheet, &mut legs, &rows);
