@@ -13,13 +13,14 @@ use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::sync::{Notify, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
+use super::connect_failures::ConnectFailures;
 use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind};
 use super::handshake::{self, Hello, Purpose, introduce};
 use super::outbox::{Message, NotSent, Outbox};
 use super::{Connection, NetworkState, Traffic};
 use crate::replica::type_config::NodeId;
 
-/// The timeout for establishing a connection.
+/// The timeout for establishing a connection to a resolved address.
 const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The initial reconnect delay, which doubles after each failure.
@@ -151,13 +152,14 @@ impl Link {
         let mut pause = PAUSE_MIN;
         let mut was_connected = false;
         let mut is_again = false;
+        let mut failures = ConnectFailures::default();
 
         loop {
-            let (dialling, mut stopped, traffic) = {
+            let (dialling, address, mut stopped, traffic) = {
                 let Some(shared) = shared.upgrade() else { return };
                 let Some(address) = shared.address_of(self.target) else { return };
-                let dialling = self.dial(Arc::clone(&shared), address);
-                (dialling, shared.stop.subscribe(), Arc::clone(&shared.traffic))
+                let dialling = self.dial(Arc::clone(&shared), address.clone());
+                (dialling, address, shared.stop.subscribe(), Arc::clone(&shared.traffic))
             };
             let connected = tokio::select! {
                 connected = dialling => connected,
@@ -167,6 +169,7 @@ impl Link {
             match connected {
                 Ok((connection, version)) => {
                     (pause, was_connected) = (PAUSE_MIN, true);
+                    failures.note_success(self.target);
                     let error = tokio::select! {
                         error = self.drive((connection, version), is_again, traffic, &shared) => error,
                         _ = stopped.wait_for(|stopped| *stopped) => io::ErrorKind::Interrupted.into(),
@@ -180,6 +183,10 @@ impl Link {
                 }
                 Err(error) => {
                     tracing::debug!(node_id = %self.target, purpose = ?self.purpose, %error, "could not connect");
+                    if self.purpose == Purpose::Control {
+                        failures.note_failure(self.target, &address, &error);
+                    }
+
                     let refused = error.kind() == io::ErrorKind::ConnectionRefused;
                     // The peer's process has exited. Only the control connection reports it, to avoid duplicates.
                     if refused
@@ -213,10 +220,13 @@ impl Link {
             purpose: self.purpose,
         };
         async move {
+            let target = shared.resolver.resolve(&address).await?;
             let dial = || async {
-                tokio::time::timeout(CONNECT_TIMEOUT, shared.dial(&address))
+                let connecting =
+                    async { shared.security.client(target.connect().await?, &address).await };
+                tokio::time::timeout(CONNECT_TIMEOUT, connecting)
                     .await
-                    .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+                    .unwrap_or_else(|_| Err(target.explain(io::ErrorKind::TimedOut.into())))
             };
             let greeted = introduce(dial, &hello, shared.versions).await;
             let rejection = greeted.as_ref().err().and_then(|error| error.get_ref());

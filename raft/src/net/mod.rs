@@ -17,6 +17,7 @@
 //! - The requests on one connection are delivered in order and at most once.
 
 mod address_conflict;
+mod connect_failures;
 pub mod feature;
 pub mod frame;
 #[cfg(any(fuzzing, clippy))]
@@ -27,6 +28,7 @@ mod link;
 mod message;
 pub mod outbox;
 mod peer_versions;
+mod resolver;
 mod rollback;
 
 use std::collections::BTreeMap;
@@ -61,6 +63,7 @@ use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection, STREAM_WINDOW, Streaming};
 use self::message::{Address, AppendResponse, Streamed, Transferred};
 use self::peer_versions::PeerVersions;
+pub use self::resolver::{Resolved, Resolver};
 pub use self::rollback::Rollback;
 use self::rollback::RollbackDetector;
 use crate::metrics::add;
@@ -164,6 +167,7 @@ struct NetworkState {
     displaced_by: OnceLock<String>,
     supervisor: Supervisor,
     security: Arc<dyn Security>,
+    resolver: Resolver,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
     services: RwLock<BTreeMap<u8, Arc<dyn Service>>>,
@@ -214,6 +218,7 @@ impl Network {
             displaced_by: OnceLock::new(),
             supervisor: Supervisor::current(),
             security,
+            resolver: Resolver::default(),
             members: RwLock::default(),
             replicas: RwLock::default(),
             services: RwLock::default(),
@@ -307,7 +312,7 @@ impl Network {
     /// Sends an admin request over a guest connection. Returns `None` if there is no response.
     pub async fn ask(&self, address: &str, request: &[u8]) -> Option<Bytes> {
         let security = &*self.shared.security;
-        ask_as_guest(address, security, request, HANDSHAKE_TIMEOUT).await.ok()
+        ask_through(&self.shared.resolver, address, security, request, HANDSHAKE_TIMEOUT).await.ok()
     }
 
     /// Returns the highest protocol version that all members support. Features of later versions must not be sent or
@@ -352,17 +357,28 @@ impl Network {
     }
 }
 
-/// Sends one request over a new guest connection, and returns the response.
+/// Sends one request over a new guest connection, and returns the response. `deadline` starts once the address is resolved.
 pub async fn ask_as_guest(
     address: &str,
     security: &dyn Security,
     request: &[u8],
     deadline: Duration,
 ) -> io::Result<Bytes> {
+    ask_through(&Resolver::default(), address, security, request, deadline).await
+}
+
+async fn ask_through(
+    resolver: &Resolver,
+    address: &str,
+    security: &dyn Security,
+    request: &[u8],
+    deadline: Duration,
+) -> io::Result<Bytes> {
+    let target = resolver.resolve(address).await?;
     let asked = async {
         let (from, to) = (NodeId::default(), NodeId::default());
         let hello = Hello { cluster: Uuid::nil(), shards: 0, from, to, purpose: Purpose::Guest };
-        let dial = || async { security.client(TcpStream::connect(address).await?, address).await };
+        let dial = || async { security.client(target.connect().await?, address).await };
         let (mut connection, _) = handshake::introduce(dial, &hello, Versions::SUPPORTED).await?;
         connection.write_all(&frame::single(kind::CALL, request)).await?;
         connection.flush().await?;
@@ -384,12 +400,6 @@ impl NetworkState {
 
     fn address_of(&self, node_id: NodeId) -> Option<String> {
         self.members.read().get(&node_id).cloned()
-    }
-
-    async fn dial(&self, address: &str) -> io::Result<Connection> {
-        let socket = TcpStream::connect(address).await?;
-        socket.set_nodelay(true)?;
-        self.security.client(socket, address).await
     }
 
     async fn secure(&self, socket: TcpStream) -> io::Result<Connection> {

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio::time::Instant;
 
 use super::options::PeerOptions;
-use super::start_checks::{check_can_join, check_not_cloned};
+use super::start_checks::{check_can_join, check_not_cloned, warn_of_loopback_name};
 use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
 use crate::state::sqlstate::utc;
 
@@ -71,6 +71,7 @@ pub(crate) async fn open(
         .await
         .map_err(|error| error!(IO_ERROR, "could not listen on {}: {error}", peer.address))?;
     let address = advertised_address(&peer.address, &listener);
+    warn_of_loopback_name(&address, &listener);
 
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
     let Admission { cluster, shards, node_id, members, level } = admission;

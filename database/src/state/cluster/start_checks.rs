@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::io;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,6 +13,7 @@ use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask, known_members};
 use rotabase_raft::net::{Identity, Security};
+use tokio::net::TcpListener;
 
 use super::{CLUSTER_DIRECTORY, is_member};
 use crate::state::node::{LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
@@ -83,6 +85,26 @@ async fn runs_at(address: &str, identity: &Identity, security: &dyn Security) ->
         tokio::time::timeout(PROBE_TIMEOUT, ask(address, security, &AdminRequest::Status)).await;
     let Ok(Ok(Ok(AdminResponse::Status(status)))) = response else { return false };
     (status.cluster, status.node_id) == (identity.cluster, identity.node_id)
+}
+
+/// Logs a warning if the host name in the peer address has resolved to loopback, as a host's own name does on Debian.
+/// Other hosts resolve it to another address, at which this node does not listen.
+pub(super) fn warn_of_loopback_name(address: &str, listener: &TcpListener) {
+    let (Some((host, _)), Ok(bound)) = (address.rsplit_once(':'), listener.local_addr()) else {
+        return;
+    };
+    let last_label = host.trim_end_matches('.').rsplit('.').next().unwrap_or(host);
+    let is_intended =
+        address.parse::<SocketAddr>().is_ok() || last_label.eq_ignore_ascii_case("localhost");
+
+    if bound.ip().is_loopback() && !is_intended {
+        tracing::warn!(
+            hint = "Correct the name's line in /etc/hosts, or use another address for --peer.",
+            "host name \"{host}\" resolves to the loopback address {}, so nodes on other hosts \
+             cannot connect to this node",
+            bound.ip()
+        );
+    }
 }
 
 /// Fails if a directory without a log cannot hold a new member. After the admission, the same failure would leave a

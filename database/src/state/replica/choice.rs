@@ -16,7 +16,9 @@ pub(super) const SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// Returns a node's greeting, unless it serves another database or receives its log through this replica.
 pub(super) async fn probe(database: &Database, replica: &Replica, node: &str) -> Option<Hello> {
-    let hello = Upstream::hello_of(node, &replica.options, &database.node().newest()).await.ok()?;
+    let newest = database.node().newest();
+    let hello =
+        Upstream::hello_of(node, &replica.options, &replica.resolver, &newest).await.ok()?;
     (replica.is_own_cluster(&hello) && !hello.chain.contains(&replica.id)).then_some(hello)
 }
 

@@ -16,6 +16,7 @@ use rotabase_engine::log::LogRow;
 use rotabase_engine::position::{Position, Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::SqlError;
+use rotabase_raft::net::Resolver;
 use rotabase_raft::offload;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -207,7 +208,7 @@ impl<'a> Attempt<'a> {
 
     async fn run(&mut self) -> Result<Infallible, FollowError> {
         let (database, replica, node) = (self.database, self.replica, self.node);
-        let upstream = Upstream::connect(node, &replica.options).await?;
+        let upstream = Upstream::connect(node, &replica.options, &replica.resolver).await?;
         let mut entries = upstream.entries(&database.node().resume()).await?;
 
         let begun = Instant::now();
@@ -446,11 +447,11 @@ fn should_try_others(database: &Database, replica: &Replica, received: &Objects)
 /// Fetches the cluster ID and shard count that a new replica needs to create its log. Tries the upstreams in turn until
 /// one responds. Fails if all of them are write nodes.
 pub(crate) async fn fetch_hello(options: &ReplicaOptions) -> Result<Hello, SqlError> {
-    let mut pause = PAUSE_MIN;
+    let (resolver, mut pause) = (Resolver::default(), PAUSE_MIN);
     loop {
         let mut refusals = Vec::new();
         for node in &options.nodes {
-            match Upstream::hello_of(node, options, &Positions::default()).await {
+            match Upstream::hello_of(node, options, &resolver, &Positions::default()).await {
                 Ok(hello) => return Ok(hello),
                 Err(error) => {
                     log_failure(node, &error);

@@ -179,7 +179,8 @@ impl Requester<'_> {
     async fn connect(&self, node: &str) -> Option<Connection> {
         // Only a stream has the cluster ID, and it needs its own connection. That one is opened second, so a server that
         // is replaced in between breaks the first.
-        let upstream = Upstream::connect(node, &self.replica.options).await.ok()?;
+        let (options, resolver) = (&self.replica.options, &self.replica.resolver);
+        let upstream = Upstream::connect(node, options, resolver).await.ok()?;
         let opened_at = Instant::now();
         let hello = probe(self.database, self.replica, node).await?;
 

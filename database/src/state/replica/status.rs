@@ -8,6 +8,7 @@ use std::time::Duration;
 use rotabase_engine::log::Identity;
 use rotabase_engine::position::Positions;
 use rotabase_queries::error::{Result, SqlError, SqlState, error};
+use rotabase_raft::net::Resolver;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -19,6 +20,7 @@ use super::upstream::Hello;
 #[derive(Debug)]
 pub(crate) struct Replica {
     pub(super) options: ReplicaOptions,
+    pub(super) resolver: Resolver,
     /// The cluster ID and the shard count of the replica's log.
     identity: Identity,
     /// A random number by which the replica recognises itself in a chain.
@@ -71,6 +73,7 @@ impl Replica {
     pub(crate) fn new(options: ReplicaOptions, identity: Identity, id: u64) -> Arc<Self> {
         Arc::new(Self {
             options,
+            resolver: Resolver::default(),
             identity,
             id,
             upstreams: watch::Sender::default(),

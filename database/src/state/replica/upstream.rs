@@ -16,8 +16,8 @@ use rotabase_engine::log::{Leader, LogRow, RowKind};
 use rotabase_engine::position::{LogIndex, Positions, ShardId};
 use rotabase_engine::supervision::supervised;
 use rotabase_queries::error::{SqlError, SqlState};
+use rotabase_raft::net::Resolver;
 use serde::{Deserialize, Serialize};
-use tokio::net::TcpStream;
 use tokio::time::Instant;
 use tokio_postgres::binary_copy::{BinaryCopyOutRow, BinaryCopyOutStream};
 use tokio_postgres::types::Type;
@@ -48,7 +48,7 @@ pub(crate) const CATALOG_BARRIER: &str = "rotabase.catalog_barrier";
 /// The setting that a backup queries with `SHOW` to notify the node that it has saved all entries so far.
 pub(crate) const BACKED_UP: &str = "rotabase.backed_up";
 
-/// The timeout for establishing a connection.
+/// The timeout for establishing a connection to a resolved address.
 pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The read timeout up to a stream's first catalog, which is one message of possibly many megabytes.
@@ -226,8 +226,11 @@ impl Upstream {
     pub(super) async fn connect(
         node: &str,
         options: &ReplicaOptions,
+        resolver: &Resolver,
     ) -> Result<Self, UpstreamError> {
         let (host, port) = address(node);
+        let target = resolver.resolve(&format!("{host}:{port}")).await?;
+
         let mut config = tokio_postgres::Config::new();
         config.user(&options.user).dbname(DATABASE_NAME);
         config.application_name(REPLICA_APPLICATION);
@@ -237,8 +240,7 @@ impl Upstream {
 
         let (activity, mut local) = (Activity::default(), None);
         let connecting = async {
-            let socket = TcpStream::connect((host, port)).await?;
-            socket.set_nodelay(true)?;
+            let socket = target.connect().await?;
             local = Some(socket.local_addr()?.ip());
             let secured = options.security.client(socket, node).await;
             let connection = secured.map_err(UpstreamError::Secure)?;
@@ -257,9 +259,10 @@ impl Upstream {
     pub(super) async fn hello_of(
         node: &str,
         options: &ReplicaOptions,
+        resolver: &Resolver,
         positions: &Positions,
     ) -> Result<Hello, UpstreamError> {
-        let upstream = Self::connect(node, options).await?;
+        let upstream = Self::connect(node, options, resolver).await?;
         upstream.entries(positions).await?.hello().await
     }
 

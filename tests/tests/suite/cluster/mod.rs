@@ -10,6 +10,7 @@ mod lost_disk;
 mod majority;
 mod members;
 mod moved_leaders;
+mod name_resolution;
 mod partitions;
 mod placement;
 mod pool_races;
