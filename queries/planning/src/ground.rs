@@ -3,10 +3,13 @@
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
+use rotabase_projection::finding::Finding;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{AirplaneRow, AirportRow};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
-use rotabase_projection::{AirportMinimums, Snapshot};
+use rotabase_projection::{
+    AirportMinimum, AirportMinimums, RotationLeg, Snapshot, check_continuity, check_ground_time,
+};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
@@ -45,7 +48,43 @@ impl GroundMinimums {
 
     /// Returns an airport's minimum after a leg of this type, which is zero if the airport is not registered.
     pub(super) fn at(&self, airport: AirportCode, aircraft_type: Option<AircraftType>) -> i64 {
-        self.airports.get(&airport).map_or(0, |it| it.after(aircraft_type).microseconds())
+        self.of_airport(airport, aircraft_type).microseconds()
+    }
+
+    fn of_airport(
+        &self,
+        airport: AirportCode,
+        aircraft_type: Option<AircraftType>,
+    ) -> AirportMinimum {
+        self.airports.get(&airport).map_or(None.into(), |it| it.after(aircraft_type))
+    }
+
+    /// Returns the violations that the projections would find between two consecutive legs of a rotation.
+    pub(super) fn check_turn(
+        &self,
+        leg: &RotationLeg,
+        next: &RotationLeg,
+        airplane: Option<&AirplaneRow>,
+    ) -> impl Iterator<Item = Finding> {
+        let ground_time = std::iter::once_with(move || {
+            let airport = self.of_airport(leg.arrival_airport, leg.aircraft_type);
+            let airplane = airplane.map(|it| (it.registration, it.minimum_ground_time));
+            check_ground_time(leg, next, airport, airplane).map(Finding::GroundTime)
+        });
+        check_continuity(leg, next)
+            .map(Finding::Continuity)
+            .into_iter()
+            .chain(ground_time.flatten())
+    }
+
+    /// Returns whether `next` can follow `leg` without a violation.
+    pub(super) fn connects(
+        &self,
+        leg: &RotationLeg,
+        next: &RotationLeg,
+        airplane: Option<&AirplaneRow>,
+    ) -> bool {
+        self.check_turn(leg, next, airplane).next().is_none()
     }
 }
 

@@ -148,6 +148,20 @@ pub(crate) fn check_rotations(
     Ok(rows)
 }
 
+/// Returns the violations between an airplane's rotations, if it had those in `assigned`.
+pub fn violations_between(
+    snapshot: &Snapshot,
+    registration: Registration,
+    minimum: MinimumGroundTime,
+    assigned: Vec<AssignedRotation>,
+) -> Result<Vec<Finding>> {
+    let mut airport = |leg: &RotationLeg| {
+        Ok(snapshot.airport_minimums(leg.arrival_airport)?.after(leg.aircraft_type))
+    };
+    let rows = check_rotations(registration, minimum, assigned, &mut airport)?;
+    rows.iter().map(|(key, value)| Finding::decode(key, value)).collect()
+}
+
 /// The airplane and the minimum ground times against which consecutive rotations are checked.
 pub(crate) struct StepCheck<'a> {
     pub(crate) registration: Registration,
@@ -230,13 +244,8 @@ impl Snapshot {
             }
 
             let identities = |assigned| -> Result<BTreeSet<Identity>> {
-                let mut airport = |leg: &RotationLeg| {
-                    Ok(self.airport_minimums(leg.arrival_airport)?.after(leg.aircraft_type))
-                };
-                let rows = check_rotations(registration, minimum, assigned, &mut airport)?;
-                rows.iter()
-                    .map(|(key, value)| Ok(Identity::of(&Finding::decode(key, value)?)))
-                    .collect()
+                let found = violations_between(self, registration, minimum, assigned)?;
+                Ok(found.iter().map(Identity::of).collect())
             };
             let before = identities(before)?;
             let after = identities(after)?;

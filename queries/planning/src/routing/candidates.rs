@@ -53,17 +53,10 @@ impl<'a> CheckedLine<'a> {
         checked
     }
 
-    fn is_short(&self, leg: &RotationLeg, next: &RotationLeg) -> bool {
-        let minimum =
-            self.minimums.at(leg.arrival_airport, leg.aircraft_type).max(self.line.minimum());
-        next.departure.0.saturating_sub(leg.arrival.0) < minimum
-    }
-
     /// Returns whether the line can fly `next` after `leg`. A missing leg connects with any.
     fn connects(&self, leg: Option<&RotationLeg>, next: Option<&RotationLeg>) -> bool {
-        leg.zip(next).is_none_or(|(leg, next)| {
-            leg.arrival_airport == next.departure_airport && !self.is_short(leg, next)
-        })
+        let airplane = self.line.airplane.as_ref();
+        leg.zip(next).is_none_or(|(leg, next)| self.minimums.connects(leg, next, airplane))
     }
 
     /// Returns the leg that ends at a cut.
@@ -80,9 +73,8 @@ impl<'a> CheckedLine<'a> {
     fn violations_of(&self, legs: Vec<RotationLeg>) -> Vec<Identity> {
         let mut found = Vec::new();
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
-            let is_broken = leg.arrival_airport != next.departure_airport;
-            found.extend(is_broken.then_some(Identity::Continuity(leg.id, next.id)));
-            found.extend(self.is_short(leg, next).then_some(Identity::GroundTime(leg.id, next.id)));
+            let turn = self.minimums.check_turn(leg, next, self.line.airplane.as_ref());
+            found.extend(turn.map(|it| Identity::of(&it)));
         }
         if !self.line.periods.is_empty() {
             let legs = AirplaneLegs::new(legs);
@@ -207,9 +199,9 @@ impl<'a> Goal<'a> {
     fn new(own: &CheckedLine<'_>, targets: &'a BTreeSet<Identity>, limits: &'a Limits) -> Self {
         let legs = &own.line.legs;
         let is_target = |at: &usize| {
-            let (leg, next) = (legs[at - 1].id, legs[*at].id);
-            let turn = [Identity::Continuity(leg, next), Identity::GroundTime(leg, next)];
-            turn.iter().any(|it| targets.contains(it) && own.violations.contains(it))
+            let mut turn =
+                own.minimums.check_turn(&legs[at - 1], &legs[*at], own.line.airplane.as_ref());
+            turn.any(|it| targets.contains(&Identity::of(&it)))
         };
         Self { targets, turns: (1..legs.len()).filter(is_target).collect(), limits, steps: 0 }
     }

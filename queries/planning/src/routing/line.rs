@@ -1,5 +1,7 @@
 //! An airplane's legs in a window of time, with everything that decides whether they are valid.
 
+use std::ops::Range;
+
 use rotabase_engine::schedule::{AggregateId, LegId, Registration, RotationId, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::row::corrupted;
@@ -22,7 +24,7 @@ pub(crate) struct Line {
     /// The complete rows of `legs`.
     pub(crate) rows: Vec<LegRow>,
     /// The positions in `legs` of those in the window.
-    pub(crate) inside: std::ops::Range<usize>,
+    pub(crate) inside: Range<usize>,
     /// The periods whose violations depend on the legs in the window.
     pub(crate) periods: Vec<Period>,
     /// The rotations that hold `legs` or are empty. A leg that moves here joins one of the former.
@@ -57,16 +59,24 @@ impl Line {
         Self::of(snapshot, &AirplaneLegs::new(snapshot.rotation_legs(rotation)?), window)
     }
 
-    fn of(snapshot: &Snapshot, legs: &AirplaneLegs, (from, to): Window) -> Result<Self> {
+    /// Returns the legs in a window with the nearest one on each side, and the positions of the former.
+    pub(crate) fn legs_around(
+        legs: &AirplaneLegs,
+        (from, to): Window,
+    ) -> (Vec<RotationLeg>, Range<usize>) {
         let (start, end) = (legs.departing_before(from), legs.departing_before(to));
         let first = start.saturating_sub(1);
-        let legs = legs.all()[first..legs.all().len().min(end + 1)].to_vec();
+        (legs.all()[first..legs.all().len().min(end + 1)].to_vec(), start - first..end - first)
+    }
+
+    fn of(snapshot: &Snapshot, legs: &AirplaneLegs, window: Window) -> Result<Self> {
+        let (legs, inside) = Self::legs_around(legs, window);
         let ids: Vec<LegId> = legs.iter().map(|leg| leg.id).collect();
         let rows: Option<Vec<LegRow>> = snapshot.legs(&ids)?.into_iter().collect();
         let rows = rows.ok_or_else(|| corrupted("an index refers to a missing leg"))?;
         let mut rotations: Vec<RotationId> = legs.iter().map(|leg| leg.rotation).collect();
         rotations.dedup();
-        let (inside, periods) = (start - first..end - first, Vec::new());
+        let periods = Vec::new();
         Ok(Self { airplane: None, legs, rows, inside, periods, rotations, has_conflict: false })
     }
 

@@ -1,7 +1,5 @@
 //! Passes the airplanes and flights of each aircraft type to the solver, for a call without options.
 
-use std::collections::BTreeMap;
-
 use rotabase_engine::schedule::{AircraftType, UtcTime};
 use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_solver::season::{self, Fleet, Shortage};
@@ -48,11 +46,7 @@ pub(super) fn solve_all(
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
     plan.routes = Route::read_all(snapshot, selection.legs, airplanes, time, limits)?;
 
-    let mut by_type: BTreeMap<Option<AircraftType>, Vec<&[usize]>> = BTreeMap::new();
-    for flight in &selection.flights {
-        by_type.entry(selection.legs.all()[flight[0]].aircraft_type).or_default().push(flight);
-    }
-    for (aircraft_type, flights) in by_type {
+    for (aircraft_type, flights) in selection.by_type(&selection.flights) {
         plan.solve(Model::new(selection, minimums), aircraft_type, &flights, limits)?;
     }
     Ok(plan)
@@ -72,10 +66,8 @@ impl Plan {
         routes.retain(|route| !route.is_skipped);
 
         let fleet = Fleet {
-            airplanes: routes.iter().map(|route| model.planned_airplane(route)).collect(),
-            flights: flights.iter().map(|legs| model.new_flight(legs)).collect(),
-            season: model.selection.time.clone(),
             steps_max: steps_max(flights.len(), model.selection.flights.len()),
+            ..model.fleet(routes.iter().map(|route| &**route), flights)
         };
         let solution = cancellable(limits, |stopped| season::plan(&fleet, stopped))?;
 

@@ -27,6 +27,7 @@ use rotabase_values::error::Result;
 pub use self::automatic::is_automatic;
 pub use self::parked::Parked;
 pub use self::reasons::{reason, unassigned_reasons};
+use self::remaining::Planned;
 pub use self::remaining::Remaining;
 pub use self::report::{AddedFerry, AirplaneHours, SeasonReport};
 use self::rotations::Commands;
@@ -79,7 +80,15 @@ pub fn plan_season(
     commands.delete(&plan.deleted);
 
     let mut report = SeasonReport::of(&selection, &airplanes, &minimums, &plan);
-    report.remaining = Remaining::of(snapshot, legs, &airplanes, &plan, &minimums, limits)?;
+    let planned = Planned {
+        snapshot,
+        moves: &commands.moves,
+        window: &legs.window,
+        minimums: &minimums,
+        limits,
+    };
+    let deleted = plan.deleted.iter().map(|at| legs.all()[*at].id).collect();
+    report.remaining = planned.remaining(&airplanes, &deleted)?;
     report.dissolved = commands.dissolve(&minimums, limits)?;
     report.rotations = commands.created();
 

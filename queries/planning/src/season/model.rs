@@ -3,7 +3,7 @@
 use rotabase_engine::schedule::Leg;
 use rotabase_projection::Period;
 use rotabase_solver as solver;
-use rotabase_solver::season::Airplane;
+use rotabase_solver::season::{Airplane, Fleet};
 
 use super::automatic::POSITIONING;
 use super::route::Route;
@@ -55,8 +55,20 @@ impl<'m> Model<'m> {
         }
     }
 
-    pub(super) fn planned_airplane(&mut self, route: &Route) -> Airplane {
-        self.airplane(&route.line, route.legs.iter().map(|it| &it.leg))
+    /// Returns the airplanes of some routes with their planned legs, and the flights to add to them.
+    pub(super) fn fleet<'r>(
+        &mut self,
+        routes: impl Iterator<Item = &'r Route>,
+        flights: &[&[usize]],
+    ) -> Fleet {
+        let airplanes =
+            routes.map(|route| self.airplane(&route.line, route.legs.iter().map(|it| &it.leg)));
+        Fleet {
+            airplanes: airplanes.collect(),
+            flights: flights.iter().map(|legs| self.new_flight(legs)).collect(),
+            season: self.selection.time.clone(),
+            steps_max: 0,
+        }
     }
 
     pub(super) fn period(&mut self, period: &Period) -> solver::Period {

@@ -1,6 +1,7 @@
 //! Explains why legs have no airplane, for the notice of `plan_season` and the view `unassigned_legs`.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 use rotabase_engine::schedule::{Leg, UtcTime};
 use rotabase_projection::key::table;
@@ -12,9 +13,11 @@ use rustc_hash::FxHashMap;
 use super::SeasonOptions;
 use super::fleet::cancellable;
 use super::model::Model;
+use super::route::Route;
 use super::selection::{LINK_MARGIN, SeasonLegs, Selection};
+use super::task::Fleets;
 use crate::ground::{GroundMinimums, all_rows};
-use crate::routing::{Line, RoutingWindow};
+use crate::routing::RoutingWindow;
 use crate::undo::Limits;
 
 /// Returns the text of a reason.
@@ -46,34 +49,49 @@ pub fn unassigned_reasons(
     let window = RoutingWindow {
         from: UtcTime(first.saturating_sub(LINK_MARGIN)),
         to: UtcTime(last.saturating_add(1)),
-        aircraft_types: Some(types.clone()),
+        aircraft_types: Some(types),
     };
     let season = SeasonLegs::read(snapshot, &window, SeasonOptions::default(), limits)?;
     let minimums = GroundMinimums::read(snapshot)?;
     let selection = Selection::of(snapshot, &season, &minimums, limits)?;
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));
+    let routes = Route::read_all(snapshot, &season, &airplanes, time, limits)?;
+    let fleets = Fleets { selection: &selection, minimums: &minimums, routes: &routes, limits };
 
     let mut reasons = FxHashMap::default();
-    for aircraft_type in types.into_iter().map(Some) {
-        let mut model = Model::new(&selection, &minimums);
-        let mut fleet = Fleet { season: season.schedule.clone(), ..Fleet::default() };
-        for airplane in airplanes.iter().filter(|it| it.aircraft_type == aircraft_type) {
-            let line = Line::of_airplane(snapshot, *airplane, time)?;
-            if !line.has_conflict {
-                fleet.airplanes.push(model.airplane(&line, line.rows.iter().map(|row| &row.leg)));
-            }
-        }
-        let flights = selection.flights.iter();
-        let flights = flights.filter(|it| season.all()[it[0]].aircraft_type == aircraft_type);
-        fleet.flights = flights.map(|legs| model.new_flight(legs)).collect();
-
-        let shortages = cancellable(limits, |stopped| season::explain(&fleet, stopped))?;
-        for (flight, shortage) in fleet.flights.iter().zip(shortages) {
-            let text = shortage.map_or("not planned", reason);
-            reasons.extend(flight.legs.iter().map(|leg| (season.all()[leg.id].id, text)));
-        }
+    for (flight, shortage) in fleets.explain(&selection.flights, &season.schedule)? {
+        let text = shortage.map_or("not planned", reason);
+        reasons.extend(flight.iter().map(|leg| (season.all()[*leg].id, text)));
     }
 
     let without_fleet = reason(Shortage::NoAirplane);
     Ok(legs.iter().map(|leg| reasons.get(&leg.id).copied().unwrap_or(without_fleet)).collect())
+}
+
+impl Fleets<'_> {
+    /// Returns each of `flights` with the reason why no airplane can add it to its route, or `None` if one can.
+    pub(super) fn explain<'l>(
+        &self,
+        flights: &'l [Vec<usize>],
+        season: &Range<i64>,
+    ) -> Result<Vec<(&'l [usize], Option<Shortage>)>> {
+        let mut explained = Vec::new();
+        for (aircraft_type, flights) in self.selection.by_type(flights) {
+            let mut routes: Vec<&Route> = self.routes.iter().collect();
+            routes
+                .retain(|it| aircraft_type.is_some() && it.airplane.aircraft_type == aircraft_type);
+            if routes.is_empty() {
+                explained.extend(flights.into_iter().map(|it| (it, Some(Shortage::NoAirplane))));
+                continue;
+            }
+
+            routes.retain(|route| !route.is_skipped);
+            let mut model = Model::new(self.selection, self.minimums);
+            let fleet =
+                Fleet { season: season.clone(), ..model.fleet(routes.into_iter(), &flights) };
+            let shortages = cancellable(self.limits, |stopped| season::explain(&fleet, stopped))?;
+            explained.extend(flights.into_iter().zip(shortages));
+        }
+        Ok(explained)
+    }
 }

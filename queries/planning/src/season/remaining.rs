@@ -1,22 +1,23 @@
 //! Finds the violations that remain in the window of a call.
 //!
-//! It checks the planned legs in memory, because applying a season's commands to a snapshot would double the call's work.
+//! It passes the planned rotations to the checks of the projections, because applying a season's commands to a snapshot
+//! would double the call's work.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::assignment::violations_between;
 use rotabase_projection::finding::Finding;
 use rotabase_projection::finding_scan::FindingScan;
 use rotabase_projection::key::table;
 use rotabase_projection::{
-    AirplaneLegs, AirplaneRow, MaintenanceProblem, Period, RotationLeg, Snapshot,
+    AirplaneLegs, AirplaneRow, AssignedRotation, Ends, MaintenanceProblem, Period, RotationLeg,
+    Snapshot,
 };
 use rotabase_values::error::Result;
-use uuid::Uuid;
 
-use super::route::Plan;
-use super::selection::SeasonLegs;
+use super::rotations::Moves;
 use crate::ground::GroundMinimums;
 use crate::routing::{Line, RoutingWindow};
 use crate::undo::Limits;
@@ -38,90 +39,176 @@ pub struct Remaining {
     pub grounded_legs: Vec<(Registration, Leg)>,
 }
 
-impl Remaining {
-    pub(super) fn of(
-        snapshot: &Snapshot,
-        season: &SeasonLegs,
-        airplanes: &[AirplaneRow],
-        plan: &Plan,
-        minimums: &GroundMinimums,
-        limits: &Limits,
-    ) -> Result<Self> {
-        let window = &season.window;
-        let routes: BTreeMap<_, _> = plan.routes.iter().map(|it| (it.registration(), it)).collect();
-        let (mut remaining, mut conflicting) = (Self::default(), BTreeSet::new());
-        for airplane in airplanes.iter().filter(|it| window.includes_type(it.aircraft_type)) {
-            limits.check()?;
-            let route = routes.get(&airplane.registration);
-            let mut line = match route {
-                Some(route) if season.options.has_any() => route.line.clone(),
-                _ => Line::of_airplane(snapshot, *airplane, (window.from, window.to))?,
-            };
-            if line.has_conflict && (!season.options.replan || route.is_none_or(|it| it.is_skipped))
-            {
-                conflicting
-                    .extend(line.legs.iter().map(|leg| (airplane.registration, leg.rotation)));
-            }
+/// The rotations as they will be after the call.
+pub(super) struct Planned<'p> {
+    pub(super) snapshot: &'p Snapshot,
+    pub(super) moves: &'p Moves,
+    pub(super) window: &'p RoutingWindow,
+    pub(super) minimums: &'p GroundMinimums,
+    pub(super) limits: &'p Limits,
+}
 
-            if let Some(route) = route {
-                let lost: BTreeSet<LegId> =
-                    route.lost.iter().map(|at| season.all()[*at].id).collect();
-                line.legs.retain(|leg| !lost.contains(&leg.id));
-                line.legs.extend(
-                    route.gained().map(|it| RotationLeg::of(RotationId(Uuid::nil()), &it.leg)),
-                );
-            }
-            remaining.add_line(line, window, minimums);
+impl Planned<'_> {
+    /// Returns the violations of these airplanes, and of the legs without one. The call deletes the legs `deleted`.
+    pub(super) fn remaining(
+        &self,
+        airplanes: &[AirplaneRow],
+        deleted: &BTreeSet<LegId>,
+    ) -> Result<Remaining> {
+        let mut remaining = Remaining::default();
+        let mut checked = BTreeSet::new();
+        for airplane in airplanes.iter().filter(|it| self.window.includes_type(it.aircraft_type)) {
+            self.limits.check()?;
+            self.add_airplane(airplane, &mut checked, &mut remaining)?;
         }
         remaining.missed_checks.sort_shared_by_key(|it| (it.starts(), it.registration, it.airport));
         remaining.grounded_legs.sort_shared_by_key(|(it, leg)| (leg.block.departure(), *it));
 
-        let mut scan = FindingScan::of_tables([table::DESIGNATOR, table::AIRPLANE].into_iter());
-        while let findings = scan.read(snapshot, SCAN_ROWS)?
+        remaining.violations = remaining.of_routes;
+        let mut scan = FindingScan::of_tables(table::CONTINUITY..table::AIRPLANE);
+        while let findings = scan.read(self.snapshot, SCAN_ROWS)?
             && !findings.is_empty()
         {
-            limits.check()?;
+            self.limits.check()?;
             for finding in findings {
-                if let Finding::Airplane(it) = finding {
-                    remaining.of_routes +=
-                        usize::from(conflicting.contains(&(it.registration, it.rotation)));
-                } else if snapshot.leg(finding.leg())?.is_some_and(|row| window.contains(&row.leg))
-                {
-                    remaining.violations += 1;
-                }
+                remaining.violations +=
+                    usize::from(self.remains_outside_routes(&finding, deleted)?);
             }
         }
-        remaining.violations += remaining.of_routes;
         Ok(remaining)
     }
 
-    fn add_line(&mut self, line: Line, window: &RoutingWindow, minimums: &GroundMinimums) {
-        let own_minimum = line.minimum();
-        let legs = AirplaneLegs::new(line.legs);
-        for (leg, next) in legs.all().iter().zip(legs.all().iter().skip(1)) {
-            if window.from <= next.departure && leg.departure < window.to {
-                let minimum = minimums.at(leg.arrival_airport, leg.aircraft_type).max(own_minimum);
-                self.of_routes += usize::from(leg.arrival_airport != next.departure_airport);
-                self.of_routes +=
-                    usize::from(next.departure.0 < leg.arrival.0.saturating_add(minimum));
+    /// Adds the violations of an airplane's route. `checked` holds the rotations of the earlier airplanes.
+    fn add_airplane(
+        &self,
+        airplane: &AirplaneRow,
+        checked: &mut BTreeSet<RotationId>,
+        remaining: &mut Remaining,
+    ) -> Result<()> {
+        let registration = airplane.registration;
+        let mut assigned = self.snapshot.rotations_of_airplane(registration)?;
+        let new =
+            |rotation| AssignedRotation { registration, rotation, ends: None, is_taken: false };
+        assigned.extend(self.moves.new_rotations_of(registration).map(new));
+
+        let mut flown = Vec::new();
+        for AssignedRotation { rotation, ends, .. } in &mut assigned {
+            // Of a rotation outside the window, only the nearest leg matters.
+            if !self.moves.changes(*rotation)
+                && !ends.is_some_and(|it| self.meets(&it.first, &it.last))
+            {
+                flown.extend(ends.map(|it| {
+                    if it.last.departure < self.window.from { it.last } else { it.first }
+                }));
+                continue;
             }
+
+            let legs = self.moves.legs_of(self.snapshot, *rotation)?;
+            *ends = legs.first().zip(legs.last()).map(|(&first, &last)| Ends { first, last });
+            let is_first_airplane = checked.insert(*rotation);
+            remaining.of_routes += self.count_turns(&legs, airplane, is_first_airplane);
+            flown.extend(legs);
         }
 
-        let mut grounded = BTreeMap::new();
-        for period in
-            line.periods.iter().filter(|it| window.from < it.ends() && it.starts() < window.to)
+        remaining.of_routes += self.count_between(airplane, assigned)?;
+        self.add_maintenance(registration, &AirplaneLegs::new(flown), remaining)
+    }
+
+    /// Returns whether the window has any part of the time between the departures of two legs.
+    fn meets(&self, leg: &RotationLeg, later: &RotationLeg) -> bool {
+        leg.departure < self.window.to && self.window.from <= later.departure
+    }
+
+    /// Counts the violations within a rotation. Those that name no airplane count only for its first one.
+    fn count_turns(
+        &self,
+        legs: &[RotationLeg],
+        airplane: &AirplaneRow,
+        is_first_airplane: bool,
+    ) -> usize {
+        let turns =
+            legs.iter().zip(legs.iter().skip(1)).filter(|(leg, next)| self.meets(leg, next));
+        let found =
+            turns.flat_map(|(leg, next)| self.minimums.check_turn(leg, next, Some(airplane)));
+        found.filter(|it| is_first_airplane || matches!(it, Finding::GroundTime(_))).count()
+    }
+
+    /// Counts the violations between an airplane's rotations, and the rotations that it shares.
+    fn count_between(
+        &self,
+        airplane: &AirplaneRow,
+        assigned: Vec<AssignedRotation>,
+    ) -> Result<usize> {
+        let ends = || assigned.iter().filter_map(|it| it.ends);
+        let by_first_leg: BTreeMap<LegId, Ends> = ends().map(|it| (it.first.id, it)).collect();
+        let by_last_leg: BTreeMap<LegId, Ends> = ends().map(|it| (it.last.id, it)).collect();
+
+        let mut count = 0;
+        let minimum = airplane.minimum_ground_time;
+        for finding in violations_between(self.snapshot, airplane.registration, minimum, assigned)?
         {
+            let is_in_window = match (finding, finding.other_leg(self.snapshot)?) {
+                (Finding::Airplane(_), _) | (_, None) => {
+                    let Ends { first, last } = &by_first_leg[&finding.leg()];
+                    self.meets(first, last)
+                }
+                (_, Some(next)) => {
+                    self.meets(&by_last_leg[&finding.leg()].last, &by_first_leg[&next].first)
+                }
+            };
+            count += usize::from(is_in_window);
+        }
+        Ok(count)
+    }
+
+    fn add_maintenance(
+        &self,
+        registration: Registration,
+        flown: &AirplaneLegs,
+        remaining: &mut Remaining,
+    ) -> Result<()> {
+        let RoutingWindow { from, to, .. } = *self.window;
+        let legs = AirplaneLegs::new(Line::legs_around(flown, (from, to)).0);
+        let periods = Period::read_all(self.snapshot, registration)?;
+
+        let mut grounded = BTreeSet::new();
+        for period in periods.iter().filter(|it| from < it.ends() && it.starts() < to) {
             for violation in legs.check(period) {
-                self.of_routes += 1;
+                remaining.of_routes += 1;
                 if violation.problem != MaintenanceProblem::Overlap {
-                    self.missed_checks.push(*period);
-                } else if violation.departure < window.from {
-                    grounded.insert(violation.leg, period.registration);
+                    remaining.missed_checks.push(*period);
+                } else if violation.departure < from {
+                    grounded.insert(violation.leg);
                 }
             }
         }
 
-        let rows = line.rows.iter();
-        self.grounded_legs.extend(rows.filter_map(|it| Some((*grounded.get(&it.leg.id)?, it.leg))));
+        for leg in grounded {
+            remaining
+                .grounded_legs
+                .extend(self.snapshot.leg(leg)?.map(|it| (registration, it.leg)));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a stored violation in the window outlasts the call, and belongs to no airplane's route. That is a
+    /// shared designator, or a turn of a rotation whose legs need no airplane.
+    fn remains_outside_routes(&self, finding: &Finding, deleted: &BTreeSet<LegId>) -> Result<bool> {
+        let remains = match finding {
+            Finding::Designator(_) if deleted.is_empty() => true,
+            Finding::Designator(it) => {
+                let mut sharing = self.snapshot.legs_by_designator(&it.designator)?;
+                sharing.retain(|row| !deleted.contains(&row.leg.id));
+                sharing.len() > 1 && !deleted.contains(&it.leg)
+            }
+            _ => {
+                let Some(rotation) = finding.rotation(self.snapshot)? else { return Ok(false) };
+                let mut legs = finding.other_leg(self.snapshot)?.into_iter().chain([finding.leg()]);
+                self.snapshot.first_airplane_of(rotation)?.is_none()
+                    && !legs.any(|leg| self.moves.removes(rotation, leg))
+            }
+        };
+        Ok(remains
+            && self.snapshot.leg(finding.leg())?.is_some_and(|row| self.window.contains(&row.leg)))
     }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, Command, DayOfOrigin, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{
+    AggregateId, Command, DayOfOrigin, Leg, LegId, Registration, RotationId,
+};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_executor::tables::CommandRequest;
 use rotabase_executor::tables::command::request;
@@ -28,8 +30,48 @@ pub(super) struct Commands<'c> {
     /// The new rotations, each with the name that it gets unless that is taken.
     created: Vec<(RotationId, String)>,
     deleted: BTreeSet<RotationId>,
+    pub(super) moves: Moves,
+}
+
+/// The differences between the stored rotations and the planned ones.
+#[derive(Default)]
+pub(super) struct Moves {
     /// The legs that each former rotation loses.
     removed: BTreeMap<RotationId, BTreeSet<LegId>>,
+    /// The legs that each rotation gains.
+    added: BTreeMap<RotationId, Vec<RotationLeg>>,
+    /// The new rotations of each airplane.
+    assigned: BTreeMap<Registration, Vec<RotationId>>,
+}
+
+impl Moves {
+    pub(super) fn changes(&self, rotation: RotationId) -> bool {
+        self.removed.contains_key(&rotation) || self.added.contains_key(&rotation)
+    }
+
+    pub(super) fn removes(&self, rotation: RotationId, leg: LegId) -> bool {
+        self.removed.get(&rotation).is_some_and(|it| it.contains(&leg))
+    }
+
+    pub(super) fn new_rotations_of(
+        &self,
+        airplane: Registration,
+    ) -> impl Iterator<Item = RotationId> {
+        self.assigned.get(&airplane).into_iter().flatten().copied()
+    }
+
+    /// Returns the planned legs of a rotation in departure order.
+    pub(super) fn legs_of(
+        &self,
+        snapshot: &Snapshot,
+        rotation: RotationId,
+    ) -> Result<Vec<RotationLeg>> {
+        let mut legs = snapshot.rotation_legs(rotation)?;
+        legs.retain(|leg| !self.removes(rotation, leg.id));
+        legs.extend(self.added.get(&rotation).into_iter().flatten());
+        legs.sort_shared_by_key(|leg| leg.departure);
+        Ok(legs)
+    }
 }
 
 impl<'c> Commands<'c> {
@@ -38,8 +80,8 @@ impl<'c> Commands<'c> {
         legs: &'c SeasonLegs,
         new_id: &'c dyn Fn() -> RotationId,
     ) -> Self {
-        let (releases, rerouting, created, deleted, removed) = Default::default();
-        Self { snapshot, legs, new_id, releases, rerouting, created, deleted, removed }
+        let (releases, rerouting, created, deleted, moves) = Default::default();
+        Self { snapshot, legs, new_id, releases, rerouting, created, deleted, moves }
     }
 
     /// Moves an airplane's new legs into its rotations. A leg between two legs of one rotation joins it. Other
@@ -62,6 +104,11 @@ impl<'c> Commands<'c> {
                 self.weekly_rotation(route, &route.legs[start], neighbours.flatten().copied())?
             };
             for planned in route.legs[start..end].iter().filter(|it| it.kept_in != Some(rotation)) {
+                self.moves
+                    .added
+                    .entry(rotation)
+                    .or_default()
+                    .push(RotationLeg::of(rotation, &planned.leg));
                 match planned.index {
                     Some(at) => self.move_to(at, Some(rotation)),
                     None => self.rerouting.commands.push(add_leg(&planned.leg, Some(rotation))),
@@ -117,6 +164,7 @@ impl<'c> Commands<'c> {
 
         let id = self.create(registration.as_str(), &first.leg);
         self.push(AggregateId::Airplane(registration), Command::AddRotation(id));
+        self.moves.assigned.entry(registration).or_default().push(id);
         Ok(id)
     }
 
@@ -144,7 +192,7 @@ impl<'c> Commands<'c> {
         limits: &Limits,
     ) -> Result<Vec<String>> {
         let mut names = Vec::new();
-        for (id, removed) in std::mem::take(&mut self.removed) {
+        for (id, removed) in std::mem::take(&mut self.moves).removed {
             limits.check()?;
             let rotation = self.snapshot.rotation(id)?;
             let rotation = rotation.ok_or_else(|| corrupted("a leg has a missing rotation"))?;
@@ -225,7 +273,7 @@ impl<'c> Commands<'c> {
             self.rerouting.commands.push(removal);
         }
         if let Some(former) = self.legs.rotations[at] {
-            self.removed.entry(former).or_default().insert(self.legs.all()[at].id);
+            self.moves.removed.entry(former).or_default().insert(self.legs.all()[at].id);
         }
     }
 }
@@ -236,14 +284,9 @@ fn remaining_parts(
     removed: &BTreeSet<LegId>,
     minimums: &GroundMinimums,
 ) -> Vec<Vec<LegId>> {
-    let connects = |leg: &RotationLeg, next: &RotationLeg| {
-        let minimum = minimums.at(leg.arrival_airport, leg.aircraft_type);
-        leg.arrival_airport == next.departure_airport
-            && leg.arrival.0.saturating_add(minimum) <= next.departure.0
-    };
-
     let kept: Vec<usize> = (0..legs.len()).filter(|at| !removed.contains(&legs[*at].id)).collect();
-    let parts = kept.chunk_by(|at, next| at + 1 == *next || connects(&legs[*at], &legs[*next]));
+    let parts = kept
+        .chunk_by(|at, next| at + 1 == *next || minimums.connects(&legs[*at], &legs[*next], None));
     parts.map(|part| part.iter().map(|at| legs[*at].id).collect()).collect()
 }
 

@@ -251,6 +251,18 @@ impl<'s> Selection<'s> {
         let end = blocks().map(|block| block.arrival().0).max().unwrap_or(start);
         Ok(Self { legs: season, links, flights, time: start..end })
     }
+
+    /// Groups flights by the aircraft type of their first leg.
+    pub(super) fn by_type<'f>(
+        &self,
+        flights: &'f [Vec<usize>],
+    ) -> BTreeMap<Option<AircraftType>, Vec<&'f [usize]>> {
+        let mut by_type: BTreeMap<_, Vec<&[usize]>> = BTreeMap::new();
+        for flight in flights {
+            by_type.entry(self.legs.all()[flight[0]].aircraft_type).or_default().push(flight);
+        }
+        by_type
+    }
 }
 
 #[cfg(test)]

@@ -8,14 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{AircraftType, Leg, LegId, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{AirplaneRow, Snapshot};
-use rotabase_solver::season::{self, Fleet, Replanner, Shortage};
+use rotabase_solver::season::{Replanner, Shortage};
 use rotabase_values::datetime::DAY;
 use rotabase_values::error::Result;
 
 use super::ferries::FerryLegs;
 use super::fleet::cancellable;
 use super::holdings::{Holder, Holdings};
-use super::model::{Model, worth};
+use super::model::worth;
 use super::route::{Plan, Route};
 use super::selection::Selection;
 use super::task::{FleetTask, Fleets};
@@ -64,7 +64,14 @@ pub(super) fn solve_all(
     let mut plan = Plan { routes, ..Plan::default() };
     plan.move_legs(selection, &stored, &holdings);
     plan.add_ferries(snapshot, selection, &holdings, new_id)?;
-    plan.explain_left(selection, &holdings, minimums, limits)?;
+
+    let mut left = holdings.flights(selection);
+    left.retain(|flight| holdings.legs[flight[0]] == Holder::Open);
+    let fleets = Fleets { selection, minimums, routes: &plan.routes, limits };
+    for (flight, shortage) in fleets.explain(&left, &selection.time)? {
+        // A flight that fits is left only for a check after the window, which the reasons ignore.
+        plan.left.entry(shortage.unwrap_or(Shortage::NeededElsewhere)).or_default().extend(flight);
+    }
     Ok(plan)
 }
 
@@ -221,53 +228,6 @@ impl Plan {
             let route = &mut self.routes[route];
             let leg = legs.leg(ferry, route.airplane.aircraft_type, new_id())?;
             route.gain(&leg, None, &leg);
-        }
-        Ok(())
-    }
-
-    fn explain_left(
-        &mut self,
-        selection: &Selection<'_>,
-        holdings: &Holdings,
-        minimums: &GroundMinimums,
-        limits: &Limits,
-    ) -> Result<()> {
-        let mut by_type: BTreeMap<Option<AircraftType>, Vec<Vec<usize>>> = BTreeMap::new();
-        for flight in holdings.flights(selection) {
-            if holdings.legs[flight[0]] == Holder::Open {
-                by_type
-                    .entry(selection.legs.all()[flight[0]].aircraft_type)
-                    .or_default()
-                    .push(flight);
-            }
-        }
-
-        for (aircraft_type, flights) in by_type {
-            let routes =
-                || self.routes.iter().filter(|it| it.airplane.aircraft_type == aircraft_type);
-            if aircraft_type.is_none() || routes().next().is_none() {
-                self.left.entry(Shortage::NoAirplane).or_default().extend(flights.concat());
-                continue;
-            }
-
-            let mut model = Model::new(selection, minimums);
-            let fleet = Fleet {
-                airplanes: routes()
-                    .filter(|it| !it.is_skipped)
-                    .map(|it| model.planned_airplane(it))
-                    .collect(),
-                flights: flights.iter().map(|legs| model.new_flight(legs)).collect(),
-                season: selection.time.clone(),
-                steps_max: 0,
-            };
-            let shortages = cancellable(limits, |stopped| season::explain(&fleet, stopped))?;
-            for (flight, shortage) in flights.into_iter().zip(shortages) {
-                // A flight that fits is left only for a check after the window, which the reasons ignore.
-                self.left
-                    .entry(shortage.unwrap_or(Shortage::NeededElsewhere))
-                    .or_default()
-                    .extend(flight);
-            }
         }
         Ok(())
     }

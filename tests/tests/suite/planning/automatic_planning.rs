@@ -153,6 +153,65 @@ async fn assigning_adds_no_violation_and_leaves_only_rotations_that_would() {
 }
 
 #[tokio::test]
+async fn a_planned_season_counts_the_violations_that_the_view_lists() {
+    let server = Server::start();
+    let client = TestClient::to(&server).await;
+    let calls = ["", "replan => true", "ferry_cost => 40", "replan => true, ferry_cost => 40"];
+    let conflicts =
+        "SELECT count(*) FILTER (WHERE other_leg_id IS NULL) > 0 AND count(other_leg_id) > 0
+        FROM schedule_violations WHERE kind = 'airplane'";
+
+    let mut with_conflicts = 0;
+    for seed in 0..sized(8, 200) {
+        let random = SplitMix::new(seed);
+        insert_random_fleet(&client, &random).await;
+        insert_random_rotations(&client, &random).await;
+        client.run(&random_complications(&random)).await;
+
+        let arguments = calls[usize::try_from(seed).unwrap() % calls.len()];
+        let notice = call(&server, &format!("plan_season({arguments})"));
+
+        let line = notice.iter().find(|line| line.ends_with(" in the window"));
+        let counted = line.map_or("0", |line| line.split_once(' ').unwrap().0);
+        let listed = client.one("SELECT count(*) FROM schedule_violations").await;
+        assert_eq!(counted, listed, "seed {seed}: {notice:?}");
+        with_conflicts += usize::from(client.one(conflicts).await == "t");
+    }
+    assert!(
+        with_conflicts > 1,
+        "only {with_conflicts} plans kept overlapping and shared rotations"
+    );
+}
+
+/// Returns SQL that adds overlapping and shared rotations, breaks, checks, a duplicate, and another operator's rotation.
+fn random_complications(random: &SplitMix) -> String {
+    let mut sql = String::new();
+    for _ in 0..12 {
+        let values = format!("('D-{}', 'R{}')", random.below(3), random.below(12));
+        let insert = "INSERT INTO airplane_rotations (registration, rotation) VALUES";
+        write!(sql, "{insert} {values} ON CONFLICT DO NOTHING;").unwrap();
+    }
+
+    for airplane in 0..8 {
+        let starts = format!("timestamptz '2026-11-02Z' + interval '{} hours'", random.below(50));
+        let values = format!(
+            "'D-{airplane}', {starts}, {starts} + interval '3 hours', '{}'",
+            random.pick(&AIRPORTS)
+        );
+        let columns = "registration, starts_at, ends_at, airport";
+        write!(sql, "INSERT INTO maintenance_periods ({columns}) VALUES ({values});").unwrap();
+    }
+
+    let (broken, leased) = (random.below(5), 20 + random.below(10));
+    sql + &format!(
+        "UPDATE legs SET departure_airport = 'FRA' WHERE flight_number % 5 = {broken};
+         UPDATE legs SET flight_number = 999 WHERE flight_number IN (50, 51, 52, 53, 54);
+         UPDATE legs SET operating_carrier = 'X2' WHERE rotation_id IN
+             (SELECT id FROM rotations WHERE name BETWEEN 'R{leased}' AND 'R35')"
+    )
+}
+
+#[tokio::test]
 async fn chains_that_depart_together_get_the_same_airplanes_in_every_run() {
     let server = Server::start();
     let client = TestClient::to(&server).await;
