@@ -18,16 +18,18 @@ pub(super) const OTHER_DAYS_REMARK: &str = "SI KEEP OTHER LOCAL DATES";
 /// The remarks of a sub-message that have an effect.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Remarks {
-    /// Whether it has [`OVERLAP_REMARK`].
+    /// Whether it has times and [`OVERLAP_REMARK`].
     pub(super) allows_overlap: bool,
     /// Whether it is a NEW with [`OTHER_DAYS_REMARK`].
     pub(super) keeps_other_days: bool,
 }
 
 impl Remarks {
-    pub(super) fn of(action: Action, has_line: impl Fn(&str) -> bool) -> Self {
+    pub(super) fn of(action: Action, also_retimes: bool, has_line: impl Fn(&str) -> bool) -> Self {
+        let has_times =
+            also_retimes || matches!(action, Action::New | Action::Rpl | Action::Rrt | Action::Tim);
         Self {
-            allows_overlap: has_line(OVERLAP_REMARK),
+            allows_overlap: has_times && has_line(OVERLAP_REMARK),
             keeps_other_days: action == Action::New && has_line(OTHER_DAYS_REMARK),
         }
     }

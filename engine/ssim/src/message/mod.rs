@@ -15,6 +15,7 @@
 //!   orders the actions, and groups equal ones into series.
 
 mod actions;
+mod ad_hoc_nights;
 mod batch;
 mod clock;
 mod dates;

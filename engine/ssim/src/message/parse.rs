@@ -261,10 +261,11 @@ impl Parser {
             let mut applied = Remarks::default();
             if let Some((first, lines)) = own.split_first() {
                 has_action = true;
-                let parsed = ActionLine::parse(first, (text.kind, mode), remark)
-                    .inspect(|action| applied = action.remarks)
-                    .and_then(|action| self.sub_message(&action, lines));
-                if let Err(cause) = parsed {
+                let action = ActionLine::parse(first, (text.kind, mode), remark);
+                if let Ok(action) = &action {
+                    applied = action.remarks;
+                }
+                if let Err(cause) = action.and_then(|action| self.sub_message(&action, lines)) {
                     self.fail(first.number, cause);
                 }
             }

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{AirportCode, FilingLayer, FlightId, Leg};
 
 use super::actions::{Editor, Overlap};
+use super::ad_hoc_nights::follow_ad_hoc_nights;
 use super::batch::Batch;
 use super::clock::{UtcOffsets, utc_date};
 use super::days::{FlightDay, FlightDays, PlannedLeg, first_leg, inherit_sources};
@@ -49,6 +50,20 @@ pub struct SourceLeg {
     pub attributes: SsimAttributes,
     /// Whether the leg is still in effect after the messages.
     pub is_continued: bool,
+}
+
+impl SourceLeg {
+    /// Returns the leg as it was planned before the messages. `at` is its index among the sources.
+    pub(super) fn planned(&self, at: usize) -> PlannedLeg {
+        let attributes = self.attributes.clone();
+        PlannedLeg {
+            leg: self.leg,
+            attributes,
+            source: Some(at),
+            is_named: false,
+            is_stated: false,
+        }
+    }
 }
 
 /// The result of all messages.
@@ -271,6 +286,7 @@ impl MessageSchedule {
     /// Returns the new filings, and the findings about their days.
     pub fn finish_with_findings(mut self) -> (MessageOutcome, MessageFindings) {
         self.flights.values_mut().for_each(settle);
+        follow_ad_hoc_nights(&mut self.flights, &self.sources);
         self.claim_sources();
         self.match_by_date(|leg| leg.designator.day_of_origin.0);
         // A UTC message can move a flight to another day of origin.
@@ -333,17 +349,9 @@ impl MessageSchedule {
     /// Lets new legs continue the removed legs of their flight that have the same `date`.
     fn match_by_date(&mut self, date: fn(&Leg) -> i32) {
         let mut removed: BTreeMap<(FlightId, i32), Vec<PlannedLeg>> = BTreeMap::new();
-        for (at, SourceLeg { leg, attributes, .. }) in
-            self.sources.iter().enumerate().filter(|it| !it.1.is_continued)
-        {
-            let planned = PlannedLeg {
-                leg: *leg,
-                attributes: attributes.clone(),
-                source: Some(at),
-                is_named: false,
-                is_stated: false,
-            };
-            removed.entry((leg.designator.flight, date(leg))).or_default().push(planned);
+        for (at, source) in self.sources.iter().enumerate().filter(|it| !it.1.is_continued) {
+            let key = (source.leg.designator.flight, date(&source.leg));
+            removed.entry(key).or_default().push(source.planned(at));
         }
         for (flight, days) in &mut self.flights {
             for legs in days.values_mut().map(FlightDay::effective_mut) {

@@ -116,7 +116,9 @@ impl<'a> ActionLine<'a> {
             primary,
             also_retimes,
             withdraws_ad_hoc,
-            remarks: Remarks::of(primary, |text| remark.iter().any(|line| line.text == text)),
+            remarks: Remarks::of(primary, also_retimes, |text| {
+                remark.iter().any(|line| line.text == text)
+            }),
             unused,
         })
     }

@@ -37,6 +37,29 @@ fn retiming_to_the_previous_local_day_cancels_first() {
 }
 
 #[test]
+fn nights_that_one_input_retimes_across_midnight_keep_their_legs() {
+    for (legs, minutes, days) in
+        [("FRA2250 MUC2350", 20, 1), ("FRA2310 MUC0010/1|MUC0100/1 FCO0200/1", -20, -1)]
+    {
+        for options in [")", AD_HOC] {
+            let [sender, partner] = with_legs(legs);
+            let edit = format!(
+                "{}; UPDATE legs SET day_of_origin = day_of_origin + {days}",
+                shift(minutes, "true")
+            );
+            let ids = "SELECT id FROM legs ORDER BY departure_time";
+            let before = partner.rows(ids);
+
+            let messages = messages_for(&sender, &edit, options);
+            apply(&partner, &messages);
+
+            assert_eq!(schedule(&partner), schedule(&sender), "{messages}");
+            assert_eq!(partner.rows(ids), before, "{messages}");
+        }
+    }
+}
+
+#[test]
 fn delayed_flights_are_not_named_by_their_new_utc_date() {
     let servers = with_legs("FRA2340 MUC0040/1");
     let first = "day_of_origin = '2026-11-03'";
@@ -98,7 +121,7 @@ fn new_flight_in_the_repeated_hour_keeps_the_flight_before_local_midnight() {
 }
 
 #[test]
-fn misplaced_remark_about_other_days_is_reported_as_ignored() {
+fn misplaced_remark_is_reported_as_ignored() {
     let server = with_airports();
     for message in [
         "SSM|UTC|NEW|RB100|24OCT26 24OCT26 6|J 320 Y|FRA2000 MUC2100|//",
@@ -107,4 +130,7 @@ fn misplaced_remark_about_other_days_is_reported_as_ignored() {
         let notices = deliver(&server, &format!("{message}|SI KEEP OTHER LOCAL DATES"));
         assert!(notices.contains("SI KEEP OTHER LOCAL DATES"), "{notices}");
     }
+
+    let notices = deliver(&server, "ASM|UTC|CNL|RB100/24OCT26|SI LEGS OVERLAP AS PLANNED");
+    assert!(notices.contains("SI LEGS OVERLAP AS PLANNED"), "{notices}");
 }
