@@ -130,6 +130,7 @@ pub mod unstable {
     pub use crate::session::script::{ScriptResult, run_script};
     pub use crate::session::transaction_control::pin_read_only;
     pub use crate::state::cluster::security::peer_security;
+    pub use crate::state::node::creation::CREATION_MARKER;
     pub use crate::state::node::files::unopened_log;
     pub use crate::state::node::monitoring::{CertificateReport, publish_certificates};
     pub use crate::state::tls::{CertificateFiles, CertificateLoader, Credentials, HandshakeLog};

@@ -14,6 +14,14 @@ use crate::position::{LogIndex, SHARDS_MAX, ShardId};
 impl LogStore {
     /// Opens the store, or creates it if it is missing and [`LogOptions::create`] is set.
     pub fn open(path: &Path, options: &LogOptions) -> Result<Arc<Self>, StoreError> {
+        if let Some(Identity { shards, .. }) = options.create
+            && !(1..=SHARDS_MAX).contains(&shards)
+        {
+            return Err(StoreError::Incompatible(format!(
+                "a database must have 1 to {SHARDS_MAX} shards, not {shards}"
+            )));
+        }
+
         let exists = Db::exists_with(path, &options.db);
         if !exists {
             refuse_foreign_directory(path, options)?;
@@ -179,12 +187,6 @@ fn read_or_create_identity(
             "the directory \"{shown}\" does not hold a Rotabase database"
         )));
     };
-    if identity.shards == 0 || identity.shards > SHARDS_MAX {
-        return Err(StoreError::Incompatible(format!(
-            "a database must have 1 to {SHARDS_MAX} shards, not {}",
-            identity.shards
-        )));
-    }
 
     let (key, value) = meta::identity_record(&identity, STORE_FORMAT);
     let mut batch = db.batch();

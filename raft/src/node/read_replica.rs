@@ -321,9 +321,14 @@ async fn mark(log: &dyn ShardLog) -> Result<(), NodeError> {
                 .to_owned(),
         ));
     }
+    Ok(record_follower(log).await?)
+}
+
+/// Durably records that a new log belongs to a read replica.
+pub(crate) async fn record_follower(log: &dyn ShardLog) -> Result<(), StoreError> {
     let value = bytes::Bytes::from_static(&[1]);
-    let marking = |done| WriteTask::Meta { shard: first, name: FOLLOWER, value, done };
-    Ok(submit_and_wait(log, marking).await?)
+    let marking = |done| WriteTask::Meta { shard: ShardId(0), name: FOLLOWER, value, done };
+    submit_and_wait(log, marking).await
 }
 
 #[cfg(test)]

@@ -18,6 +18,7 @@ use rotabase_engine::log::{Committed, Leader, LogOptions, LogRow, LogSizes, LogS
 use rotabase_engine::position::{LogIndex, Position, ShardId, Version};
 use rotabase_engine::writer::{LogWriter, OnDue, OnFatal, SubmitError, WriteTask};
 
+use crate::node::read_replica::record_follower;
 use crate::node_type::NodeType;
 use crate::replica::identity;
 use crate::replica::type_config::NodeId;
@@ -121,6 +122,11 @@ impl DirectoryStore {
     pub async fn claim_as(&self, node_id: NodeId, node_type: NodeType) -> Result<(), StoreError> {
         node_type.record_in(&*self.log).await?;
         self.claim(node_id).await
+    }
+
+    /// Records that new logs belong to a read replica, so that they never open as a writable database.
+    pub async fn claim_as_replica(&self) -> Result<(), StoreError> {
+        record_follower(&*self.log).await
     }
 
     /// Returns the type of the node that owns the logs.

@@ -5,7 +5,7 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as 
 use std::path::{Path, PathBuf};
 
 use rotabase_database::Contents;
-use rotabase_database::unstable::UNFINISHED_DIRECTORY;
+use rotabase_database::unstable::{CREATION_MARKER, UNFINISHED_DIRECTORY};
 use rotabase_engine::db::Db;
 use rotabase_engine::env::Random;
 use rotabase_engine::sort::SharedSort as _;
@@ -107,9 +107,9 @@ pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliErr
         .map_err(|error| CliError::io(format!("write \"{}\"", file.display()), error))
 }
 
-/// Returns whether the directory contains a database.
+/// Returns whether the directory contains a database, or the beginning of one that its next start completes.
 pub(crate) fn is_database(data: &Path) -> bool {
-    Db::exists(&data.join(LOG_DIRECTORY))
+    Db::exists(&data.join(LOG_DIRECTORY)) || data.join(CREATION_MARKER).exists()
 }
 
 /// Fails if the directory contains an unfinished restore or unrelated files, and no database.

@@ -13,25 +13,37 @@ use rotabase_queries::projection::delete_projections;
 use rotabase_raft::{NodeType, committed_end, recorded_node_type};
 
 use super::error::CliError;
-use super::{directory, print, runtime};
+use super::{directory, password, print, runtime};
 use crate::backup::{ArchiveOptions, attach_archive, check_archive_readable};
 use crate::config::Config;
 use crate::database::{Database, DatabaseConfig, LOG_DIRECTORY, PROJECTIONS_DIRECTORY};
 
-/// Creates a new, empty database.
-pub(crate) fn init(data: &Path, shards: u16) -> Result<(), CliError> {
-    if directory::is_database(data) {
+/// Creates a new, empty database, or completes one that still lacks its password.
+pub(crate) fn init(data: &Path, shards: u16, password: Option<&str>) -> Result<(), CliError> {
+    if directory::is_database(data) && !password::is_pending(data) {
         return Err(CliError::Directory(format!(
             "\"{}\" already holds a database",
             data.display()
         )));
     }
     directory::prepare(data, None)?;
-    runtime::new()?.block_on(async {
+    if password.is_some() {
+        password::mark_pending(data)?;
+    }
+
+    let shards = runtime::new()?.block_on(async {
         let config = DatabaseConfig { shards: Some(shards), ..DatabaseConfig::new(data) };
-        Database::open_for_server(config).await?.close().await;
-        Ok::<_, CliError>(())
+        let database = Database::open_for_server(config).await?;
+        let shards = database.shards_count();
+        let protected = match password {
+            Some(password) => password::set(&database, password).await,
+            None => Ok(()),
+        };
+        database.close().await;
+        protected.map(|()| shards)
     })?;
+    password::clear_pending(data)?;
+
     let plural = if shards == 1 { "" } else { "s" };
     print(&format!("created a database with {shards} shard{plural} in \"{}\"", data.display()))
 }

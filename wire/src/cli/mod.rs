@@ -304,8 +304,7 @@ fn init(arguments: &InitArguments) -> Result<(), CliError> {
     let data = &arguments.data.data;
     // Read the password first, so that a bad file leaves no database behind.
     let password = arguments.password_file.as_deref().map(password::read).transpose()?;
-    maintain::init(data, arguments.shards)?;
-    password.map_or(Ok(()), |password| password::set(data, &password))
+    maintain::init(data, arguments.shards, password.as_deref())
 }
 
 /// Prints a line to standard output and flushes it.

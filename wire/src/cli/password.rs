@@ -1,12 +1,15 @@
 //! Sets the initial superuser password, like `initdb --pwfile`, so that a database is protected before other hosts can
 //! reach it.
 
+use std::fs::File;
 use std::path::Path;
 
 use super::error::CliError;
-use super::runtime;
-use crate::database::{Database, DatabaseConfig};
+use crate::database::Database;
 use crate::roles::BOOTSTRAP_ROLE;
+
+/// The file that exists from the start of `rotabase init --password-file` until the password is stored.
+const PENDING_MARKER: &str = "INITIALIZING";
 
 /// Reads a password from the first line of a file. Fails if that line is empty.
 pub(super) fn read(file: &Path) -> Result<String, CliError> {
@@ -19,17 +22,41 @@ pub(super) fn read(file: &Path) -> Result<String, CliError> {
 }
 
 /// Sets the password of the bootstrap role.
-pub(super) fn set(data: &Path, password: &str) -> Result<(), CliError> {
-    runtime::new()?.block_on(async {
-        let database = Database::open_for_server(DatabaseConfig::new(data)).await?;
-        let mut session = database.session(BOOTSTRAP_ROLE)?;
-        let quoted = password.replace('\'', "''");
-        let changed = session
-            .run_sql(&format!("ALTER ROLE {BOOTSTRAP_ROLE} PASSWORD '{quoted}'"), Vec::new())
-            .await;
-        drop(session);
-        database.close().await;
-        changed?;
-        Ok(())
-    })
+pub(super) async fn set(database: &Database, password: &str) -> Result<(), CliError> {
+    let quoted = password.replace('\'', "''");
+    let statement = format!("ALTER ROLE {BOOTSTRAP_ROLE} PASSWORD '{quoted}'");
+    database.session(BOOTSTRAP_ROLE)?.run_sql(&statement, Vec::new()).await?;
+    Ok(())
+}
+
+/// Durably records that the database in `data` must not be served before it has its password.
+pub(super) fn mark_pending(data: &Path) -> Result<(), CliError> {
+    let created =
+        File::create(data.join(PENDING_MARKER)).and_then(|_| File::open(data)?.sync_all());
+    created.map_err(|error| CliError::io(format!("write to \"{}\"", data.display()), error))
+}
+
+pub(super) fn is_pending(data: &Path) -> bool {
+    data.join(PENDING_MARKER).exists()
+}
+
+pub(super) fn clear_pending(data: &Path) -> Result<(), CliError> {
+    if !is_pending(data) {
+        return Ok(());
+    }
+    let marker = data.join(PENDING_MARKER);
+    let removed = std::fs::remove_file(&marker).and_then(|()| File::open(data)?.sync_all());
+    removed.map_err(|error| CliError::io(format!("remove \"{}\"", marker.display()), error))
+}
+
+/// Fails if `rotabase init` was interrupted before it had set the password.
+pub(super) fn check_not_pending(data: &Path) -> Result<(), CliError> {
+    if !is_pending(data) {
+        return Ok(());
+    }
+    Err(CliError::Directory(format!(
+        "`rotabase init` was interrupted in \"{}\", and may not have set the password\n\
+         hint: Run the same `rotabase init` command again.",
+        data.display()
+    )))
 }

@@ -14,7 +14,7 @@ use super::error::CliError;
 use super::reload::Source;
 use super::serve::{Probes, Serving, listen, listen_in};
 use super::signals::{hangups, stop_signal_or_end_of_input};
-use super::{StartArguments, announce, directory, logging, runtime};
+use super::{StartArguments, announce, directory, logging, password, runtime};
 use crate::address;
 use crate::cluster::PeerOptions;
 use crate::config::{Config, PEER_PORT};
@@ -33,6 +33,7 @@ pub(crate) fn run(arguments: &StartArguments) -> Result<(), CliError> {
     let peer = peer_addresses(&config, data, join.as_deref())?;
     let only_socket = arguments.no_tcp.then(|| socket_directory(&config)).transpose()?;
     logging::start(&config)?;
+    password::check_not_pending(data)?;
     let was_there = directory::is_database(data);
     directory::prepare(data, Some(&config))?;
     DescriptorBudget::now().fit(&mut config);

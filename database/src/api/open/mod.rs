@@ -42,6 +42,7 @@ use crate::state::node::acknowledged::Acknowledged;
 use crate::state::node::channels::Channels;
 use crate::state::node::config::{DatabaseConfig, QUERIES_MAX};
 use crate::state::node::copy_progress::Progress;
+use crate::state::node::creation::{self, NewStore};
 use crate::state::node::files;
 use crate::state::node::files::{
     DIRECTORY_MODE, LOG_DIRECTORY, PROJECTIONS_DIRECTORY, db_options, make_directory, open_log,
@@ -204,6 +205,7 @@ impl Database {
     /// Opens the database. Repairs corruption that is already recorded, or that the open itself finds.
     async fn open_with_repair(mut config: DatabaseConfig, failures: FailurePolicy) -> Result<Self> {
         config.fit_to_memory(failures.may_abort());
+        creation::complete_interrupted(&config.path).await?;
         crate::state::write_node::startup::check_config(&config)?;
         make_directory(&config.path)?;
         files::check_not_converting(&config.path)?;
@@ -692,23 +694,21 @@ async fn open_store(
     reserve: &Arc<DiskReserve>,
     failures: &FailurePolicy,
 ) -> Result<Arc<DirectoryStore>> {
-    let path = config.path.join(LOG_DIRECTORY);
-    let create = match &config.replica {
-        _ if Db::exists(&path) => None,
-        // A replica's log takes the cluster ID and shard count of its upstream.
-        Some(options) => {
-            let hello = crate::state::replica::fetch_hello(options).await?;
-            crate::state::replica::seeding::begin(&config.path)?;
-            let cluster = hello
-                .cluster
-                .parse()
-                .map_err(|_| error!(DATA_CORRUPTED, "invalid cluster ID \"{}\"", hello.cluster))?;
-            Some(Identity { cluster, shards: hello.shards })
-        }
-        None => {
-            let cluster = config.random.uuid_v7(config.clock.now_microseconds());
-            Some(Identity { cluster, shards: config.shards_of_new() })
-        }
+    let open = |create| open_log(config, reserve, failures, create);
+    if Db::exists(&config.path.join(LOG_DIRECTORY)) {
+        return open(None);
+    }
+
+    let Some(options) = &config.replica else {
+        return NewStore::Database.create(&config.path, config.identity_of_new(), open).await;
     };
-    open_log(config, reserve, failures, create)
+
+    // A replica's log takes the cluster ID and shard count of its upstream.
+    let hello = crate::state::replica::fetch_hello(options).await?;
+    crate::state::replica::seeding::begin(&config.path)?;
+    let cluster = hello
+        .cluster
+        .parse()
+        .map_err(|_| error!(DATA_CORRUPTED, "invalid cluster ID \"{}\"", hello.cluster))?;
+    NewStore::Replica.create(&config.path, Identity { cluster, shards: hello.shards }, open).await
 }

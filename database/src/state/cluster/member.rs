@@ -21,6 +21,7 @@ use tokio::time::Instant;
 
 use super::options::PeerOptions;
 use super::start_checks::{check_can_join, check_not_cloned, warn_of_loopback_name};
+use crate::state::node::creation::NewStore;
 use crate::state::node::{DatabaseConfig, FailurePolicy, LOG_DIRECTORY, open_log};
 use crate::state::sqlstate::utc;
 
@@ -75,7 +76,7 @@ pub(crate) async fn open(
 
     let (store, admission) = open_data(config, reserve, failures, peer, &address).await?;
     let Admission { cluster, shards, node_id, members, level } = admission;
-    let control = open_control(&config.path, failures, cluster)?;
+    let control = open_control(&config.path, failures, cluster).await?;
 
     let identity = net::Identity { cluster, shards, node_id };
     check_not_cloned(&config.path, &control, &identity, &address, &*peer.security).await?;
@@ -125,27 +126,21 @@ async fn open_data(
     peer: &PeerOptions,
     address: &str,
 ) -> Result<(Arc<DirectoryStore>, Admission)> {
+    let open = |create| open_log(config, reserve, failures, create);
     let exists = Db::exists(&config.path.join(LOG_DIRECTORY));
     if let (false, Some(seed)) = (exists, &peer.join) {
         check_can_join(&config.path)?;
         let admission = ask_to_join(config, peer, seed, address).await?;
-        let cluster = admission.cluster;
-        let shards = admission.shards;
-        let store = open_log(config, reserve, failures, Some(Identity { cluster, shards }))?;
-
-        // Persist the node id, so that after a crash here the node keeps it instead of bootstrapping a new cluster.
-        store
-            .claim_as(admission.node_id, config.node_type.unwrap_or_default())
-            .await
-            .map_err(SqlError::from)?;
-        return Ok((store, admission));
+        let identity = Identity { cluster: admission.cluster, shards: admission.shards };
+        let log = NewStore::of_member(admission.node_id, config.node_type.unwrap_or_default());
+        return Ok((log.create(&config.path, identity, open).await?, admission));
     }
 
-    let new = || {
-        let cluster = config.random.uuid_v7(config.clock.now_microseconds());
-        Identity { cluster, shards: config.shards_of_new() }
+    let store = if exists {
+        open(None)?
+    } else {
+        NewStore::Database.create(&config.path, config.identity_of_new(), open).await?
     };
-    let store = open_log(config, reserve, failures, (!exists).then(new))?;
     let node_id = store.node_id().map_err(SqlError::from)?.unwrap_or(BOOTSTRAP_NODE);
 
     check_cluster_state(&store, &config.path, node_id)?;
@@ -304,13 +299,16 @@ pub(super) fn others(data: &Path) -> Result<(Members, NodeId)> {
 }
 
 /// Opens the system shard's storage, creating it if necessary.
-fn open_control(
+async fn open_control(
     data: &Path,
     failures: &FailurePolicy,
     cluster: uuid::Uuid,
 ) -> Result<Arc<DirectoryStore>> {
-    let is_new = !Db::exists(&data.join(CLUSTER_DIRECTORY));
-    open_control_as(data, failures, is_new.then_some(Identity { cluster, shards: 1 }))
+    let open = |create| open_control_as(data, failures, create);
+    if is_member(data) {
+        return open(None);
+    }
+    NewStore::SystemShard.create(data, Identity { cluster, shards: 1 }, open).await
 }
 
 pub(super) fn open_control_as(

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use rotabase_engine::db::{Disk, OPEN_FILES_DEFAULT};
 use rotabase_engine::env::{Clock, Random};
+use rotabase_engine::log::Identity;
 use rotabase_queries::projection::PAST_BYTES_DEFAULT;
 use rotabase_raft::node::CLOCK_OFFSET_DEFAULT;
 use serde::{Deserialize, Serialize};
@@ -153,10 +154,11 @@ pub struct DatabaseConfig {
 }
 
 impl DatabaseConfig {
-    /// Returns the number of shards to use when creating the database.
-    pub(crate) fn shards_of_new(&self) -> u16 {
+    /// Returns a new cluster ID, and the number of shards to use when creating the database.
+    pub(crate) fn identity_of_new(&self) -> Identity {
         let default = if self.peer.is_some() { SHARDS_OF_CLUSTER } else { SHARDS_OF_ONE_NODE };
-        self.shards.unwrap_or(default)
+        let cluster = self.random.uuid_v7(self.clock.now_microseconds());
+        Identity { cluster, shards: self.shards.unwrap_or(default) }
     }
 
     /// Returns the session defaults that apply when the database is opened, and logs those without effect.

@@ -9,6 +9,7 @@ pub(crate) mod channels;
 pub(crate) mod completeness;
 pub(crate) mod config;
 pub(crate) mod copy_progress;
+pub(crate) mod creation;
 pub(crate) mod files;
 pub(crate) mod freshness;
 pub(crate) mod handle;

@@ -6,6 +6,7 @@ mod cluster_writes;
 mod demo_cluster;
 pub(super) mod freshness;
 mod idle;
+mod interrupted_creation;
 mod lost_disk;
 mod majority;
 mod members;

@@ -194,6 +194,7 @@ const BLOCKING_CALLS: &[(&[&str], &[&str])] = &[
         &[
             "database/src/api/backup/restore.rs",
             "database/src/state/cluster/log_repair.rs",
+            "database/src/state/node/creation.rs",
             "database/src/state/replica/seeding.rs",
             "database/src/state/roles/mod.rs",
             "wire/src/cli",
