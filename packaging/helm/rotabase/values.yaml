@@ -5,6 +5,7 @@ image:
   pullPolicy: IfNotPresent
 
 # The number of full nodes. Shards have three voters, or five after `rotabase cluster voters 5`.
+# Before you lower it, run `rotabase cluster drain` for the nodes of the last pods, and afterwards `rotabase cluster remove`.
 nodes: 3
 
 # The shard count of a new database. It cannot be changed later: upgrades, added nodes and restores keep the stored count.
@@ -81,6 +82,9 @@ backup:
   schedule: "7 * * * *"
   # The schedule of a run with --verify, or "" for none. Its trial restore needs ephemeral storage for the whole log.
   verifySchedule: "37 3 * * 0"
+  # The time after which a job is stopped, or 0 for no limit. A job that hangs blocks all later ones. The next backup
+  # continues a stopped one, but a run with --verify must fit into this time.
+  deadlineSeconds: 21600
   # The backup location, such as s3://bucket/prefix, gs://… or az://…
   to: ""
   # Deletes the files that interrupted runs left behind, and lists the backups of other databases that ended before

@@ -149,6 +149,10 @@ envFrom:
 {{- end }}
 resources:
   {{- toYaml $resources | nindent 2 }}
+# SIGTERM closes the ports at once, while the services still route new connections to the pod for a moment.
+lifecycle:
+  preStop:
+    exec: { command: [sleep, "5"] }
 # A server that opens a large schedule or joins a cluster can take a long time to respond.
 startupProbe:
   httpGet: { path: /healthz, port: http }
@@ -163,6 +167,23 @@ volumeMounts:
   - { name: temporary, mountPath: /tmp }
   - { name: password, mountPath: /run/secrets/rotabase-password, subPath: password, readOnly: true }
   {{- include "rotabase.certificatesMount" . | nindent 2 }}
+{{- end }}
+
+{{/* The environment variables that identify a node's pod. */}}
+{{- define "rotabase.podIdentity" -}}
+- name: POD
+  valueFrom: { fieldRef: { fieldPath: metadata.name } }
+- name: POD_IP
+  valueFrom: { fieldRef: { fieldPath: status.podIP } }
+{{- end }}
+
+{{/* Shell commands that wait until the name in $own_host resolves. A pod of an older chart can lack POD_IP. */}}
+{{- define "rotabase.waitForName" -}}
+# The node listens on its DNS name. That resolves shortly after the pod starts, and can first have the previous pod's address.
+until getent ahosts "$own_host" | grep -q "^${POD_IP:+$POD_IP }"; do
+    echo "waiting until $own_host resolves to this pod" >&2
+    sleep 1
+done
 {{- end }}
 
 {{- define "rotabase.certificatesMount" -}}

@@ -19,6 +19,10 @@ spec:
   jobTemplate:
     spec:
       backoffLimit: 2
+      {{- /* The default is here, because `helm upgrade --reuse-values` omits new values. */}}
+      {{- with kindIs "invalid" .Values.backup.deadlineSeconds | ternary 21600 .Values.backup.deadlineSeconds | int }}
+      activeDeadlineSeconds: {{ . }}
+      {{- end }}
       template:
         metadata:
           labels:

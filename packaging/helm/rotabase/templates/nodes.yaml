@@ -31,8 +31,7 @@ spec:
             - { name: start, mountPath: /etc/rotabase/start, readOnly: true }
           command: [/bin/sh, /etc/rotabase/start/node]
           env:
-            - name: POD
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- include "rotabase.podIdentity" . | nindent 12 }}
             {{- include "rotabase.settings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }

@@ -21,6 +21,7 @@ spec:
         prometheus.io/port: "7480"
     spec:
       {{- include "rotabase.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: 90
       {{- include "rotabase.spread" $part | nindent 6 }}
       containers:
         - name: rotabase

@@ -36,8 +36,8 @@ data:
             sleep 2
         done
     fi
-    # The node listens on its DNS name, which resolves shortly after the pod starts.
-    until getent hosts "$(host "$number")" > /dev/null; do sleep 1; done
+    own_host=$(host "$number")
+    {{- include "rotabase.waitForName" . | nindent 4 }}
     # The default changes with the number of nodes. In the pod template, such a change would restart every node.
     export INITIAL_SHARDS={{ include "rotabase.shards" . }}
     exec /usr/lib/rotabase/entrypoint start --peer "$(address "$number")" ${join:+--join "$join"} "$@"

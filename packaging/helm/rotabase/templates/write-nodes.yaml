@@ -67,15 +67,13 @@ spec:
             - /bin/sh
             - -ec
             - |
-              host=$POD.{{ $write }}-nodes.{{ .Release.Namespace }}.svc
-              # The node listens at its DNS name, which appears shortly after the pod starts.
-              until getent hosts "$host" > /dev/null; do sleep 1; done
+              own_host=$POD.{{ $write }}-nodes.{{ .Release.Namespace }}.svc
+              {{- include "rotabase.waitForName" . | nindent 14 }}
               # A node that has data does not join again.
-              exec /usr/lib/rotabase/entrypoint start --node-type write --peer "$host:7433" \
+              exec /usr/lib/rotabase/entrypoint start --node-type write --peer "$own_host:7433" \
                   --join {{ include "rotabase.firstPeer" . }}
           env:
-            - name: POD
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            {{- include "rotabase.podIdentity" . | nindent 12 }}
             {{- include "rotabase.settings" . | nindent 12 }}
           ports:
             - { name: postgresql, containerPort: 7432 }
