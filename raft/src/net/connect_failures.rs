@@ -19,7 +19,7 @@ pub(super) struct ConnectFailures {
 
 impl ConnectFailures {
     pub(super) fn note_failure(&mut self, peer: NodeId, address: &str, error: &io::Error) {
-        let first = self.first.get_or_insert_with(Instant::now);
+        let first = self.first.get_or_insert_with(tokio::time::Instant::now);
         if first.elapsed() >= LASTING && !std::mem::replace(&mut self.is_logged, true) {
             tracing::warn!(node = peer.0, address, %error, "could not connect to a member; retrying");
         }

@@ -102,7 +102,7 @@ impl Resolver {
         }
 
         let unknown = || {
-            let began = Instant::now();
+            let began = tokio::time::Instant::now();
             Lookups { began, is_in_flight: false, addresses: Vec::new(), failure: None }
         };
         names.entry(address.to_owned()).or_insert_with(|| watch::Sender::new(unknown())).clone()
@@ -115,7 +115,7 @@ impl Lookups {
         if self.is_in_flight {
             return false;
         }
-        (self.began, self.is_in_flight) = (Instant::now(), true);
+        (self.began, self.is_in_flight) = (tokio::time::Instant::now(), true);
         true
     }
 
