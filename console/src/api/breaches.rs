@@ -6,7 +6,7 @@ use axum::Json;
 use rotabase_engine::sort::SharedSort as _;
 use serde::Serialize;
 
-use crate::changes::house_rules::{LONG_BUDGET, RuleCheck, UncheckedRule, check_all};
+use crate::changes::house_rules::{Breach, LONG_BUDGET, RuleCheck, UncheckedRule, check_all};
 use crate::error::Result;
 use crate::sessions::{AuthenticatedRequest, Plan, SessionResult};
 
@@ -40,15 +40,16 @@ fn marked_legs(mut checks: Vec<RuleCheck>) -> MarkedLegs {
     let mut marked = MarkedLegs::default();
     for RuleCheck { rule, breaches, unchecked } in checks {
         marked.unchecked.extend(unchecked);
-        for breach in breaches.into_iter().filter(|it| !it.flight.is_empty()) {
-            if marked.legs.len() == LEGS_MAX && !marked.legs.contains_key(&breach.leg) {
+        for Breach { leg, message, flight, .. } in breaches {
+            let (Some(leg), Some(_)) = (leg, flight) else { continue };
+            if marked.legs.len() == LEGS_MAX && !marked.legs.contains_key(&leg) {
                 marked.has_more = true;
                 continue;
             }
 
-            let listed = marked.legs.entry(breach.leg).or_default();
+            let listed = marked.legs.entry(leg).or_default();
             if listed.len() < BREACHES_PER_LEG_MAX {
-                listed.push([rule.name.clone(), breach.message]);
+                listed.push([rule.name.clone(), message.unwrap_or_default()]);
             }
         }
     }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 
 use crate::changes::search::Flight;
 use crate::error::Result;
+use crate::format::or_blank;
 use crate::sessions::AuthenticatedRequest;
 
 #[derive(Debug, Deserialize)]
@@ -23,5 +24,5 @@ pub(super) async fn answer(
 ) -> Result<Json<Option<Value>>> {
     let Some(flight) = Flight::parse(&flight) else { return Ok(Json(None)) };
     let found = flight.cancellation(&request, &day).await?;
-    Ok(Json(found.map(|[change, by]| json!({ "change": change, "by": by }))))
+    Ok(Json(found.map(|(change, by)| json!({ "change": or_blank(&change), "by": by }))))
 }

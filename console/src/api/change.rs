@@ -20,7 +20,8 @@ use crate::changes::{
 use crate::error::{Result, SqlResult};
 use crate::format::{checksum, minutes};
 use crate::sessions::{
-    AuthenticatedRequest, SessionResult, SubmissionState, array, inspected, is_used_key, settings,
+    AuthenticatedRequest, SessionResult, SubmissionState, TextRow, affected_rows, array, inspected,
+    is_used_key, settings,
 };
 
 /// The maximum number of attempts at a change that fails with serialization failures.
@@ -217,7 +218,7 @@ async fn apply(
     for (index, statement) in change.statements.iter().enumerate() {
         let parameters: Vec<_> = statement.parameters.iter().map(|it| it.0.clone()).collect();
         for reply in session.run_text(&statement.sql, &parameters, 1000).await? {
-            let rows = reply.tag.rsplit(' ').next().and_then(|count| count.parse().ok());
+            let rows = affected_rows(&reply.tag);
             made.results.push(result(&reply, session));
             if statement.rows.is_some_and(|expected| rows != Some(expected)) {
                 made.outdated = Some(index);
@@ -258,7 +259,7 @@ async fn violations_of(session: &mut Session, change: &ChangeRequest) -> SqlResu
     let mut found = Vec::new();
     for (sql, ids) in [(of_rotations, &change.rotations), (of_legs, &change.legs)] {
         if !ids.is_empty() {
-            let rows =
+            let rows: Vec<TextRow> =
                 inspected(session, Side::After, &sql, &[array(ids.iter().map(String::as_str))])
                     .await?;
             found

@@ -30,7 +30,7 @@ use uuid::Uuid;
 use super::lines::TO_2000;
 use crate::error::Result;
 use crate::exchange::filter::{FilterTerm, unassigned_condition};
-use crate::sessions::{AuthenticatedRequest, Plan, ask, ask_optional, group_reads, texts};
+use crate::sessions::{AuthenticatedRequest, Plan, TextRow, fetch, fetch_optional, group_reads};
 
 const FORMAT: u32 = 1;
 
@@ -119,8 +119,11 @@ fn open_legs_query(condition: Option<String>) -> String {
 
 /// Totals per rotation and day. A season of several rotations is large, so a column scan beats index lookups,
 /// so the query avoids `= ANY`, which would use the index.
-const DAYS: &str = "SELECT rotation_id, departure_time::date, count(*), extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60
-    FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3 GROUP BY 1, 2";
+const DAYS: &str = "SELECT rotation_id, day - date '1970-01-01', legs, minutes
+    FROM (SELECT rotation_id, departure_time::date AS day, count(*) AS legs,
+            extract(epoch FROM sum(arrival_time - departure_time))::float8 / 60 AS minutes
+        FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3
+        GROUP BY 1, 2) totals";
 
 /// Queries for the violations of rotations: their kind, both legs and the details that the board's marker shows.
 const VIOLATIONS: [&str; 3] = [
@@ -173,23 +176,22 @@ fn legs(
     Box::pin(async move {
         group_reads(session).await?;
         let parameters = body.parameters();
-        let (mut rows, mut violations) = (Vec::new(), Vec::new());
+        let (mut rows, mut violations) = (Vec::new(), Vec::<TextRow>::new());
         if !body.rotations.is_empty() {
             rows = read(session, LEGS, &parameters).await?;
             for sql in VIOLATIONS {
-                violations.extend(texts(session, sql, &parameters[..1]).await?);
+                violations.extend(fetch::<TextRow>(session, sql, &parameters[..1]).await?);
             }
         }
-        let mut conflicts = Vec::new();
-        if violations.iter().any(|row| row[0].as_deref() == Some("maintenance"))
-            && let Some(reply) = ask_optional(session, CONFLICTS, &parameters[..1]).await?
-        {
-            conflicts = reply.text_rows(session);
+        let mut conflicts: Vec<TextRow> = Vec::new();
+        if violations.iter().any(|row| row[0].as_deref() == Some("maintenance")) {
+            conflicts =
+                fetch_optional(session, CONFLICTS, &parameters[..1]).await?.unwrap_or_default();
         }
         if body.open {
             rows.extend(read(session, &open_legs_query(condition), &parameters[1..]).await?);
         }
-        violations.extend(texts(session, DESIGNATORS, &parameters[1..]).await?);
+        violations.extend(fetch::<TextRow>(session, DESIGNATORS, &parameters[1..]).await?);
         let places = places(&body.rotations);
         let mut codes = Codes::default();
         let mut columns = Columns::new(&LEG_COLUMNS);
@@ -229,27 +231,18 @@ async fn read(
 
 fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
-        let rows = ask(session, DAYS, &body.parameters()).await?.rows;
-        let day = |row: &Vec<Datum>| match row.get(1) {
-            Some(Datum::Date(day)) => since_1970(*day),
-            _ => 0,
-        };
-        let (first, last) = (rows.iter().map(day).min(), rows.iter().map(day).max());
-        let first = first.unwrap_or(0);
+        let rows: Vec<(Uuid, i64, u64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
+        let first = rows.iter().map(|(_, day, ..)| *day).min().unwrap_or(0);
+        let last = rows.iter().map(|(_, day, ..)| *day).max();
         let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
         let places = places(&body.rotations);
         let cells = body.rotations.len() * width;
         let (mut minutes, mut legs) = (vec![0_u16; cells], vec![0_u8; cells]);
-        for row in &rows {
-            let [Datum::Uuid(rotation), _, Datum::Int8(count), Datum::Float8(block)] =
-                row.as_slice()
-            else {
-                continue;
-            };
-            let Some(place) = places.get(rotation) else { continue };
-            let at = usize::from(*place) * width + usize::try_from(day(row) - first).unwrap_or(0);
-            minutes[at] = whole(*block);
-            legs[at] = u8::try_from(*count).unwrap_or(u8::MAX);
+        for (rotation, day, count, block) in rows {
+            let Some(place) = places.get(&rotation) else { continue };
+            let at = usize::from(*place) * width + usize::try_from(day - first).unwrap_or(0);
+            minutes[at] = whole(block);
+            legs[at] = u8::try_from(count).unwrap_or(u8::MAX);
         }
         let mut columns = Columns::new(&DAY_COLUMNS);
         for value in &minutes {

@@ -217,7 +217,7 @@ pub(crate) async fn answer(
 async fn may_read(request: &AuthenticatedRequest) -> Result<bool> {
     const SQL: &str = "SELECT has_schema_privilege('public', 'USAGE') AND has_table_privilege('legs', 'SELECT')
         AND (current_setting('rotabase.scenario') = '' OR has_table_privilege('scenarios', 'SELECT'))";
-    Ok(request.row(SQL, &[]).await? == ["t"])
+    request.row(SQL, &[]).await
 }
 
 /// Returns the code that closes the WebSocket if its access has ended. `checked` is the catalog generation for which

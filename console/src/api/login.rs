@@ -1,12 +1,15 @@
 //! `/api/me` and the logout of API clients.
 
+use std::collections::BTreeMap;
+
 use axum::http::StatusCode;
 use axum::response::Response;
+use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
 use crate::sessions::{
-    AuthenticatedRequest, SessionResult, Settings, authentication, may_write, texts,
+    AuthenticatedRequest, FromRow, Row, SessionResult, Settings, authentication, fetch, may_write,
 };
 
 /// Logs an API client out.
@@ -19,7 +22,7 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
     const SQL: &str = concat!(
         "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), \
             current_setting('server_version'),
-        current_setting('default_transaction_read_only'), has_table_privilege('legs', 'SELECT'),
+        current_setting('default_transaction_read_only') = 'on', has_table_privilege('legs', 'SELECT'),
         ",
         may_write!("'legs'", "INSERT"),
         ", ",
@@ -35,29 +38,38 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
             has_table_privilege('leg_history', 'SELECT'),
         has_table_privilege('rotations', 'SELECT')"
     );
-    let outcome = request
-        .work(Settings::new(), |session| Box::pin(async move { texts(session, SQL, &[]).await }))
-        .await?;
-    Ok(outcome.map(|rows| {
-        let row = rows.into_iter().next().unwrap_or_default();
-        let text = |at: usize| row.get(at).cloned().flatten();
-        let holds = |at: usize| matches!(text(at).as_deref(), Some("t" | "on"));
-        json!({
-            "user": text(0),
-            "superuser": holds(1),
-            "version": text(2),
-            "read_only": holds(3),
-            "grants": {
-                "select": holds(4),
-                "insert": holds(5),
-                "update": holds(6),
-                "delete": holds(7),
-                "assign": holds(8),
-                "maintain": holds(9),
-                "scenarios": holds(10),
-                "history": holds(11),
-                "select_rotations": holds(12),
-            },
-        })
-    }))
+    let read = request.work(Settings::new(), |session| Box::pin(fetch(session, SQL, &[])));
+    Ok(read.await?.map(|mut rows: Vec<Role>| json!(rows.pop())))
+}
+
+/// The response of [`me`].
+#[derive(Serialize)]
+struct Role {
+    user: String,
+    superuser: bool,
+    version: String,
+    read_only: bool,
+    grants: BTreeMap<&'static str, bool>,
+}
+
+impl FromRow for Role {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        const GRANTS: [&str; 9] = [
+            "select",
+            "insert",
+            "update",
+            "delete",
+            "assign",
+            "maintain",
+            "scenarios",
+            "history",
+            "select_rotations",
+        ];
+        let (user, superuser, version, read_only): (_, Option<bool>, _, _) =
+            FromRow::from_row(row)?;
+        let grants =
+            GRANTS.into_iter().zip(4..).map(|(name, position)| Ok((name, row.at(position)?)));
+        let grants = grants.collect::<SqlResult<_>>()?;
+        Ok(Self { user, superuser: superuser == Some(true), version, read_only, grants })
+    }
 }

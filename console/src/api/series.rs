@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::error::{HttpError, Result, SqlResult};
 use crate::sessions::{
-    AuthenticatedRequest, Plan, SessionResult, bound, group_reads, texts, values,
+    AuthenticatedRequest, Plan, SessionResult, TextRow, bound, fetch, group_reads,
 };
 
 /// The maximum number of legs in a request.
@@ -71,15 +71,15 @@ async fn flight_of(session: &mut Session, leg: &str, is_utc: bool) -> SqlResult<
         FROM legs WHERE carrier = $1 AND flight_number = $2 AND suffix = $3 AND departure_airport = $4 AND arrival_airport = $5
             AND day_of_origin BETWEEN $6::date - $8::int AND $6::date + $8::int"
     );
-    let Some(key) = texts(session, KEY, &bound(&[leg, DAYS_MAX])).await?.pop() else {
+    let Some(key) = fetch::<TextRow>(session, KEY, &bound(&[leg, DAYS_MAX])).await?.pop() else {
         return Ok(Flight::new());
     };
-    let legs: Vec<[String; 5]> =
-        texts(session, &sql, &key).await?.into_iter().map(values).collect();
-    let [_, _, own_std, own_sta, own_block] =
-        legs.iter().find(|it| it[1] == "t").cloned().unwrap_or_default();
+    let legs: Vec<(String, bool, String, String, String)> = fetch(session, &sql, &key).await?;
+    let Some((_, _, own_std, own_sta, own_block)) = legs.iter().find(|it| it.1).cloned() else {
+        return Ok(Flight::new());
+    };
     // A clock change at one airport alters the STA or the block time.
-    let member = |[id, _, std, sta, block]: [String; 5]| {
+    let member = |(id, _, std, sta, block): (_, _, String, String, String)| {
         (id, std == own_std && (sta == own_sta || block == own_block))
     };
     Ok(legs.into_iter().map(member).collect())

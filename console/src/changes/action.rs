@@ -12,9 +12,7 @@ use super::effects::{Detail, Effects};
 use super::save::{Applied, BEGIN_SNAPSHOT, Ending, Transaction, preview_or_save};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
-use crate::sessions::{
-    AuthenticatedRequest, Settings, Sql, TextRow, affected_rows, ask, settings, texts,
-};
+use crate::sessions::{AuthenticatedRequest, Settings, Sql, affected_rows, ask, fetch, settings};
 
 /// The statements of a change.
 #[derive(Clone, Default)]
@@ -25,11 +23,16 @@ pub(crate) struct Action {
     pub(crate) needs_row: bool,
     /// An edit of the scenario that follows the statements.
     pub(crate) replay: Option<Replay>,
-    /// Queries that run before and after the statements. Their rows must not contain generated ids.
-    pub(crate) probes: Vec<Sql>,
+    /// Queries for a number, which run before and after the statements. No row and a sum over no rows count as 0.
+    pub(crate) counts: Vec<Sql>,
+    /// A query for [`Assignment`]s, which runs at the same times.
+    pub(crate) assignments: Option<Sql>,
     /// Whether the preview has a summary.
     pub(crate) is_summarised: bool,
 }
+
+/// The registration of an airplane, and the name of its rotation.
+pub(crate) type Assignment = (String, Option<String>);
 
 /// A query that returns a row as long as an object has the version that the user saw.
 #[derive(Clone)]
@@ -52,9 +55,10 @@ pub(crate) struct Confirmation {
 /// The observed outcome of an [`Action`].
 pub(crate) struct Preview {
     /// The number of rows that the last statement affected.
-    pub(crate) rows: u64,
-    /// The rows of each probe before and after the change.
-    pub(crate) probes: Vec<[Vec<TextRow>; 2]>,
+    pub(crate) rows: Option<u64>,
+    /// The results of the action's queries before and after the change.
+    pub(crate) counts: Vec<[u64; 2]>,
+    pub(crate) assignments: [Vec<Assignment>; 2],
     pub(crate) violations: ViolationSeries,
     pub(crate) breaches: Box<BreachChanges>,
     /// Empty unless the action is summarised.
@@ -113,18 +117,18 @@ impl Action {
         })
     }
 
-    async fn apply(&self, session: &mut Session) -> SqlResult<u64> {
+    async fn apply(&self, session: &mut Session) -> SqlResult<Option<u64>> {
         if let Some(Precondition { query: (sql, parameters), subject }) = &self.precondition
-            && texts(session, sql, parameters).await?.is_empty()
+            && ask(session, sql, parameters).await?.rows.is_empty()
         {
             return Err(stale(subject));
         }
 
-        let mut rows = 0;
+        let mut rows = None;
         for (sql, parameters) in &self.statements {
             rows = affected_rows(&ask(session, sql, parameters).await?.tag);
         }
-        if self.needs_row && rows == 0 {
+        if self.needs_row && rows.is_none_or(|rows| rows == 0) {
             return Err(stale_row());
         }
 
@@ -134,25 +138,38 @@ impl Action {
         Ok(rows)
     }
 
+    /// Runs the queries that describe the outcome.
+    async fn probe(&self, session: &mut Session) -> SqlResult<(Vec<u64>, Vec<Assignment>)> {
+        let mut counts = Vec::new();
+        for (sql, parameters) in &self.counts {
+            let count = fetch::<Option<u64>>(session, sql, parameters).await?.pop();
+            counts.push(count.flatten().unwrap_or(0));
+        }
+
+        let assignments = match &self.assignments {
+            Some((sql, parameters)) => fetch(session, sql, parameters).await?,
+            None => Vec::new(),
+        };
+        Ok((counts, assignments))
+    }
+
     /// Applies the action in the open transaction, and measures all changes of that transaction.
     pub(super) async fn observe(self, session: &mut Session) -> SqlResult<Applied<Preview>> {
-        let mut probes = Vec::new();
-        for (sql, parameters) in &self.probes {
-            probes.push([texts(session, sql, parameters).await?, Vec::new()]);
-        }
+        let before = self.probe(session).await?;
         let rows = self.apply(session).await?;
-        for ([_, after], (sql, parameters)) in probes.iter_mut().zip(&self.probes) {
-            *after = texts(session, sql, parameters).await?;
-        }
+        let after = self.probe(session).await?;
+
         let detail = if self.is_summarised { Detail::Summary } else { Detail::Violations };
         let effects = Effects::read(session, detail).await?;
         let violations = effects.violation_series(session).await?;
-        let checksum = checksum(&(&self.statements, rows, &probes, &violations, &effects.counts));
+        let checksum =
+            checksum(&(&self.statements, rows, &before, &after, &violations, &effects.counts));
         let Effects { facts, departed, .. } = effects;
         let seen = Some(checksum.clone());
         let preview = Preview {
             rows,
-            probes,
+            counts: before.0.into_iter().zip(after.0).map(Into::into).collect(),
+            assignments: [before.1, after.1],
             violations,
             breaches: Box::default(),
             facts,
@@ -181,16 +198,6 @@ fn with_note(note: &str) -> Settings {
         .into_iter()
         .chain(note.map(|it| ("rotabase.note".to_owned(), it.to_owned())))
         .collect()
-}
-
-impl Preview {
-    /// Returns the single number that a probe read before and after the change.
-    pub(crate) fn counts(&self, probe: usize) -> [u64; 2] {
-        let count = |rows: &Vec<TextRow>| rows.first()?.first()?.as_deref()?.parse::<u64>().ok();
-        self.probes
-            .get(probe)
-            .map_or([0; 2], |it| it.each_ref().map(|rows| count(rows).unwrap_or(0)))
-    }
 }
 
 /// Returns the error for a row that no longer has the revision that the page showed.

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::RotationId;
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::rotation_sizes_after;
+use uuid::Uuid;
 
 use super::difference::{Difference, assigned_rotations, text};
 use super::effects::summary::Reassignments;
 use crate::error::Result;
-use crate::sessions::{AuthenticatedRequest, array, values};
+use crate::sessions::{AuthenticatedRequest, array};
 
 const OWNERS: &str =
     "SELECT rotation_id, registration FROM airplane_rotations FOR SYSTEM_TIME AS OF $1
@@ -58,7 +59,7 @@ impl Assignments {
     pub(super) async fn reassignments(
         &self,
         request: &AuthenticatedRequest,
-        change: &str,
+        change: Uuid,
         at: &str,
     ) -> Result<Reassignments> {
         let moved =
@@ -69,12 +70,11 @@ impl Assignments {
         if ids.is_empty() || self.former.len() > ROTATIONS_MAX {
             return Ok(found);
         }
-        let statements =
-            [(OWNERS, vec![Some(at.to_owned()), array(ids)]), (MAY_READ_SIZES, Vec::new())];
-        let [owners, _] = request.read(statements).await?;
+        let owners: Vec<(String, String)> =
+            request.query(OWNERS.to_owned(), vec![Some(at.to_owned()), array(ids)]).await?;
+        request.finds(MAY_READ_SIZES, &[]).await?;
         let sizes = self.sizes(request, change).await?;
-        let owners: BTreeMap<String, String> =
-            owners.into_iter().map(|row| values(row).into()).collect();
+        let owners: BTreeMap<String, String> = owners.into_iter().collect();
         let after = |id: &str| owners.get(id).map(String::as_str);
         let before = |id: &str| self.former.get(id).map_or_else(|| after(id), Option::as_deref);
         for (rotations, legs) in &self.legs {
@@ -99,16 +99,18 @@ impl Assignments {
     async fn sizes(
         &self,
         request: &AuthenticatedRequest,
-        change: &str,
+        change: Uuid,
     ) -> Result<BTreeMap<RotationId, u64>> {
-        let rotations: BTreeSet<_> =
-            self.former.keys().filter_map(|id| id.parse().ok().map(RotationId)).collect();
+        let rotations = self.former.keys().map(|id| id.parse().map(RotationId));
+        let rotations = rotations
+            .collect::<std::result::Result<BTreeSet<_>, _>>()
+            .map_err(|error| SqlError::internal(format!("invalid rotation id: {error}")))?;
         if rotations.is_empty() {
             return Ok(BTreeMap::new());
         }
 
         let snapshot = request.console.database.projections().snapshot();
-        let change = change.parse().unwrap_or_default();
+
         let task = tokio::task::spawn_blocking(move || {
             rotation_sizes_after(&snapshot, change, &rotations)
         });

@@ -14,6 +14,7 @@ use super::house_rules::{
     Breach, RuleCheck, SHORT_BUDGET, UncheckedRule, check, check_all, next_deadline,
 };
 use crate::error::Result;
+use crate::format::blank_if_none;
 use crate::sessions::{AuthenticatedRequest, settings};
 
 /// The maximum number of flights that a comparison lists for each rule and direction.
@@ -23,24 +24,29 @@ const LISTED_MAX: usize = 20;
 #[derive(Serialize)]
 pub(crate) struct BreachSeries {
     pub(crate) rule: String,
-    pub(crate) flight: String,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(crate) flight: Option<String>,
     /// The leg of the first breach.
-    pub(crate) leg: String,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(crate) leg: Option<String>,
     /// The message of the first breach.
-    pub(crate) message: String,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(crate) message: Option<String>,
     pub(crate) has_other_messages: bool,
-    pub(crate) first_day: String,
-    pub(crate) last_day: String,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(crate) first_day: Option<String>,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(crate) last_day: Option<String>,
     pub(crate) count: usize,
 }
 
 impl BreachSeries {
     /// Groups breaches of a rule, in the order of their flights.
     pub(crate) fn group<'b>(rule: &str, breaches: impl Iterator<Item = &'b Breach>) -> Vec<Self> {
-        let mut groups: BTreeMap<(&str, &str), Vec<&Breach>> = BTreeMap::new();
+        let mut groups: BTreeMap<_, Vec<&Breach>> = BTreeMap::new();
         for breach in breaches {
-            let message = if breach.flight.is_empty() { breach.message.as_str() } else { "" };
-            groups.entry((breach.flight.as_str(), message)).or_default().push(breach);
+            let message = if breach.flight.is_none() { breach.message.as_ref() } else { None };
+            groups.entry((&breach.flight, message)).or_default().push(breach);
         }
         groups.values().filter_map(|group| Self::of(rule, group)).collect()
     }
@@ -70,14 +76,14 @@ pub(crate) struct BreachList {
 impl BreachList {
     /// Adds the breaches that `check` has and `other` lacks. A leg and a message identify a breach.
     fn add_surplus(&mut self, check: &RuleCheck, other: &[Breach]) {
-        let mut unmatched: BTreeMap<(&str, &str), usize> = BTreeMap::new();
+        let mut unmatched: BTreeMap<_, usize> = BTreeMap::new();
         for breach in other {
-            *unmatched.entry((breach.leg.as_str(), breach.message.as_str())).or_default() += 1;
+            *unmatched.entry((&breach.leg, &breach.message)).or_default() += 1;
         }
 
         let mut surplus = Vec::new();
         for breach in &check.breaches {
-            match unmatched.get_mut(&(breach.leg.as_str(), breach.message.as_str())) {
+            match unmatched.get_mut(&(&breach.leg, &breach.message)) {
                 Some(count) if *count > 0 => *count -= 1,
                 _ => surplus.push(breach),
             }

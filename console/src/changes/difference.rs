@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{FieldGroup, LegField, ScenarioEntry, row_json};
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{ChangedRow, Target};
 use serde_json::Value;
 
+use crate::error::SqlResult;
 use crate::format::{counted, description, grouped, plan_tables, time};
 
 /// The maximum number of names per phrase, and of phrases per table.
@@ -24,7 +26,9 @@ pub(crate) struct Difference {
 
 impl Difference {
     /// Converts a row that a transaction has changed.
-    pub(crate) fn of_entry(ScenarioEntry { key, before, after }: &ScenarioEntry) -> Self {
+    pub(crate) fn of_entry(
+        ScenarioEntry { key, before, after }: &ScenarioEntry,
+    ) -> SqlResult<Self> {
         let [before, after] = [before, after].map(|row| {
             let mut text = String::new();
             row_json(row.as_ref()?, &mut text);
@@ -33,16 +37,13 @@ impl Difference {
         Self::new(ChangedRow { table: key.table(), key: key.to_string(), before, after })
     }
 
-    pub(crate) fn new(row: ChangedRow) -> Self {
-        let parsed = |text: Option<String>| {
-            text.and_then(|it| serde_json::from_str(&it).ok()).unwrap_or_default()
-        };
-        Self {
-            table: row.table,
-            key: row.key,
-            before: parsed(row.before),
-            after: parsed(row.after),
-        }
+    pub(crate) fn new(row: ChangedRow) -> SqlResult<Self> {
+        let [before, after] = [row.before, row.after].map(|text| {
+            text.map_or(Ok(Value::Null), |text| text.parse::<Value>()).map_err(|error| {
+                SqlError::internal(format!("could not read a changed row: {error}"))
+            })
+        });
+        Ok(Self { table: row.table, key: row.key, before: before?, after: after? })
     }
 
     /// Returns the row after the change, or before it if it was deleted.

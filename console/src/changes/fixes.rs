@@ -6,7 +6,7 @@ use rotabase_queries::error::SqlState;
 use super::action::{Action, Confirmation, Outcome, Preview, transaction};
 use super::save::{Applied, Ending, preview_or_save};
 use crate::error::{Result, SqlResult};
-use crate::sessions::{AuthenticatedRequest, ask, bound, texts, values};
+use crate::sessions::{AuthenticatedRequest, ask, bound, fetch};
 
 /// Selects the fixes for the violation of kind `$1` and leg `$2`. Those of a future leg leave departed legs alone.
 pub(crate) const FIXES: &str = "SELECT description, fix
@@ -67,15 +67,18 @@ impl SeriesFix {
     async fn fix(&self, session: &mut Session, leg: &str) -> SqlResult<DayFix> {
         let sql = format!("{FIXES} AND action = ANY ($3::text[]) ORDER BY rank LIMIT 1");
         ask(session, "SAVEPOINT search", &[]).await?;
-        let best = match texts(session, &sql, &bound(&[&self.kind, leg, self.actions])).await {
-            Err(error) if error.state == SqlState::NO_DATA_FOUND => {
-                ask(session, "ROLLBACK TO search; RELEASE search", &[]).await?;
-                return Ok(DayFix::Resolved);
-            }
-            rows => rows?.pop(),
-        };
+        let best =
+            match fetch::<[String; 2]>(session, &sql, &bound(&[&self.kind, leg, self.actions]))
+                .await
+            {
+                Err(error) if error.state == SqlState::NO_DATA_FOUND => {
+                    ask(session, "ROLLBACK TO search; RELEASE search", &[]).await?;
+                    return Ok(DayFix::Resolved);
+                }
+                rows => rows?.pop(),
+            };
         ask(session, "RELEASE search", &[]).await?;
-        let Some([description, fix]) = best.map(values) else { return Ok(DayFix::Impossible) };
+        let Some([description, fix]) = best else { return Ok(DayFix::Impossible) };
         ask(session, "CALL apply_fix($1::jsonb)", &[Some(fix)]).await?;
         Ok(DayFix::Applied(description))
     }

@@ -4,16 +4,17 @@
 
 use rotabase_queries::error::SqlError;
 use rotabase_queries::tables::{Target, sample_changes};
+use uuid::Uuid;
 
 use super::aircraft::Assignments;
 use super::difference::{Difference, phrases};
-use crate::error::{HttpError, Result};
+use crate::error::{HttpError, Result, SqlResult};
 use crate::format::{counted, description};
-use crate::sessions::{AuthenticatedRequest, TextRow, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row};
 
-/// The query whose rows [`ChangeRow::new`] reads.
+/// The query for [`ChangeRow`]s.
 pub(crate) const CHANGES: &str =
-    "SELECT id, changed_at, changed_by, application, note, array_to_string(undoes, ' '), undone_by,
+    "SELECT id, changed_at, changed_by, application, note, array_to_string(undoes, ' ') AS undoes, undone_by,
     legs, rotations, airplanes, airports FROM changes";
 
 /// The maximum number of legs of a change that is described exactly.
@@ -53,43 +54,44 @@ impl std::fmt::Display for Extent {
 /// A row of the `changes` table.
 #[derive(Debug)]
 pub(crate) struct ChangeRow {
-    pub(crate) id: String,
+    pub(crate) id: Uuid,
     pub(crate) at: String,
     pub(crate) by: String,
     pub(crate) application: String,
-    pub(crate) note: String,
+    pub(crate) note: Option<String>,
     pub(crate) extent: Extent,
     /// The ids of the changes that this one undoes.
     pub(crate) undoes: Vec<String>,
-    pub(crate) undone_by: String,
+    pub(crate) undone_by: Option<String>,
+}
+
+impl FromRow for ChangeRow {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let undoes: Option<String> = row.get("undoes")?;
+        let others = [row.get("rotations")?, row.get("airplanes")?, row.get("airports")?];
+        Ok(Self {
+            id: row.get("id")?,
+            at: row.get("changed_at")?,
+            by: row.get("changed_by")?,
+            application: row.get("application")?,
+            note: row.get("note")?,
+            extent: Extent { legs: row.get("legs")?, others },
+            undoes: undoes
+                .iter()
+                .flat_map(|ids| ids.split_whitespace())
+                .map(str::to_owned)
+                .collect(),
+            undone_by: row.get("undone_by")?,
+        })
+    }
 }
 
 impl ChangeRow {
-    pub(crate) fn new(row: TextRow) -> Self {
-        let [id, at, by, application, note, undoes, undone_by, legs, others @ ..]: [String; 11] =
-            values(row);
-        let number = |text: String| text.parse().unwrap_or(0);
-        let undoes = undoes.split_whitespace().map(str::to_owned).collect();
-        Self {
-            id,
-            at,
-            by,
-            application,
-            note,
-            extent: Extent { legs: number(legs), others: others.map(number) },
-            undoes,
-            undone_by,
-        }
-    }
-
     pub(crate) async fn find(request: &AuthenticatedRequest, id: &str) -> Result<Self> {
         let is_id = id.len() == 36 && id.bytes().all(|it| it.is_ascii_hexdigit() || it == b'-');
         let sql = format!("{CHANGES} WHERE id = $1::uuid");
-        let rows = if is_id { request.rows(&sql, &[id]).await? } else { Vec::new() };
-        rows.into_iter()
-            .next()
-            .map(Self::new)
-            .ok_or_else(|| HttpError::not_found("change not found"))
+        let found = if is_id { request.first(&sql, &[id]).await? } else { None };
+        found.ok_or_else(|| HttpError::not_found("change not found"))
     }
 
     /// Describes the change in one line.
@@ -102,26 +104,26 @@ impl ChangeRow {
 /// `digest` for each. Rows of tables that the role cannot read are omitted.
 pub(crate) async fn sample<T: Send + 'static>(
     request: &AuthenticatedRequest,
-    changes: Vec<(String, u64)>,
+    changes: Vec<(Uuid, u64)>,
     digest: impl Fn(usize, Vec<Difference>) -> T + Send + 'static,
 ) -> Result<Vec<T>> {
     const TABLES: &str = "SELECT name FROM unnest(string_to_array($1, ',')) name
         WHERE has_table_privilege(name, 'SELECT')";
-    let tables = request.rows(TABLES, &[&Target::ALL.map(Target::table).join(",")]).await?;
-    let readable: Vec<String> = tables.into_iter().map(values).map(|[name]| name).collect();
+    let readable: Vec<String> =
+        request.rows(TABLES, &[&Target::ALL.map(Target::table).join(",")]).await?;
     let snapshot = request.console.database.projections().snapshot();
     let task = tokio::task::spawn_blocking(move || {
-        let parse = |(id, rows_max): (String, u64)| {
-            (id.parse().unwrap_or_default(), usize::try_from(rows_max).unwrap_or_default())
-        };
-        let changes: Vec<_> = changes.into_iter().map(parse).collect();
+        let limit =
+            |(id, rows_max): (Uuid, u64)| (id, usize::try_from(rows_max).unwrap_or(usize::MAX));
+        let changes: Vec<_> = changes.into_iter().map(limit).collect();
 
         let mut digests = Vec::with_capacity(changes.len());
         sample_changes(&snapshot, &changes, &mut |rows| {
             let rows = rows.into_iter().filter(|row| readable.iter().any(|it| it == row.table));
-            digests.push(digest(digests.len(), rows.map(Difference::new).collect()));
+            let rows: SqlResult<_> = rows.map(Difference::new).collect();
+            digests.push(rows.map(|rows| digest(digests.len(), rows)));
         })?;
-        Ok::<_, SqlError>(digests)
+        digests.into_iter().collect::<SqlResult<Vec<T>>>()
     });
     Ok(task
         .await
@@ -136,9 +138,8 @@ pub(crate) async fn describe(
     let is_small =
         |it: Extent| it.others.into_iter().chain([it.legs]).all(|count| count <= LEGS_MAX);
     let exact: Vec<bool> = changes.iter().map(|it| is_small(it.extent)).collect();
-    let sizes = changes
-        .iter()
-        .map(|it| (it.id.clone(), if is_small(it.extent) { LEGS_MAX } else { SAMPLE_ROWS }));
+    let sizes =
+        changes.iter().map(|it| (it.id, if is_small(it.extent) { LEGS_MAX } else { SAMPLE_ROWS }));
     let digest = move |index: usize, rows: Vec<Difference>| {
         (
             phrases(&rows, exact[index]),
@@ -150,14 +151,17 @@ pub(crate) async fn describe(
     let mut described = Vec::new();
     for ChangeRow { id, extent, at, note, .. } in changes {
         let (phrases, assignments) = digests.next().unwrap_or_default();
-        let aircraft = assignments.reassignments(request, id, at).await.unwrap_or_default();
+        let aircraft = assignments.reassignments(request, *id, at).await.unwrap_or_default();
         let phrases: Vec<String> = aircraft.phrases().chain(phrases).collect();
         let text = match (phrases.is_empty(), is_small(*extent)) {
             (true, _) => extent.to_string(),
             (false, true) => phrases.join("; "),
             (false, false) => format!("{extent}, including: {}", phrases.join("; ")),
         };
-        let import = note.split(": ").next().filter(|it| it.starts_with(IMPORT_NOTE));
+        let import = note
+            .as_deref()
+            .and_then(|it| it.split(": ").next())
+            .filter(|it| it.starts_with(IMPORT_NOTE));
         described.push((
             import.map(|it| format!("{it}: {text}")).unwrap_or(text),
             extent.legs.max(aircraft.legs()),

@@ -13,9 +13,7 @@ use serde::Serialize;
 
 use crate::error::{HttpError, Result, SqlResult};
 use crate::format::grouped;
-use crate::sessions::{
-    AuthenticatedRequest, SessionResult, Settings, TextRow, ask, inspected, values,
-};
+use crate::sessions::{AuthenticatedRequest, SessionResult, Settings, ask, inspected};
 
 /// The time for all rules while a user waits for a preview or a page.
 pub(crate) const SHORT_BUDGET: Duration = Duration::from_secs(1);
@@ -29,14 +27,14 @@ const BREACHES_MAX: usize = 100_000;
 /// The number of characters at which a message is cut.
 const MESSAGE_CHARACTERS_MAX: usize = 300;
 
-/// A row of a rule. Missing values are empty.
+/// A row of a rule. A rule can return NULL in both columns, or an id that no leg has.
 pub(crate) struct Breach {
-    pub(crate) leg: String,
-    pub(crate) message: String,
+    pub(crate) leg: Option<String>,
+    pub(crate) message: Option<String>,
     /// The leg's flight and route, such as `RB100 FRA–MUC`.
-    pub(crate) flight: String,
+    pub(crate) flight: Option<String>,
     /// The leg's day of origin.
-    pub(crate) day: String,
+    pub(crate) day: Option<String>,
 }
 
 /// A rule whose breaches are not all known.
@@ -114,7 +112,7 @@ pub(super) async fn check(
         Err(error) => (Vec::new(), unchecked(error.message, false)),
     };
 
-    let rows = rows.into_iter().take(BREACHES_MAX).map(values);
+    let rows = rows.into_iter().take(BREACHES_MAX);
     let breaches = rows.map(|[leg, message, flight, day]| Breach { leg, message, flight, day });
     RuleCheck { rule: rule.clone(), breaches: breaches.collect(), unchecked }
 }
@@ -124,7 +122,7 @@ async fn read(
     rule: &HouseRule,
     side: Side,
     deadline: Instant,
-) -> SqlResult<Vec<TextRow>> {
+) -> SqlResult<Vec<[Option<String>; 4]>> {
     // A timeout of zero would mean no limit.
     let timeout = deadline.saturating_duration_since(Instant::now()).as_millis();
     if timeout == 0 {

@@ -10,7 +10,7 @@ use rotabase_queries::error::SqlError;
 use serde_json::Value;
 
 use super::difference::{Difference, flight, leg_verbs, text};
-use crate::sessions::{Sql, array, inspected, values};
+use crate::sessions::{Sql, array, finds, inspected};
 
 /// An overruled edit of a leg.
 pub(crate) struct Edit {
@@ -37,7 +37,7 @@ pub(crate) async fn authors(
     };
     let legs: BTreeMap<&str, &Difference> =
         rows.iter().filter(is_changed).map(|it| (it.key.as_str(), it)).collect();
-    if legs.is_empty() || inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
+    if legs.is_empty() || !finds(session, Side::Before, MAY_READ, &[]).await? {
         return Ok(Authors::new());
     }
     let edited = planned()
@@ -52,7 +52,7 @@ pub(crate) async fn authors(
     for carrier in legs.values().map(|it| text(&it.before, "carrier")).collect::<BTreeSet<_>>() {
         let parameters = [Some(carrier.to_owned()), array(legs.keys().copied())];
         for [id, fields] in
-            inspected(session, Side::Before, &sql, &parameters).await?.into_iter().map(values)
+            inspected::<[String; 2]>(session, Side::Before, &sql, &parameters).await?
         {
             let is_set = |field: &&str| legs.get(id.as_str()).is_some_and(|it| it.differs(field));
             let fields: Vec<String> =
@@ -64,10 +64,9 @@ pub(crate) async fn authors(
     }
     let mut authors = Authors::new();
     let ids = [array(overruled.keys().map(String::as_str))];
-    for [id, by, change] in
-        inspected(session, Side::Before, HISTORY, &ids).await?.into_iter().map(values)
-    {
-        let change: Value = serde_json::from_str(&change).unwrap_or_default();
+    let history: Vec<(String, String, Value)> =
+        inspected(session, Side::Before, HISTORY, &ids).await?;
+    for (id, by, change) in history {
         let fields =
             overruled.get(&id).filter(|fields| fields.iter().any(|it| change.get(it).is_some()));
         if let Some(fields) = fields.cloned() {
@@ -116,7 +115,7 @@ pub(crate) async fn overruled_by_transaction(session: &mut Session) -> Result<Ov
         .iter()
         .filter(|it| it.key.table() == "legs" && it.before.is_some())
         .map(Difference::of_entry)
-        .collect();
+        .collect::<Result<_, _>>()?;
     let (authors, mut found) = (authors(session, &rows).await?, Overruled::default());
     for (row, author) in rows.iter().filter_map(|row| Some((row, authors.get(&row.key)?))) {
         let leg = &row.before;

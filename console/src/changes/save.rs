@@ -14,7 +14,7 @@ use super::breaches::BreachChanges;
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{
-    AuthenticatedRequest, SessionResult, Settings, Step, bound, steps, texts, token,
+    AuthenticatedRequest, SessionResult, Settings, Step, bound, fetch, steps, token,
 };
 
 /// The setting that identifies a transaction in `changes`, or among the steps of a scenario.
@@ -167,9 +167,8 @@ async fn change_of(
     const SQL: &str = "SELECT id FROM changes WHERE changed_at > now() - interval '1 hour' AND correlation_id = $1
         AND ($2::bool OR idempotency_key IS NULL OR legs + rotations + airplanes + airports > 0)
         ORDER BY changed_at DESC LIMIT 1";
-    let rows =
-        texts(session, SQL, &[Some(correlation.to_owned()), Some(has_events.to_string())]).await?;
-    Ok(rows.into_iter().flatten().flatten().next())
+    let parameters = [Some(correlation.to_owned()), Some(has_events.to_string())];
+    Ok(fetch(session, SQL, &parameters).await?.pop())
 }
 
 impl AuthenticatedRequest {
@@ -187,8 +186,7 @@ impl AuthenticatedRequest {
                 if is_step {
                     return Ok(Some(key));
                 }
-                let rows = texts(session, SQL, &bound(&[&key])).await?;
-                Ok(rows.into_iter().flatten().flatten().next())
+                Ok(fetch(session, SQL, &bound(&[&key])).await?.pop())
             })
         });
         result.await

@@ -6,11 +6,12 @@ use rotabase_database::session::offload;
 use rotabase_engine::schedule::{FlightId, FlightNumber};
 use rotabase_queries::error::{SqlError, error};
 use rotabase_queries::projection::Days;
+use serde_json::Value;
 
 use super::difference::assigned_rotations;
 use crate::error::{HttpError, Result};
 use crate::format::time;
-use crate::sessions::{AuthenticatedRequest, array, values};
+use crate::sessions::{AuthenticatedRequest, array};
 
 /// The maximum number of legs that a flight can have had for its history to be searched.
 const LEGS_MAX: usize = 50_000;
@@ -63,7 +64,7 @@ impl Flight {
         &self,
         request: &AuthenticatedRequest,
         day: &str,
-    ) -> Result<Option<[String; 2]>> {
+    ) -> Result<Option<(Option<String>, String)>> {
         let number = time::day_number(day).and_then(|it| i32::try_from(it).ok());
         let number =
             number.ok_or_else(|| HttpError::malformed(format!("invalid date \"{day}\"")))?;
@@ -79,7 +80,7 @@ impl Flight {
             ORDER BY changed_at DESC LIMIT 1",
             is_of_flight("before")
         );
-        Ok(request.within(None).query(sql, parameters).await?.pop().map(values))
+        Ok(request.within(None).query(sql, parameters).await?.pop())
     }
 }
 
@@ -100,7 +101,7 @@ pub(crate) async fn changes_of(
     const FLEET: &str =
         "SELECT registration FROM airplanes WHERE replace(registration, '-', '') = upper($1)
         UNION SELECT upper($1)";
-    if request.row(MAY_READ, &[]).await? != ["t"] {
+    if !request.row::<bool>(MAY_READ, &[]).await? {
         return Ok(None);
     }
 
@@ -112,8 +113,7 @@ pub(crate) async fn changes_of(
     {
         changes = of_flight(request, &flight, Some(date)).await?;
     }
-    for row in request.rows(FLEET, &[text.trim()]).await? {
-        let [registration] = values(row);
+    for registration in request.rows::<String>(FLEET, &[text.trim()]).await? {
         changes.extend(of_airplane(request, &registration).await?);
     }
     Ok(Some(changes))
@@ -141,7 +141,7 @@ async fn of_flight(
 
     let mut parameters = flight.parameters(request, Days::ALL)?;
     parameters.push(Some(date.unwrap_or_default().to_uppercase()));
-    Ok(request.query(sql, parameters).await?.into_iter().flatten().flatten().collect())
+    Ok(request.query::<Option<String>>(sql, parameters).await?.into_iter().flatten().collect())
 }
 
 /// Returns the changes of an airplane, and those of its rotations and their legs while they were assigned to it.
@@ -157,23 +157,23 @@ async fn of_airplane(
 
     let mut changes = BTreeSet::new();
     let mut assigned_since: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    for [at, change, is_period, state] in
-        request.rows(OWN, &[registration]).await?.into_iter().map(values)
-    {
-        changes.insert(change);
-        if is_period != "t" {
-            let state: serde_json::Value = serde_json::from_str(&state).unwrap_or_default();
-            let rotations = assigned_rotations(&state).into_iter().map(str::to_owned).collect();
+    let own: Vec<(String, Option<String>, Option<bool>, Option<Value>)> =
+        request.rows(OWN, &[registration]).await?;
+    for (at, change, is_period, state) in own {
+        changes.extend(change);
+        if is_period != Some(true) {
+            let rotations = state.iter().flat_map(assigned_rotations).map(str::to_owned).collect();
             assigned_since.insert(time::sort_key(&at), rotations);
         }
     }
 
     let rotations: BTreeSet<&str> = assigned_since.values().flatten().map(String::as_str).collect();
-    let [rows] = request.read([(OF_ROTATIONS, vec![array(rotations)])]).await?;
-    for [at, change, rotation] in rows.into_iter().map(values) {
+    let rows: Vec<(String, Option<String>, String)> =
+        request.query(OF_ROTATIONS.to_owned(), vec![array(rotations)]).await?;
+    for (at, change, rotation) in rows {
         let assigned = assigned_since.range(..time::sort_key(&at)).next_back();
         if assigned.is_some_and(|(_, rotations)| rotations.contains(&rotation)) {
-            changes.insert(change);
+            changes.extend(change);
         }
     }
     Ok(changes)

@@ -24,7 +24,7 @@ use super::tables::{VIOLATIONS, exported_tables, is_child, read_only_expression,
 use super::workbook_writer;
 use super::workbook_writer::Content;
 use crate::error::{HttpError, Result};
-use crate::sessions::{AuthenticatedRequest, SessionResult, affected_rows, ask_optional, settings};
+use crate::sessions::{AuthenticatedRequest, SessionResult, ask_optional, copied_rows, settings};
 
 /// The maximum number of row batches queued for the writer of a workbook.
 const BATCHES_MAX: usize = 4;
@@ -361,8 +361,8 @@ pub(crate) async fn download(
         }
         "xlsx" => {
             let (table, time_mode) = (options.table()?, time_mode.unwrap_or(TimeMode::Utc));
-            let uses_zones = time_mode == TimeMode::Local
-                && !request.rows(MAY_READ_ZONES, &[]).await?.is_empty();
+            let uses_zones =
+                time_mode == TimeMode::Local && request.finds(MAY_READ_ZONES, &[]).await?;
             let tables = match table {
                 Some(only) => vec![only],
                 None => workbook_tables(request).await?,
@@ -427,7 +427,7 @@ pub(crate) async fn try_schedule(
             let legs = loop {
                 match copy.source.next().await? {
                     CopyStep::Rows(rows) => checksum = extend_checksum(checksum, &rows.bytes),
-                    CopyStep::Done(tag) => break affected_rows(&tag),
+                    CopyStep::Done(tag) => break copied_rows(&tag)?,
                 }
             };
 

@@ -41,7 +41,7 @@ pub(crate) static SEASON_FLEET: Report = Report {
     ],
     query: "SELECT aircraft_type, legs, needed, busy, coalesce(owned, 0),
             CASE WHEN is_unbalanced
-                THEN 'Lower bound: a station has unequal arrivals and departures' END
+                THEN 'Lower bound: a station has unequal arrivals and departures' END AS note
         FROM (SELECT aircraft_type, sum(legs)::int8 AS legs,
                 sum(coalesce(airplanes_needed, busy_at_peak))::int8 AS needed,
                 sum(busy_at_peak)::int8 AS busy,

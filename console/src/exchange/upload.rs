@@ -11,7 +11,7 @@ use rotabase_sheets::{CSV_BYTES_MAX, Format, HEAD_BYTES, Report, WORKBOOK_BYTES_
 use tokio::sync::oneshot;
 
 use super::import_options::ImportOptions;
-use crate::sessions::affected_rows;
+use crate::sessions::copied_rows;
 
 /// A file whose beginning has been received.
 pub(crate) struct Upload {
@@ -56,7 +56,7 @@ impl Upload {
         if let Some(report) = session.take_import_report() {
             *self.report.lock() = report;
         }
-        Ok(affected_rows(&tag?))
+        copied_rows(&tag?)
     }
 
     async fn send(&mut self, session: &mut Session) -> Result<()> {

@@ -32,7 +32,7 @@ impl Address {
     }
 
     /// Returns the address of a page of the change `id`. Changes belong to the plan.
-    pub(crate) fn of_change(id: &str, page: &str) -> Self {
+    pub(crate) fn of_change(id: &(impl std::fmt::Display + ?Sized), page: &str) -> Self {
         Self::in_plan(&format!("/changes/{id}{page}"))
     }
 

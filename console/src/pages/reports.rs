@@ -7,10 +7,10 @@ use rotabase_sheets::tables::Kind;
 use serde::Deserialize;
 
 use super::common::{Reader, layout, listing};
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
 use crate::exchange::reports::{REPORTS, Report, SEASON_FLEET, Selection};
-use crate::format::{counted, time};
-use crate::sessions::{AuthenticatedRequest, TextRow, values};
+use crate::format::{counted, or_blank, time};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow};
 
 /// The query parameters besides the selection.
 #[derive(Debug, Default, Deserialize)]
@@ -45,7 +45,7 @@ async fn with_station(
     const BUSIEST: &str =
         "SELECT departure_airport FROM legs GROUP BY 1 ORDER BY count(*) DESC, 1 LIMIT 1";
     if selection.report == "station" && selection.station.trim().is_empty() {
-        [selection.station] = request.row(BUSIEST, &[]).await?;
+        selection.station = request.first(BUSIEST, &[]).await?.unwrap_or_default();
     }
     Ok(selection)
 }
@@ -56,7 +56,7 @@ async fn body(
     page: usize,
 ) -> Result<Markup> {
     let (report, Selection { from, to, station, .. }) = (selection.report()?, selection);
-    let rows = request
+    let rows: Vec<TextRow> = request
         .query(format!("{} {}", selection.query()?, listing::limit(page)), Vec::new())
         .await?;
     let address = request.link("/reports").and([
@@ -93,21 +93,31 @@ async fn body(
     })
 }
 
+/// A row of [`SEASON_FLEET`].
+struct FleetRow {
+    cells: TextRow,
+    needed: u64,
+    note: Option<String>,
+}
+
+impl FromRow for FleetRow {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self { cells: row.texts_from(0)?, needed: row.get("needed")?, note: row.get("note")? })
+    }
+}
+
 /// Renders the number of aircraft that the whole schedule needs. A failure does not prevent the rest of the page.
 async fn season_fleet(request: &AuthenticatedRequest) -> Markup {
-    let rows = match request.rows(SEASON_FLEET.query, &[]).await {
+    let rows: Vec<FleetRow> = match request.rows(SEASON_FLEET.query, &[]).await {
         Ok(rows) => rows,
         Err(failure) => {
             return html! { p.notice { "Could not count the season's aircraft: " (failure.error.message) "." } };
         }
     };
 
-    let mut total: u64 = 0;
-    let mut is_lower_bound = false;
-    for [_, _, needed, _, _, note] in rows.iter().cloned().map(values) {
-        total += needed.parse::<u64>().unwrap_or(0);
-        is_lower_bound |= !note.is_empty();
-    }
+    let total: u64 = rows.iter().map(|it| it.needed).sum();
+    let is_lower_bound = rows.iter().any(|it| it.note.is_some());
+    let rows: Vec<TextRow> = rows.into_iter().map(|it| it.cells).collect();
 
     html! {
         @if !rows.is_empty() {
@@ -128,7 +138,7 @@ fn table(report: &Report, rows: &[TextRow]) -> Markup {
                 @for row in rows {
                     tr {
                         @for (column, value) in report.columns.iter().zip(row) {
-                            @let value = value.as_deref().unwrap_or_default();
+                            @let value = or_blank(value);
                             td.number[column.is_number()] { @if column.kind == Kind::Date { (time::day(value)) } @else { (value) } }
                         }
                     }

@@ -19,7 +19,7 @@ use super::common::{Reader, key_field, layout};
 use crate::error::{HttpError, Result};
 use crate::exchange::export;
 use crate::format::grouped;
-use crate::sessions::{AuthenticatedRequest, Settings, TextRow, values};
+use crate::sessions::{AuthenticatedRequest, Settings, TextRow};
 
 /// The maximum number of rows shown per result. A CSV download has no limit.
 const ROWS_MAX: usize = 1000;
@@ -281,8 +281,7 @@ async fn tables(request: &AuthenticatedRequest) -> Result<Vec<[String; 3]>> {
     const TABLES: &str = "SELECT table_name, 'SELECT * FROM ' || quote_ident(table_name) || ' LIMIT 100',
             string_agg(column_name, ', ' ORDER BY ordinal_position)
         FROM information_schema.columns WHERE table_schema = 'public' GROUP BY table_name ORDER BY table_name";
-    let rows = request.rows(TABLES, &[]).await?;
-    Ok(rows.into_iter().map(values).collect())
+    request.rows(TABLES, &[]).await
 }
 
 fn given(request: &AuthenticatedRequest, given: &Given) -> Markup {

@@ -9,9 +9,9 @@ use super::common::wording::capitalised;
 use super::common::{
     IS_SCHEDULE_OVER, Reader, SortColumn, Times, layout, listing, plan_season_button,
 };
-use crate::error::Result;
-use crate::format::{counted, grouped, time};
-use crate::sessions::{AuthenticatedRequest, Rights, TextRow, values};
+use crate::error::{Result, SqlResult};
+use crate::format::{counted, grouped, or_blank, time};
+use crate::sessions::{AuthenticatedRequest, FromRow, Rights, Row};
 
 const PATH: &str = "/unassigned";
 const TITLE: &str = "Unassigned legs";
@@ -60,7 +60,49 @@ pub(super) async fn page(
     layout::answer(&request, PATH, TITLE, html! {}, body).await
 }
 
-/// Returns the query for a page. Each row starts with the numbers of all unassigned legs and of the departed ones.
+/// The legs of a flight that have one reason and remedy.
+struct Flight {
+    /// The numbers of all unassigned legs and of the departed ones, in all rows.
+    totals: [u64; 2],
+    name: String,
+    route: String,
+    std: String,
+    aircraft_type: Option<String>,
+    reason: String,
+    has_departed: bool,
+    legs: usize,
+    /// The id and the date of each of the first legs.
+    first_legs: String,
+    last_day: String,
+    /// The name and the STD of a ferry flight on the route, and its distance in minutes.
+    ferry: Option<(String, String, i64)>,
+    is_schedule_over: bool,
+}
+
+impl FromRow for Flight {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let ferry = match row.get::<Option<i64>>("shift_minutes")? {
+            Some(minutes) => Some((row.get("ferry")?, row.get("ferry_std")?, minutes)),
+            None => None,
+        };
+        Ok(Self {
+            totals: [row.get("total")?, row.get("departed")?],
+            name: row.get("flight")?,
+            route: row.get("route")?,
+            std: row.get("std")?,
+            aircraft_type: row.get("aircraft_type")?,
+            reason: row.get("reason")?,
+            has_departed: row.get("has_departed")?,
+            legs: row.get("legs")?,
+            first_legs: row.get("first_legs")?,
+            last_day: row.get("last_day")?,
+            ferry,
+            is_schedule_over: row.get("is_schedule_over")?,
+        })
+    }
+}
+
+/// Returns the query for a page of [`Flight`]s.
 fn query(times: Times, asked: &PageParams) -> String {
     let (day, departure) = match times {
         Times::Utc => ("departure_time::date", "departure_time"),
@@ -72,10 +114,11 @@ fn query(times: Times, asked: &PageParams) -> String {
     let limit = listing::limit(asked.page);
 
     format!(
-        "SELECT sum(legs) OVER (), sum(CASE WHEN has_departed THEN legs END) OVER (),
-            concat(carrier, flight_number, suffix), departure_airport || '–' || arrival_airport,
+        "SELECT sum(legs) OVER () AS total, sum(CASE WHEN has_departed THEN legs ELSE 0 END) OVER () AS departed,
+            concat(carrier, flight_number, suffix) AS flight, departure_airport || '–' || arrival_airport AS route,
             std, aircraft_type, reason, has_departed, legs, first_legs, last_day,
-            ferry, ferry_std, (extract(epoch FROM shift) / 60)::int, {IS_SCHEDULE_OVER}
+            ferry, ferry_std, (extract(epoch FROM shift) / 60)::int AS shift_minutes,
+            {IS_SCHEDULE_OVER} AS is_schedule_over
         FROM (SELECT carrier, flight_number, suffix, departure_airport, arrival_airport,
                 to_char({departure}, 'HH24:MI') AS std, aircraft_type, reason,
                 departure_time < now() AS has_departed, shift, count(*) AS legs,
@@ -90,12 +133,11 @@ fn query(times: Times, asked: &PageParams) -> String {
 }
 
 async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) -> Result<Markup> {
-    let rows = request.query(query(times, asked), Vec::new()).await?;
+    let rows: Vec<Flight> = request.query(query(times, asked), Vec::new()).await?;
     let rights = request.rights("legs").await?;
     let here = request.link(PATH).with("sort", &asked.sort);
 
-    let totals = values(rows.first().cloned().unwrap_or_default());
-    let subtitle = match totals.map(|it| it.parse::<u64>().unwrap_or(0)) {
+    let subtitle = match rows.first().map_or([0, 0], |it| it.totals) {
         [0, _] => String::new(),
         [legs, 0] => counted(legs, "leg"),
         [legs, departed] if legs == departed => format!("{} in the past", counted(legs, "leg")),
@@ -125,36 +167,35 @@ async fn body(request: &AuthenticatedRequest, times: Times, asked: &PageParams) 
     })
 }
 
-/// Renders the legs of a flight that have one reason and remedy. The forms open with the first of them.
-fn row(request: &AuthenticatedRequest, row: &TextRow, rights: Rights) -> Markup {
-    let [_, _, flight, route, std, aircraft_type, reason, has_departed, rest @ ..]: [String; 15] =
-        values(row.clone());
-    let [legs, first_legs, last_day, ferry, ferry_std, shift, is_over] = rest;
-    let legs: usize = legs.parse().unwrap_or(0);
+/// Renders a row. Its forms open with the first leg.
+fn row(request: &AuthenticatedRequest, flight: &Flight, rights: Rights) -> Markup {
+    let Flight { name, route, std, aircraft_type, reason, first_legs, last_day, .. } = flight;
+    let Flight { legs, has_departed, is_schedule_over, .. } = *flight;
     let dates: Vec<_> = first_legs.split(',').filter_map(|it| it.split_once(' ')).collect();
     let board = request.link_to_leg(dates.first().map_or("", |(id, _)| id));
 
     html! {
         tr {
-            td.tight { a href=(board) { b { (flight) } } }
+            td.tight { a href=(board) { b { (name) } } }
             td.tight { (route) }
             td.tight { (std) }
-            td { (aircraft_type) }
+            td { (or_blank(aircraft_type)) }
             td.number { (grouped(legs)) }
             td {
                 @for (at, (id, day)) in dates.iter().enumerate() {
                     @if at > 0 { ", " }
                     a href=(request.link_to_leg(id)) title=(time::day(day)) { (time::weekday(day)) }
                 }
-                @if has_departed == "t" { " " span.badge { "past" } }
-                @if legs > dates.len() { div.quiet { "and " (grouped(legs - dates.len())) " more until " (time::day(&last_day)) } }
+                @if has_departed { " " span.badge { "past" } }
+                @if legs > dates.len() { div.quiet { "and " (grouped(legs - dates.len())) " more until " (time::day(last_day)) } }
             }
             td {
                 (capitalised(&reason.replace("airplanes", "aircraft").replace("airplane", "aircraft")))
                 div.quiet {
-                    @if has_departed == "t" && is_over == "f" { "Assign the aircraft that flew it, or cancel the leg." }
-                    @else if let Ok(minutes) = shift.parse::<i64>() { (ferry_remedy(&ferry, &ferry_std, minutes)) }
-                    @else { (remedy(request, &reason, &aircraft_type)) }
+                    @if has_departed && !is_schedule_over { "Assign the aircraft that flew it, or cancel the leg." }
+                    @else if let Some((ferry, std, minutes)) = &flight.ferry { (ferry_remedy(ferry, std, *minutes)) }
+                    @else if let Some(aircraft_type) = aircraft_type { (remedy(request, reason, aircraft_type)) }
+                    @else { "Edit the flight to give it an aircraft type." }
                 }
             }
             td.links {
@@ -185,7 +226,6 @@ fn remedy(request: &AuthenticatedRequest, reason: &str, aircraft_type: &str) -> 
 
     html! {
         @match reason {
-            _ if aircraft_type.is_empty() => "Edit the flight to give it an aircraft type.",
             "not planned" => "Plan the season to assign it. An aircraft is free.",
             "no airplane of this type" => { a href=(fleet) { "Add an aircraft" } ", or change the flight's type." },
             "all airplanes busy" => {

@@ -5,6 +5,7 @@ mod cancellation;
 mod logins;
 mod network;
 mod request;
+mod row;
 pub(crate) mod scope;
 mod state;
 mod statements;
@@ -17,12 +18,13 @@ pub(crate) use authentication::{LoginForm, local_redirect};
 pub(crate) use logins::{FailedSave, Logins};
 pub use network::{Network, NetworkError, Peer};
 pub(crate) use request::{AuthenticatedRequest, cookie, peek_login};
+pub(crate) use row::{FromRow, Row, TextRow, decode};
 pub(crate) use scope::Scenario;
 pub use state::{ConsoleOptions, PasswordPolicy};
 pub(crate) use state::{ConsoleState, token};
 pub(crate) use statements::{
-    Plan, Settings, Sql, TextRow, affected_rows, array, ask, ask_optional, bound, group_reads,
-    inspected, may_write, settings, texts, values,
+    Plan, Settings, Sql, affected_rows, array, ask, ask_optional, bound, copied_rows, fetch,
+    fetch_optional, finds, group_reads, inspected, may_write, settings,
 };
 pub(crate) use steps::{Step, Steps};
 pub(crate) use submissions::{SubmissionState, Submissions, is_used_key};

@@ -1,4 +1,4 @@
-//! Runs single statements in a session, and converts their parameters and rows.
+//! Runs single statements in a session, and converts their parameters.
 
 use std::collections::BTreeMap;
 
@@ -7,6 +7,7 @@ use rotabase_database::session::{Reply, Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 
+use super::row::{FromRow, decode};
 use crate::error::SqlResult;
 
 pub(crate) const SCENARIO: &str = "rotabase.scenario";
@@ -65,29 +66,36 @@ macro_rules! may_write {
 }
 pub(crate) use may_write;
 
-/// A row of text values, with `None` for NULL.
-pub(crate) type TextRow = Vec<Option<String>>;
-
-/// Runs a statement and returns its rows as text.
-pub(crate) async fn texts(
+/// Runs a statement and returns its rows.
+pub(crate) async fn fetch<T: FromRow>(
     session: &mut Session,
     sql: &str,
     parameters: &[Option<String>],
-) -> SqlResult<Vec<TextRow>> {
+) -> SqlResult<Vec<T>> {
     let reply = ask(session, sql, parameters).await?;
-    Ok(reply.text_rows(session))
+    decode(&reply, session)
 }
 
-/// Like [`texts`], for a query on one state of the open transaction, if there is one. The rows that it reads cause no
+/// Like [`fetch`], for a query on one state of the open transaction, if there is one. The rows that it reads cause no
 /// conflicts at COMMIT.
-pub(crate) async fn inspected(
+pub(crate) async fn inspected<T: FromRow>(
     session: &mut Session,
     side: Side,
     sql: &str,
     parameters: &[Option<String>],
-) -> SqlResult<Vec<TextRow>> {
+) -> SqlResult<Vec<T>> {
     let reply = session.inspect(side, sql, parameters).await?;
-    Ok(reply.text_rows(session))
+    decode(&reply, session)
+}
+
+/// Like [`inspected`], and returns whether the query has a row.
+pub(crate) async fn finds(
+    session: &mut Session,
+    side: Side,
+    sql: &str,
+    parameters: &[Option<String>],
+) -> SqlResult<bool> {
+    Ok(!session.inspect(side, sql, parameters).await?.rows.is_empty())
 }
 
 /// Runs one statement and returns its complete result.
@@ -122,10 +130,14 @@ pub(crate) async fn ask_optional(
     }
 }
 
-/// Converts a row to `N` strings. NULL and missing values become empty strings.
-pub(crate) fn values<const N: usize>(row: TextRow) -> [String; N] {
-    let mut row = row.into_iter();
-    std::array::from_fn(|_| row.next().flatten().unwrap_or_default())
+/// Like [`ask_optional`], and returns the rows.
+pub(crate) async fn fetch_optional<T: FromRow>(
+    session: &mut Session,
+    sql: &str,
+    parameters: &[Option<String>],
+) -> SqlResult<Option<Vec<T>>> {
+    let reply = ask_optional(session, sql, parameters).await?;
+    reply.map(|reply| decode(&reply, session)).transpose()
 }
 
 /// Formats the non-empty ids as a PostgreSQL array literal.
@@ -139,7 +151,12 @@ pub(crate) fn bound(values: &[&str]) -> Vec<Option<String>> {
     values.iter().map(|it| Some((*it).to_owned())).collect()
 }
 
-/// Returns the row count of a command tag, or 0 if it has none.
-pub(crate) fn affected_rows(tag: &str) -> u64 {
-    tag.rsplit(' ').next().and_then(|count| count.parse().ok()).unwrap_or(0)
+/// Returns the row count of a command tag. Some tags, such as `CALL`, have none.
+pub(crate) fn affected_rows(tag: &str) -> Option<u64> {
+    tag.rsplit_once(' ')?.1.parse().ok()
+}
+
+/// Returns the row count of the tag of a COPY.
+pub(crate) fn copied_rows(tag: &str) -> SqlResult<u64> {
+    affected_rows(tag).ok_or_else(|| SqlError::internal(format!("tag \"{tag}\" has no row count")))
 }

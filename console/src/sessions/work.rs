@@ -16,21 +16,17 @@ use rotabase_database::session::{
     CancelHandle, CopyStep, Session, SessionApi as _, TypedNotice, offload,
 };
 use rotabase_database::unstable::pin_read_only;
-use rotabase_queries::error::SqlState;
+use rotabase_queries::error::{SqlError, SqlState};
 use serde::Serialize;
 use tokio::sync::mpsc;
 
 use super::request::{AuthenticatedRequest, POSITION};
-use super::statements::{
-    SCENARIO, Settings, TextRow, ask, bound, group_reads, may_write, settings, texts, values,
-};
+use super::row::FromRow;
+use super::statements::{SCENARIO, Settings, bound, fetch, may_write, settings};
 use crate::error::{HttpError, Result, SqlResult};
 
 /// The maximum number of COPY output chunks buffered for the browser.
 const PIECES_MAX: usize = 4;
-
-/// A statement with its parameters.
-type SqlWithParameters = (&'static str, Vec<Option<String>>);
 
 /// The role's privileges on a table.
 #[derive(Clone, Copy)]
@@ -138,43 +134,14 @@ impl AuthenticatedRequest {
         })?
     }
 
-    /// Runs the statements in order in one session and returns their rows. Times are in UTC.
-    pub(crate) async fn read<const N: usize>(
-        &self,
-        statements: [SqlWithParameters; N],
-    ) -> Result<[Vec<TextRow>; N]> {
-        self.read_with(settings(), statements).await
-    }
-
-    /// Like [`Self::read`], with the given session settings.
-    pub(crate) async fn read_with<const N: usize>(
-        &self,
-        settings: Settings,
-        statements: [SqlWithParameters; N],
-    ) -> Result<[Vec<TextRow>; N]> {
-        let result = self.work(settings, move |session| {
-            Box::pin(async move {
-                group_reads(session).await?;
-                let mut all = std::array::from_fn(|_| Vec::new());
-                for (rows, (sql, parameters)) in all.iter_mut().zip(&statements) {
-                    *rows = texts(session, sql, parameters).await?;
-                }
-                Ok(all)
-            })
-        });
-        let all: [Vec<TextRow>; N] = result.await?.value;
-        offload::rest_if_large(all.iter().map(Vec::len).sum()).await;
-        Ok(all)
-    }
-
     /// Runs one statement and returns its rows. Times are in UTC.
-    pub(crate) async fn query(
+    pub(crate) async fn query<T: FromRow>(
         &self,
         sql: String,
         parameters: Vec<Option<String>>,
-    ) -> Result<Vec<TextRow>> {
+    ) -> Result<Vec<T>> {
         let result = self.work(settings(), move |session| {
-            Box::pin(async move { texts(session, &sql, &parameters).await })
+            Box::pin(async move { fetch(session, &sql, &parameters).await })
         });
         let rows = result.await?.value;
         offload::rest_if_large(rows.len()).await;
@@ -182,27 +149,38 @@ impl AuthenticatedRequest {
     }
 
     /// Like [`Self::query`], for parameters that are not NULL.
-    pub(crate) async fn rows(&self, sql: &str, parameters: &[&str]) -> Result<Vec<TextRow>> {
+    pub(crate) async fn rows<T: FromRow>(&self, sql: &str, parameters: &[&str]) -> Result<Vec<T>> {
         self.query(sql.to_owned(), bound(parameters)).await
     }
 
-    /// Like [`Self::rows`], and returns the values of the first row, or empty strings.
-    pub(crate) async fn row<const N: usize>(
+    /// Like [`Self::rows`], and returns the first row, if there is one.
+    pub(crate) async fn first<T: FromRow>(
         &self,
         sql: &str,
         parameters: &[&str],
-    ) -> Result<[String; N]> {
-        Ok(values(self.rows(sql, parameters).await?.into_iter().next().unwrap_or_default()))
+    ) -> Result<Option<T>> {
+        Ok(self.rows(sql, parameters).await?.into_iter().next())
+    }
+
+    /// Like [`Self::first`], for a query that always has a row.
+    pub(crate) async fn row<T: FromRow>(&self, sql: &str, parameters: &[&str]) -> Result<T> {
+        let row = self.first(sql, parameters).await?;
+        Ok(row.ok_or_else(|| SqlError::internal("a query returned no row"))?)
+    }
+
+    /// Returns whether a query has a row.
+    pub(crate) async fn finds(&self, sql: &str, parameters: &[&str]) -> Result<bool> {
+        Ok(self.first::<()>(sql, parameters).await?.is_some())
     }
 
     /// Returns whether the schedule has no legs.
     pub(crate) async fn has_no_legs(&self) -> Result<bool> {
-        Ok(self.rows("SELECT 1 FROM legs LIMIT 1", &[]).await?.is_empty())
+        Ok(!self.finds("SELECT 1 FROM legs LIMIT 1", &[]).await?)
     }
 
     /// Returns whether this node is a read replica.
     pub(crate) async fn is_replica(&self) -> Result<bool> {
-        Ok(self.within(None).row("SELECT pg_is_in_recovery()", &[]).await? == ["t"])
+        self.within(None).row("SELECT pg_is_in_recovery()", &[]).await
     }
 
     /// Returns whether the role may insert, update and delete rows of a table on this node.
@@ -210,7 +188,7 @@ impl AuthenticatedRequest {
         let privileges =
             [may_write!("$1", "INSERT"), may_write!("$1", "UPDATE"), may_write!("$1", "DELETE")];
         let sql = format!("SELECT {} WHERE NOT pg_is_in_recovery()", privileges.join(", "));
-        let [insert, update, delete] = self.row(&sql, &[table]).await?.map(|it| it == "t");
+        let [insert, update, delete] = self.first(&sql, &[table]).await?.unwrap_or([false; 3]);
         Ok(Rights { insert, update, delete })
     }
 
@@ -261,12 +239,9 @@ async fn set(session: &mut Session, settings: &[(String, String)]) -> SqlResult<
 }
 
 async fn position(session: &mut Session) -> String {
-    let rows = match ask(session, "SHOW rotabase.position", &[]).await {
-        Ok(reply) => reply.text_rows(session),
-        // The transaction is aborted, so there is no position to report.
-        Err(_) => Vec::new(),
-    };
-    rows.into_iter().flatten().flatten().next().unwrap_or_default()
+    // An aborted transaction has no position to report.
+    let rows = fetch(session, "SHOW rotabase.position", &[]).await;
+    rows.ok().and_then(|mut rows| rows.pop()).unwrap_or_default()
 }
 
 /// Rolls back any open transaction and resets the session. Returns whether the session can be reused.

@@ -12,8 +12,9 @@ use super::counts::LegCounts;
 use super::rotations::{Aircraft, RotationChanges, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::{Departed, Placements};
-use crate::format::{Digest, minutes};
-use crate::sessions::{TextRow, inspected, values};
+use crate::error::SqlResult;
+use crate::format::{Digest, blank_if_none, minutes};
+use crate::sessions::{FromRow, Row, finds};
 
 /// The maximum number of legs in each list of changed legs, and of listed groups of type mismatches.
 const LISTED_MAX: usize = 50;
@@ -21,19 +22,22 @@ const LISTED_MAX: usize = 50;
 /// The maximum number of changed legs that the board draws.
 const DRAWN_MAX: usize = 2_000;
 
-const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || suffix, day_of_origin,
+const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || suffix AS flight, day_of_origin,
         departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type, service_type,
         departure_utc_offset, arrival_utc_offset, operating_carrier, leg_sequence, itinerary_variation,
-        carrier, flight_number, suffix, departure_time < now()
+        carrier, flight_number, suffix, departure_time < now() AS has_departed
     FROM legs WHERE id = ANY ($1::uuid[])";
 const _: () = assert!(LegField::ALL.len() == 15, "add the field to LEGS and to Leg::others");
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
 
-/// A leg in one state. NULL is an empty string.
+/// A leg in one state.
 #[derive(Clone, Debug, Serialize)]
 struct Leg {
-    rotation: String,
+    #[serde(skip)]
+    id: String,
+    #[serde(serialize_with = "blank_if_none")]
+    rotation: Option<String>,
     flight: String,
     /// The carrier, the flight number and the suffix.
     flight_parts: [String; 3],
@@ -42,60 +46,70 @@ struct Leg {
     to: String,
     departure: String,
     arrival: String,
-    aircraft_type: String,
+    #[serde(serialize_with = "blank_if_none")]
+    aircraft_type: Option<String>,
     service_type: String,
     /// The UTC offsets, which follow from the times.
     offsets: [String; 2],
     /// The remaining writable columns.
     #[serde(skip)]
-    others: [String; 3],
+    others: [Option<String>; 3],
     aircraft: Vec<Aircraft>,
     has_departed: bool,
 }
 
-impl Leg {
-    /// Converts a row of [`LEGS`] to the leg's id and its values.
-    fn of(mut row: TextRow, side: usize, rotations: &Rotations) -> (String, Self) {
-        let [has_departed] = values(row.split_off(18));
-        let flight_parts = values(row.split_off(15));
-        let others = values(row.split_off(12));
-        let offsets = values(row.split_off(10));
-        let [aircraft_type, service_type] = values(row.split_off(8));
-        let [id, rotation, flight, day, from, to, departure, arrival] = values(row);
-        let aircraft = rotations.aircraft(side, &rotation).to_vec();
-        let leg = Self {
-            rotation,
-            flight,
-            flight_parts,
-            day,
-            from,
-            to,
-            departure,
-            arrival,
-            aircraft_type,
-            service_type,
-            offsets,
-            others,
-            aircraft,
-            has_departed: has_departed == "t",
-        };
-        (id, leg)
+impl FromRow for Leg {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            id: row.get("id")?,
+            rotation: row.get("rotation_id")?,
+            flight: row.get("flight")?,
+            flight_parts: [row.get("carrier")?, row.get("flight_number")?, row.get("suffix")?],
+            day: row.get("day_of_origin")?,
+            from: row.get("departure_airport")?,
+            to: row.get("arrival_airport")?,
+            departure: row.get("departure_time")?,
+            arrival: row.get("arrival_time")?,
+            aircraft_type: row.get("aircraft_type")?,
+            service_type: row.get("service_type")?,
+            offsets: [row.get("departure_utc_offset")?, row.get("arrival_utc_offset")?],
+            others: [
+                row.get("operating_carrier")?,
+                row.get("leg_sequence")?,
+                row.get("itinerary_variation")?,
+            ],
+            aircraft: Vec::new(),
+            has_departed: row.get("has_departed")?,
+        })
     }
+}
 
+impl Leg {
     fn designator(&self) -> [&str; 3] {
         [&self.flight, &self.day, &self.from]
     }
 
-    fn attributes(&self) -> ([&str; 3], [&str; 3], &[String; 3]) {
-        (self.designator(), [&self.to, &self.aircraft_type, &self.service_type], &self.others)
+    /// Returns whether the legs agree in all but their times, rotation and aircraft.
+    fn has_attributes_of(&self, other: &Self) -> bool {
+        self.designator() == other.designator()
+            && self.to == other.to
+            && self.aircraft_type == other.aircraft_type
+            && self.service_type == other.service_type
+            && self.others == other.others
     }
 
-    /// Returns the leg's first aircraft of another type, by the rule of the view `type_mismatches`.
-    fn mismatch(&self) -> Option<&Aircraft> {
-        let differs =
-            |it: &&Aircraft| !it.aircraft_type.is_empty() && it.aircraft_type != self.aircraft_type;
-        let is_surface = matches!(self.service_type.as_str(), "U" | "V");
-        self.aircraft.iter().find(differs).filter(|_| !is_surface && !self.aircraft_type.is_empty())
+    /// Returns the planned type, and the registration and type of the leg's first aircraft of another type, by the rule of
+    /// the view `type_mismatches`.
+    fn mismatch(&self) -> Option<[String; 3]> {
+        if matches!(self.service_type.as_str(), "U" | "V") {
+            return None;
+        }
+
+        let planned = self.aircraft_type.as_ref()?;
+        self.aircraft.iter().find_map(|aircraft| {
+            let actual = aircraft.aircraft_type.as_ref().filter(|it| *it != planned)?;
+            Some([planned, &aircraft.registration, actual].map(String::clone))
+        })
     }
 }
 
@@ -111,8 +125,7 @@ enum Loss {
 impl Loss {
     fn between(before: Option<&Leg>, after: Option<&Leg>) -> Option<Self> {
         let Some(after) = after else { return Some(Self::Cancelled) };
-        let is_opened =
-            after.rotation.is_empty() && before.is_some_and(|it| !it.rotation.is_empty());
+        let is_opened = after.rotation.is_none() && before.is_some_and(|it| it.rotation.is_some());
         let loses_aircraft =
             after.aircraft.is_empty() && before.is_some_and(|it| !it.aircraft.is_empty());
         (is_opened || loses_aircraft).then_some(Self::Unassigned)
@@ -202,12 +215,11 @@ impl LegChanges {
         const DEPARTED: &str =
             "SELECT id FROM legs WHERE id = ANY ($1::uuid[]) AND departure_time < now()";
         let affects_legs = !written.legs.is_empty() || !rotations.with_other_aircraft().is_empty();
-        if !affects_legs || inspected(session, Side::Before, ANY_DEPARTED, &[]).await?.is_empty() {
+        if !affects_legs || !finds(session, Side::Before, ANY_DEPARTED, &[]).await? {
             return Ok(Departed::default());
         }
         let ids = affected_ids(session, written, rotations).await?;
-        let departed = by_keys(session, Side::Before, DEPARTED, &ids).await?;
-        let ids: Vec<String> = departed.into_iter().flatten().flatten().collect();
+        let ids = by_keys(session, Side::Before, DEPARTED, &ids).await?;
         Ok(Self::compare(session, &ids, rotations, None).await?.departed)
     }
 
@@ -221,9 +233,12 @@ impl LegChanges {
         for ids in ids.chunks(KEYS_MAX) {
             let mut states: BTreeMap<String, [Option<Leg>; 2]> = BTreeMap::new();
             for (index, side) in SIDES.into_iter().enumerate() {
-                for row in by_keys(session, side, LEGS, ids).await? {
-                    let (id, leg) = Leg::of(row, index, rotations);
-                    states.entry(id).or_default()[index] = Some(leg);
+                for mut leg in by_keys::<Leg>(session, side, LEGS, ids).await? {
+                    if let Some(rotation) = &leg.rotation {
+                        leg.aircraft = rotations.aircraft(index, rotation).to_vec();
+                    }
+                    let state = states.entry(leg.id.clone()).or_default();
+                    state[index] = Some(leg);
                 }
             }
             for (id, [before, after]) in states {
@@ -258,7 +273,7 @@ impl LegChanges {
             (None, Some(after)) => {
                 self.counts.added += 1;
                 self.placements.added_unassigned += usize::from(after.aircraft.is_empty());
-                self.counts.open += usize::from(after.rotation.is_empty());
+                self.counts.open += usize::from(after.rotation.is_none());
                 &after.departure
             }
             (Some(before), None) => {
@@ -297,8 +312,7 @@ impl LegChanges {
     }
 
     fn add_rotations(&mut self, leg: &ChangedLeg) {
-        let [before, after] =
-            [&leg.before, &leg.after].map(|it| it.as_ref().map(|it| &it.rotation));
+        let [before, after] = [&leg.before, &leg.after].map(|it| it.as_ref()?.rotation.as_ref());
         if let Some(id) = after.filter(|_| before != after) {
             self.rotations.entry(id.clone()).or_default().added += 1;
         }
@@ -319,8 +333,8 @@ impl LegChanges {
         let is_retimed = before.departure != after.departure || before.arrival != after.arrival;
         let is_reassigned = !is_same_fleet(&before.aircraft, &after.aircraft);
         let is_moved = !is_reassigned && before.rotation != after.rotation;
-        let is_edited = before.attributes() != after.attributes()
-            || (!is_retimed && before.offsets != after.offsets);
+        let is_edited =
+            !before.has_attributes_of(after) || (!is_retimed && before.offsets != after.offsets);
         if is_reassigned && !after.aircraft.is_empty() {
             let [from, to] = [before, after].map(|leg| {
                 let names = leg.aircraft.iter().map(|it| it.registration.clone());
@@ -328,7 +342,7 @@ impl LegChanges {
             });
             self.placements.aircraft.add(from.as_deref(), to.as_deref(), 1);
         }
-        self.placements.moved += usize::from(is_moved && !after.rotation.is_empty());
+        self.placements.moved += usize::from(is_moved && after.rotation.is_some());
         for (shift, is_arrival) in [
             (minutes(&after.departure) - minutes(&before.departure), false),
             (minutes(&after.arrival) - minutes(&before.arrival), true),
@@ -338,7 +352,7 @@ impl LegChanges {
                 (self.counts.shift, self.counts.shifts_arrival) = (shift, is_arrival);
             }
         }
-        self.counts.open += usize::from(after.rotation.is_empty() && !before.rotation.is_empty());
+        self.counts.open += usize::from(after.rotation.is_none() && before.rotation.is_some());
         self.counts.retimed += usize::from(is_retimed);
         self.counts.reassigned += usize::from(is_reassigned);
         self.counts.moved += usize::from(is_moved);
@@ -347,12 +361,8 @@ impl LegChanges {
     }
 
     fn count_mismatch(&mut self, ChangedLeg { before, after, .. }: &ChangedLeg) {
-        let key = |leg: &Leg| {
-            let Aircraft { registration, aircraft_type } = leg.mismatch()?.clone();
-            Some([leg.aircraft_type.clone(), registration, aircraft_type])
-        };
-        if let Some(new) = after.as_ref().and_then(key)
-            && before.as_ref().and_then(key).as_ref() != Some(&new)
+        if let Some(new) = after.as_ref().and_then(Leg::mismatch)
+            && before.as_ref().and_then(Leg::mismatch).as_ref() != Some(&new)
         {
             self.counts.mismatched += 1;
             *self.mismatches.entry(new).or_default() += 1;
@@ -368,8 +378,7 @@ async fn affected_ids(
 ) -> Result<Vec<String>, SqlError> {
     // A leg that is in such a rotation in only one state is among the written legs.
     let reassigned = rotations.with_other_aircraft();
-    let carried = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;
-    let mut ids: Vec<String> = carried.into_iter().flatten().flatten().collect();
+    let mut ids: Vec<String> = by_keys(session, Side::Before, OF_ROTATIONS, &reassigned).await?;
     ids.extend(written.legs.iter().map(ToString::to_string));
     Ok(distinct(ids))
 }

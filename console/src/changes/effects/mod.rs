@@ -24,7 +24,7 @@ use self::summary::{Additions, Departed, Fact};
 use self::violations::ViolationChanges;
 use crate::error::SqlResult;
 use crate::format::checksum;
-use crate::sessions::inspected;
+use crate::sessions::finds;
 
 /// The maximum number of new violations, and of rotations, that are listed.
 const LISTED_MAX: usize = 200;
@@ -89,7 +89,7 @@ impl Effects {
             Detail::Violations | Detail::Summary => (false, None),
         };
         let (mut rotations, mut legs) = (None, None);
-        if is_complete || !inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
+        if is_complete || finds(session, Side::Before, MAY_READ, &[]).await? {
             let rotations = rotations.insert(Rotations::read(session, &written).await?);
             if is_complete
                 || (detail == Detail::Summary && written.legs.len() <= SUMMARISED_LEGS_MAX)
@@ -169,11 +169,11 @@ async fn count_periods(session: &mut Session, written: &WrittenRows) -> SqlResul
     const PERIODS: &str = "SELECT id FROM maintenance_periods WHERE id = ANY ($1::uuid[])";
     let ids = select::distinct(written.periods.iter().map(|(_, id)| id.to_string()).collect());
     let mut missing = [0; 2];
-    if !ids.is_empty() && !inspected(session, Side::Before, MAY_READ, &[]).await?.is_empty() {
+    if !ids.is_empty() && finds(session, Side::Before, MAY_READ, &[]).await? {
         for (side, count) in select::SIDES.into_iter().zip(&mut missing) {
             *count = ids
                 .len()
-                .saturating_sub(select::by_keys(session, side, PERIODS, &ids).await?.len());
+                .saturating_sub(select::by_keys::<()>(session, side, PERIODS, &ids).await?.len());
         }
     }
     Ok(missing)

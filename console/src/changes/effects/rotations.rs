@@ -10,8 +10,7 @@ use serde::Serialize;
 
 use super::counts::RotationCounts;
 use super::select::{SIDES, by_keys, distinct, on_both_sides};
-use crate::format::{Digest, time};
-use crate::sessions::values;
+use crate::format::{Digest, blank_if_none, time};
 
 /// Selects the rotations of the airplanes in `$1`.
 pub(super) const OF_AIRPLANES: &str =
@@ -23,18 +22,19 @@ const AIRCRAFT: &str = "SELECT flown.rotation_id, registration, aircraft_type
     FROM airplane_rotations flown JOIN airplanes USING (registration)
     WHERE flown.rotation_id = ANY ($1::uuid[]) ORDER BY registration";
 
-/// An aircraft that flies a rotation. The type is empty if it is unknown.
+/// An aircraft that flies a rotation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Aircraft {
     pub(super) registration: String,
-    pub(super) aircraft_type: String,
+    #[serde(serialize_with = "blank_if_none")]
+    pub(super) aircraft_type: Option<String>,
 }
 
 /// A rotation in one state.
 #[derive(Debug)]
 struct Rotation {
-    name: String,
-    legs: String,
+    name: Option<String>,
+    legs: u64,
     aircraft: Vec<Aircraft>,
 }
 
@@ -53,7 +53,8 @@ pub(super) struct RotationChanges {
 /// A changed rotation, with the name and the aircraft that it had before.
 #[derive(Serialize)]
 struct ChangedRotation {
-    name: String,
+    #[serde(serialize_with = "blank_if_none")]
+    name: Option<String>,
     aircraft: Vec<Aircraft>,
     legs: RotationChanges,
 }
@@ -83,13 +84,15 @@ impl Rotations {
         let ids = distinct(ids);
         let mut states = [BTreeMap::new(), BTreeMap::new()];
         for (side, state) in SIDES.into_iter().zip(&mut states) {
-            for row in by_keys(session, side, ROTATIONS, &ids).await? {
-                let [id, name, legs] = values(row);
+            for (id, name, legs) in
+                by_keys::<(String, _, _)>(session, side, ROTATIONS, &ids).await?
+            {
                 let aircraft = Vec::new();
                 state.insert(id, Rotation { name, legs, aircraft });
             }
-            for row in by_keys(session, side, AIRCRAFT, &ids).await? {
-                let [id, registration, aircraft_type] = values(row);
+            for (id, registration, aircraft_type) in
+                by_keys::<(String, _, _)>(session, side, AIRCRAFT, &ids).await?
+            {
                 if let Some(rotation) = state.get_mut(&id) {
                     rotation.aircraft.push(Aircraft { registration, aircraft_type });
                 }
@@ -131,7 +134,8 @@ impl Rotations {
         listed_max: usize,
     ) -> HandBuilt {
         let before = changed.iter().filter_map(|(id, legs)| Some((self.states[0].get(id)?, *legs)));
-        let hand_built = before.filter(|(it, _)| it.legs != "0" && !is_generated(&it.name));
+        let hand_built =
+            before.filter(|(it, _)| it.legs > 0 && !it.name.as_deref().is_some_and(is_generated));
         let mut items: Vec<_> = hand_built
             .map(|(it, legs)| ChangedRotation {
                 name: it.name.clone(),
@@ -149,7 +153,7 @@ impl Rotations {
     /// Counts the added rotations that have legs but no aircraft.
     pub(super) fn added_without_aircraft(&self) -> usize {
         let added = self.states[1].iter().filter(|(id, _)| !self.states[0].contains_key(*id));
-        added.filter(|(_, it)| it.aircraft.is_empty() && it.legs != "0").count()
+        added.filter(|(_, it)| it.aircraft.is_empty() && it.legs > 0).count()
     }
 
     /// Counts the changed rotations.

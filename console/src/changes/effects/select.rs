@@ -5,7 +5,7 @@ use rotabase_database::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
-use crate::sessions::TextRow;
+use crate::sessions::{FromRow, decode};
 
 /// The maximum number of keys in one statement.
 pub(super) const KEYS_MAX: usize = 10_000;
@@ -14,18 +14,18 @@ pub(super) const KEYS_MAX: usize = 10_000;
 pub(super) const SIDES: [Side; 2] = [Side::Before, Side::After];
 
 /// Runs a SELECT whose only parameter is an array of UUIDs or registrations.
-pub(super) async fn by_keys(
+pub(super) async fn by_keys<T: FromRow>(
     session: &mut Session,
     side: Side,
     select: &str,
     keys: &[String],
-) -> Result<Vec<TextRow>, SqlError> {
+) -> Result<Vec<T>, SqlError> {
     let mut rows = Vec::new();
     for keys in keys.chunks(KEYS_MAX) {
         // Quote the keys, because NULL is a valid registration.
         let array = [Some(format!("{{\"{}\"}}", keys.join("\",\"")))];
         let reply = session.inspect(side, select, &array).await?;
-        rows.extend(reply.text_rows(session));
+        rows.extend(decode(&reply, session)?);
     }
     Ok(rows)
 }
@@ -38,7 +38,7 @@ pub(super) async fn on_both_sides(
 ) -> Result<Vec<String>, SqlError> {
     let mut values = Vec::new();
     for side in SIDES {
-        values.extend(by_keys(session, side, select, keys).await?.into_iter().flatten().flatten());
+        values.extend(by_keys::<String>(session, side, select, keys).await?);
     }
     Ok(distinct(values))
 }

@@ -10,7 +10,7 @@ use super::counts::ViolationCounts;
 use super::rotations::{OF_AIRPLANES, Rotations};
 use super::select::{by_keys, distinct, on_both_sides};
 use crate::error::SqlResult;
-use crate::sessions::{TextRow, inspected, values};
+use crate::sessions::{FromRow, Row, finds, inspected};
 
 /// The maximum number of rotations whose violations are looked up without considering a scan.
 const ROTATIONS_MAX: usize = 2_000;
@@ -29,15 +29,28 @@ pub(super) struct Violation {
     pub(super) other: Option<String>,
     detail: String,
     #[serde(skip)]
-    pub(super) registration: String,
+    pub(super) registration: Option<String>,
     #[serde(skip)]
-    pub(super) rotation: String,
+    pub(super) rotation: Option<String>,
+}
+
+impl FromRow for Violation {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            kind: row.get("kind")?,
+            leg: row.get("leg_id")?,
+            other: row.get("other_leg_id")?,
+            detail: row.get("detail")?,
+            registration: row.get("registration")?,
+            rotation: row.get("rotation_id")?,
+        })
+    }
 }
 
 /// The violations of one state, identified as in `violations_of_change`: by their kind and legs, a duplicate designator
 /// by its own leg and the designator, and a maintenance violation by its leg and airplane. Several periods or several
 /// airplanes of a rotation cause violations with the same identity.
-type Identified = BTreeMap<[String; 3], Vec<Violation>>;
+type Identified = BTreeMap<(String, String, Option<String>), Vec<Violation>>;
 
 /// The difference between the violations of the two states.
 pub(super) struct ViolationChanges {
@@ -88,8 +101,7 @@ impl ViolationChanges {
 async fn is_lookup_cheaper(session: &mut Session, rotations: usize) -> SqlResult<bool> {
     const EXCEEDS: &str = "SELECT 1 WHERE (SELECT count(*) FROM schedule_violations) > $1::int8";
     let break_even = [Some((rotations * SCANNED_PER_LOOKUP).to_string())];
-    Ok(rotations <= ROTATIONS_MAX
-        || !inspected(session, Side::Before, EXCEEDS, &break_even).await?.is_empty())
+    Ok(rotations <= ROTATIONS_MAX || finds(session, Side::Before, EXCEEDS, &break_even).await?)
 }
 
 /// Returns the violations in `these` that have no counterpart in `others`. Each counterpart is used once.
@@ -107,7 +119,7 @@ async fn read_side(
     const DESIGNATORS: &str = "SELECT id, concat_ws(' ', carrier, flight_number, suffix, day_of_origin, departure_airport)
         FROM legs WHERE id = ANY ($1::uuid[])";
     let others = format!("{VIOLATIONS} WHERE kind <> 'designator'");
-    let mut rows = if let Some(rotations) = scope {
+    let mut rows: Vec<Violation> = if let Some(rotations) = scope {
         let select = format!("{others} AND rotation_id = ANY ($1::uuid[])");
         by_keys(session, side, &select, rotations).await?
     } else {
@@ -116,27 +128,25 @@ async fn read_side(
     let mut names: BTreeMap<String, String> = BTreeMap::new();
     if designators {
         let select = format!("{VIOLATIONS} WHERE kind = 'designator'");
-        let duplicates = inspected(session, side, &select, &[]).await?;
-        let legs: Vec<String> = duplicates.iter().filter_map(|row| row[1].clone()).collect();
-        let found = by_keys(session, side, DESIGNATORS, &legs).await?;
-        names.extend(found.into_iter().map(values).map(|[leg, name]| (leg, name)));
+        let duplicates: Vec<Violation> = inspected(session, side, &select, &[]).await?;
+        let legs: Vec<String> = duplicates.iter().map(|it| it.leg.clone()).collect();
+        names.extend(by_keys::<(String, String)>(session, side, DESIGNATORS, &legs).await?);
         rows.extend(duplicates);
     }
     Ok(identified(rows, &names))
 }
 
 /// Groups rows of [`VIOLATIONS`] by their identity. `designators` has those of the duplicate legs.
-fn identified(rows: Vec<TextRow>, designators: &BTreeMap<String, String>) -> Identified {
+fn identified(rows: Vec<Violation>, designators: &BTreeMap<String, String>) -> Identified {
     let mut all = Identified::new();
-    for [kind, leg, other, detail, registration, rotation] in rows.into_iter().map(values) {
-        let second = match kind.as_str() {
-            "designator" => designators.get(&leg).cloned().unwrap_or_default(),
-            "maintenance" => registration.clone(),
-            _ => other.clone(),
+    for violation in rows {
+        let second = match violation.kind.as_str() {
+            "designator" => designators.get(&violation.leg).cloned(),
+            "maintenance" => violation.registration.clone(),
+            _ => violation.other.clone(),
         };
-        let other = Some(other).filter(|other| !other.is_empty());
-        let same = all.entry([kind.clone(), leg.clone(), second]).or_default();
-        same.push(Violation { kind, leg, other, detail, registration, rotation });
+        let identity = (violation.kind.clone(), violation.leg.clone(), second);
+        all.entry(identity).or_default().push(violation);
     }
     all
 }
@@ -144,7 +154,17 @@ fn identified(rows: Vec<TextRow>, designators: &BTreeMap<String, String>) -> Ide
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::sessions::bound;
+
+    fn violation([kind, leg, other, detail]: [&str; 4]) -> Violation {
+        Violation {
+            kind: kind.into(),
+            leg: leg.into(),
+            other: Some(other.into()),
+            detail: detail.into(),
+            registration: None,
+            rotation: None,
+        }
+    }
 
     #[test]
     fn violations_are_identified_by_kind_and_legs() {
@@ -152,7 +172,7 @@ mod tests {
             [["ground_time", "a", "b", "10"], ["continuity", "a", "b", "resolved"]],
             [["ground_time", "a", "b", "20"], ["ground_time", "b", "c", "added"]],
         ]
-        .map(|rows| identified(rows.map(|it| bound(&it)).into(), &BTreeMap::new()));
+        .map(|rows| identified(rows.map(violation).into(), &BTreeMap::new()));
         let details = |all: Vec<Violation>| all.into_iter().map(|it| it.detail).collect::<Vec<_>>();
         assert_eq!(details(surplus(&after, &before)), ["added"]);
         assert_eq!(details(surplus(&before, &after)), ["resolved"]);

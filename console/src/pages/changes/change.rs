@@ -7,10 +7,10 @@ use maud::{Markup, html};
 
 use crate::changes::{ChangeRow, Difference, Extent, LEGS_MAX, flight, history, text};
 use crate::error::Result;
-use crate::format::{Address, counted, grouped, time};
+use crate::format::{Address, counted, grouped, or_blank, time};
 use crate::pages::common::fields::{FIELDS, RotationLabels, RowFormat, zone};
 use crate::pages::common::{KINDS, Reader, Times, layout, listing, sign};
-use crate::sessions::{AuthenticatedRequest, array, values};
+use crate::sessions::{AuthenticatedRequest, array};
 
 /// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
 /// a click.
@@ -33,7 +33,7 @@ async fn body(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<
     let may_undo = request.within(None).rights("legs").await?.update;
     let buttons = html! {
         @if change.extent.legs > 0 { (times.switch(&Address::of_change(&change.id, ""))) }
-        @if change.undone_by.is_empty() && may_undo {
+        @if change.undone_by.is_none() && may_undo {
             a.button href=(Address::of_change(&change.id, "/undo")) { "Undo this change…" }
         }
     };
@@ -59,7 +59,7 @@ pub(super) async fn facts(
         p.facts {
             b { (change.by) } ", " (time::done(&change.at))
             @if !change.application.is_empty() { " via " (change.application) }
-            @if !change.note.is_empty() { ": " q { (change.note) } }
+            @if let Some(note) = &change.note { ": " q { (note) } }
             " " (undo_links(change))
         }
     }
@@ -79,8 +79,7 @@ pub(super) async fn legs(
 async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Result<Markup> {
     const ROTATIONS: &str = "SELECT id, name FROM rotations WHERE id = ANY ($1::uuid[])";
     let change = ChangeRow::find(request, id).await?;
-    let samples =
-        history::sample(request, vec![(change.id.clone(), LEGS_MAX)], |_, rows| rows).await?;
+    let samples = history::sample(request, vec![(change.id, LEGS_MAX)], |_, rows| rows).await?;
     let (mut legs, others): (Vec<Difference>, Vec<Difference>) = samples
         .into_iter()
         .flatten()
@@ -89,11 +88,15 @@ async fn read_legs(request: &AuthenticatedRequest, times: Times, id: &str) -> Re
     legs.sort_by_cached_key(|leg| text(leg.latest(), "departure_time").to_owned());
     let rotations = legs.iter().flat_map(|leg| [&leg.before, &leg.after]);
     let rotations = array(rotations.filter_map(|leg| leg["rotation_id"].as_str()));
-    let [names] = request.read([(ROTATIONS, vec![rotations])]).await?;
+    let names: Vec<(String, Option<String>)> =
+        request.query(ROTATIONS.to_owned(), vec![rotations]).await?;
     // The sample supplies the names of the rotations that the change deleted.
-    let deleted = others.iter().map(|it| [it.key.clone(), text(it.latest(), "name").to_owned()]);
-    let label = |[id, name]: [String; 2]| (id, format!("rotation {}", layout::named(&name)));
-    let names: RotationLabels = deleted.chain(names.into_iter().map(values)).map(label).collect();
+    let deleted =
+        others.iter().map(|it| (it.key.clone(), it.latest()["name"].as_str().map(str::to_owned)));
+    let label = |(id, name): (String, Option<String>)| {
+        (id, format!("rotation {}", layout::named(or_blank(&name))))
+    };
+    let names: RotationLabels = deleted.chain(names).map(label).collect();
     let table = html! {
         table.rows.sortable {
             thead { tr { th { "Leg" } th { "Date (" (zone(times)) ")" } th { "Route" } th { "Change (" (zone(times)) " times)" } } }
@@ -155,7 +158,7 @@ pub(super) fn violations_link(change: &ChangeRow, text: &str) -> Markup {
 /// Renders links to the change that undid this one, and to the changes that it undoes.
 pub(super) fn undo_links(change: &ChangeRow) -> Markup {
     html! {
-        @if !change.undone_by.is_empty() { a.badge href=(Address::of_change(&change.undone_by, "")) { "undone" } " " }
+        @if let Some(undo) = &change.undone_by { a.badge href=(Address::of_change(undo, "")) { "undone" } " " }
         @for other in &change.undoes { a.badge href=(Address::of_change(other, "")) { "undo of an earlier change" } " " }
     }
 }
@@ -173,18 +176,16 @@ pub(super) async fn violations(
 async fn effects(request: &AuthenticatedRequest, id: &str) -> Result<Markup> {
     const EFFECTS: &str = "SELECT kind, count(*) FILTER (WHERE effect = 'appeared'), count(*) FILTER (WHERE effect = 'ended')
         FROM violations_of_change($1::uuid) GROUP BY kind ORDER BY kind";
-    let rows = request.rows(EFFECTS, &[id]).await?;
-    let rows: Vec<[String; 3]> = rows.into_iter().map(values).collect();
+    let rows: Vec<(String, u64, u64)> = request.rows(EFFECTS, &[id]).await?;
     Ok(html! {
         span.effects data-part {
             @if rows.is_empty() { span.quiet { "none" } }
-            @for [kind, appeared, ended] in &rows {
+            @for (kind, appeared, ended) in &rows {
                 @let name = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.2);
-                @let number = |count: &str| grouped(count.parse().unwrap_or(0_u64));
                 span.effect {
                     (sign(kind)) " " (name) " "
-                    @if appeared != "0" { span.badge.bad { (number(appeared)) " new" } " " }
-                    @if ended != "0" { span.badge.good { (number(ended)) " resolved" } }
+                    @if *appeared > 0 { span.badge.bad { (grouped(appeared)) " new" } " " }
+                    @if *ended > 0 { span.badge.good { (grouped(ended)) " resolved" } }
                 }
             }
         }

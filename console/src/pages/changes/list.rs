@@ -8,7 +8,7 @@ use serde::Deserialize;
 use super::change::{undo_links, violations_link};
 use crate::changes::{CHANGES, ChangeRow, history, search};
 use crate::error::Result;
-use crate::format::{Address, grouped, time};
+use crate::format::{Address, grouped, or_blank, time};
 use crate::pages::common::{Reader, Times, layout, listing};
 use crate::pages::scenarios::review;
 use crate::sessions::{AuthenticatedRequest, array};
@@ -98,16 +98,16 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter) -> Result<Markup>
 
     let searches_all_notes = is_search && filter.since.is_empty();
     let sources: &[&str] = if searches_all_notes { &NOTE_SOURCES } else { &[""] };
-    let mut rows = Vec::new();
+    let mut changes: Vec<ChangeRow> = Vec::new();
     for source in sources {
-        rows = request.query(format!("{source} {CHANGES} {WANTED}"), parameters.clone()).await?;
-        if rows.len() > ROWS {
+        changes = request.query(format!("{source} {CHANGES} {WANTED}"), parameters.clone()).await?;
+        if changes.len() > ROWS {
             break;
         }
     }
 
-    let has_more = rows.len() > ROWS;
-    let changes: Vec<ChangeRow> = rows.into_iter().take(ROWS).map(ChangeRow::new).collect();
+    let has_more = changes.len() > ROWS;
+    changes.truncate(ROWS);
     let descriptions = history::describe(request, &changes).await;
     let table = html! {
         table.rows.sortable.changes {
@@ -165,14 +165,14 @@ fn row(
     filter: &Filter,
     role: &str,
 ) -> Markup {
-    let is_undone = !change.undone_by.is_empty();
+    let is_undone = change.undone_by.is_some();
     html! {
         tr.ended[is_undone] data-other[change.by != role] {
             td data-sort=(time::sort_key(&change.at)) { (time::done(&change.at)) }
             td { a href=(filter.address().with("by", &change.by)) { (change.by) } div.quiet { (change.application) } }
             td { a.whole href=(Address::of_change(&change.id, "")) { (description) } " " (undo_links(change)) }
             td.number { @if *legs > 0 { (grouped(*legs)) } }
-            td { (change.note) }
+            td { (or_blank(&change.note)) }
             td.quiet { (violations_link(change, "Show")) }
         }
     }
@@ -189,6 +189,5 @@ pub(super) async fn news(
     Query(Since { since }): Query<Since>,
 ) -> Result<String> {
     const NEWS: &str = "SELECT count(*) FROM (SELECT 1 FROM changes WHERE changed_at > $1 AND changed_by <> current_user LIMIT $2) news";
-    let [count] = request.row(NEWS, &[&since, &NEWS_MAX.to_string()]).await?;
-    Ok(count)
+    request.row(NEWS, &[&since, &NEWS_MAX.to_string()]).await
 }

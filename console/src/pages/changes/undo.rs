@@ -60,9 +60,10 @@ async fn respond(
         Err(refusal) => return layout::or_error(request, "/changes", "Undo", Err(refusal)).await,
     };
     let is_confirmed = confirmation.is_some();
-    let back = Address::of_change(&change.id, "");
-    let form = match action(&change.id).run(request, confirmation).await {
-        Ok(Outcome::Saved(undo)) => return undone(&change.id, &undo),
+    let id = &change.id.to_string();
+    let back = Address::of_change(id, "");
+    let form = match action(id).run(request, confirmation).await {
+        Ok(Outcome::Saved(undo)) => return undone(id, &undo),
         Ok(Outcome::Previewed(preview)) => {
             let content = html! {
                 h2 { "Preview" @if preview.facts.is_empty() {

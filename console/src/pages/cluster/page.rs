@@ -1,13 +1,12 @@
 //! The Cluster page: problems first, then charts, nodes, replicas, sessions, shards, storage and settings.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::response::Response;
 use axum::{Extension, Form};
 use maud::{Markup, html};
-use rotabase_database::health::NodeReport;
+
 use serde::Deserialize;
 
 use super::nodes;
@@ -15,16 +14,18 @@ use super::nodes::{command, size};
 use super::problems::{Node, Problem, Shard, is_replica, problems};
 use super::samples::Samples;
 use crate::changes::stale;
-use crate::error::Result;
-use crate::format::{counted, grouped};
+use crate::error::{Result, SqlResult};
+use crate::format::{counted, grouped, or_blank};
 use crate::pages::common::{Reader, key_and_version, layout, listing, wording};
-use crate::sessions::{AuthenticatedRequest, TextRow, settings, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, bound, fetch, group_reads, settings};
 
 const NODES: &str =
     "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining, node_type
     FROM rotabase.nodes ORDER BY node";
-const SHARDS: &str = "SELECT s.shard, s.leader, r.voters, r.learners, r.to_vote, s.last_index, s.size_bytes, p.lag_events,
-        extract(epoch FROM p.lag)
+// A write node has no entries of the shards that it does not store, and no projections.
+const SHARDS: &str = "SELECT s.shard, s.leader, coalesce(r.voters, '') AS voters, coalesce(r.learners, '') AS learners,
+        coalesce(r.to_vote, '') AS to_vote, coalesce(s.last_index, 0) AS entries, coalesce(s.size_bytes, 0) AS bytes,
+        coalesce(p.lag_events, 0) AS behind, coalesce(extract(epoch FROM p.lag), 0) AS lag
     FROM rotabase.shards s
     LEFT JOIN (SELECT shard, string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role <> 'learner') AS voters,
             string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role = 'learner') AS learners,
@@ -32,15 +33,15 @@ const SHARDS: &str = "SELECT s.shard, s.leader, r.voters, r.learners, r.to_vote,
         FROM rotabase.replicas GROUP BY shard) r ON r.shard = s.shard
     LEFT JOIN rotabase.projections p ON p.shard = s.shard
     ORDER BY s.shard";
-const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr), state,
-        extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start))::int8,
+const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr) AS client, state,
+        greatest(extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start))::int8, 0) AS seconds,
         -- Pools and the console tidy up behind themselves. Nobody looks for that.
-        CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END,
-        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER'), query_start
+        CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END AS query,
+        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER') AS may_cancel, query_start
     -- The state is null for sessions whose activity the role must not see.
     FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
     ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
-const STORAGE: &str = "SELECT part, bytes, rows, files FROM rotabase.storage ORDER BY bytes DESC";
+const STORAGE: &str = "SELECT part, bytes FROM rotabase.storage ORDER BY bytes DESC";
 const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart
     FROM rotabase.settings WHERE needs_restart IS NOT NULL AND name <> ALL ($1::text[]) ORDER BY name";
 
@@ -61,16 +62,27 @@ async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Marku
     // Use eventual consistency, so that the page also works on a partitioned node.
     let mut settings = settings();
     settings.insert("rotabase.consistency".to_owned(), "eventual".to_owned());
-    let [nodes, shards, sessions, storage] =
-        [NODES, SHARDS, SESSIONS, STORAGE].map(|sql| (sql, Vec::new()));
-    let all_settings = (SETTINGS, vec![Some(OWN_SETTINGS.to_owned())]);
-    let statements = [nodes, shards, sessions, storage, all_settings];
-    let [nodes, shards, sessions, storage, all_settings] =
-        request.read_with(settings, statements).await?;
+    let read = request.work(settings, |session| {
+        Box::pin(async move {
+            group_reads(session).await?;
+            Ok((
+                fetch::<Node>(session, NODES, &[]).await?,
+                fetch::<Shard>(session, SHARDS, &[]).await?,
+                fetch(session, SESSIONS, &[]).await?,
+                fetch(session, STORAGE, &[]).await?,
+                fetch(session, SETTINGS, &bound(&[OWN_SETTINGS])).await?,
+            ))
+        })
+    });
+    let (mut nodes, shards, sessions, storage, all_settings) = read.await?.value;
+
     let database = &request.console.database;
     let (reports, upstream) = (database.node_reports().await, database.connectivity().upstream);
-    let nodes: Vec<Node> = nodes.into_iter().map(|row| node(row, &reports)).collect();
-    let shards: Vec<Shard> = shards.into_iter().map(shard).collect();
+    for node in &mut nodes {
+        node.report =
+            reports.iter().find(|(id, _)| id.to_string() == node.id).map(|(_, it)| it.clone());
+    }
+
     Ok(html! {
         main.page.cluster #cluster data-part {
             div.title { h1 { "Cluster" } p { "Refreshes every 5 seconds" } }
@@ -89,36 +101,88 @@ async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Marku
     })
 }
 
-fn node(row: TextRow, reports: &BTreeMap<i64, NodeReport>) -> Node {
-    let [id, address, role, connected, this, led, voted, draining, node_type] = values(row);
-    let number = |text: String| text.parse().unwrap_or(0);
-    Node {
-        report: id.parse().ok().and_then(|id: i64| reports.get(&id)).cloned(),
-        is_write_node: node_type == "write",
-        id,
-        address,
-        role,
-        is_connected: connected == "t",
-        is_this: this == "t",
-        led: number(led),
-        voted: number(voted),
-        is_draining: draining == "t",
+impl FromRow for Node {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            id: row.get("node")?,
+            address: row.get("address")?,
+            role: row.get("role")?,
+            is_connected: row.get("connected")?,
+            is_this: row.get("this_node")?,
+            led: row.get("shards_led")?,
+            voted: row.get("shards_voted")?,
+            is_draining: row.get("draining")?,
+            is_write_node: row.get::<String>("node_type")? == "write",
+            report: None,
+        })
     }
 }
 
-fn shard(row: TextRow) -> Shard {
-    let [id, leader, voters, learners, to_vote, last, bytes, behind, lag] = values(row);
-    let number = |text: String| text.parse().unwrap_or(0);
-    Shard {
-        id,
-        leader,
-        voters,
-        learners,
-        to_vote,
-        last: number(last),
-        bytes: number(bytes),
-        behind: number(behind),
-        lag: lag.parse().unwrap_or(0.0),
+impl FromRow for Shard {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            id: row.get("shard")?,
+            leader: row.get("leader")?,
+            voters: row.get("voters")?,
+            learners: row.get("learners")?,
+            to_vote: row.get("to_vote")?,
+            last: row.get("entries")?,
+            bytes: row.get("bytes")?,
+            behind: row.get("behind")?,
+            lag: row.get("lag")?,
+        })
+    }
+}
+
+/// A row of [`SESSIONS`].
+struct Activity {
+    pid: i64,
+    user: Option<String>,
+    application: Option<String>,
+    client: Option<String>,
+    state: String,
+    seconds: u64,
+    query: Option<String>,
+    may_cancel: Option<bool>,
+    started: Option<String>,
+}
+
+impl FromRow for Activity {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            pid: row.get("pid")?,
+            user: row.get("usename")?,
+            application: row.get("application_name")?,
+            client: row.get("client")?,
+            state: row.get("state")?,
+            seconds: row.get("seconds")?,
+            query: row.get("query")?,
+            may_cancel: row.get("may_cancel")?,
+            started: row.get("query_start")?,
+        })
+    }
+}
+
+/// A row of [`SETTINGS`].
+struct Setting {
+    name: String,
+    value: String,
+    unit: Option<String>,
+    default: Option<String>,
+    description: String,
+    needs_restart: bool,
+}
+
+impl FromRow for Setting {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            name: row.get("name")?,
+            value: row.get("setting")?,
+            unit: row.get("unit")?,
+            default: row.get("default_setting")?,
+            description: row.get("description")?,
+            needs_restart: row.get("needs_restart")?,
+        })
     }
 }
 
@@ -140,9 +204,8 @@ fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {
     }
 }
 
-fn sessions(request: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
-    let (idle, busy): (Vec<_>, Vec<_>) =
-        rows.into_iter().map(values).partition(|row: &[String; 9]| row[4] == "idle");
+fn sessions(request: &AuthenticatedRequest, rows: Vec<Activity>) -> Markup {
+    let (idle, busy): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row.state == "idle");
     html! {
         @if busy.is_empty() { p.quiet { "No other statements are running on this node." } } @else { (listing::frame("Running statements", &session_rows(request, &busy))) }
         @if !idle.is_empty() {
@@ -151,24 +214,24 @@ fn sessions(request: &AuthenticatedRequest, rows: Vec<TextRow>) -> Markup {
     }
 }
 
-fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 9]]) -> Markup {
+fn session_rows(request: &AuthenticatedRequest, rows: &[Activity]) -> Markup {
     html! {
         table.rows.sessions {
             thead { tr { th { "User" } th { "Application" } th { "Client" } th.number { "Duration" } th { "Statement" } (listing::unseen_heading("Actions")) } }
             tbody {
-                @for [pid, user, application, client, state, seconds, query, may_cancel, started] in rows {
+                @for Activity { pid, user, application, client, state, seconds, query, may_cancel, started } in rows {
                     @let is_active = state == "active";
                     tr.ended[!is_active] {
-                        td { b { (user) } }
-                        td { (application) }
-                        td { (client) }
-                        td.number { @if is_active { (duration(seconds)) } @else { (state) " " (duration(seconds)) } }
-                        td { code title=(query) { (query) } }
+                        td { b { (or_blank(user)) } }
+                        td { (or_blank(application)) }
+                        td { (or_blank(client)) }
+                        td.number { @if is_active { (duration(*seconds)) } @else { (state) " " (duration(*seconds)) } }
+                        td { code title=(or_blank(query)) { (or_blank(query)) } }
                         td {
-                            @if is_active && may_cancel == "t" {
+                            @if is_active && *may_cancel == Some(true) {
                                 form method="post" action=(request.link("/cluster/cancel")) {
                                     input type="hidden" name="pid" value=(pid);
-                                    (key_and_version(request, started))
+                                    (key_and_version(request, or_blank(started)))
                                     button.danger type="submit" { "Stop" }
                                 }
                             }
@@ -181,8 +244,8 @@ fn session_rows(request: &AuthenticatedRequest, rows: &[[String; 9]]) -> Markup 
 }
 
 /// Formats a number of seconds.
-fn duration(seconds: &str) -> String {
-    match seconds.parse().unwrap_or(0) {
+fn duration(seconds: u64) -> String {
+    match seconds {
         0 => "0 s".to_owned(),
         seconds => nodes::duration(Duration::from_secs(seconds)),
     }
@@ -197,7 +260,7 @@ fn shards(shards: &[Shard], nodes: &[Node]) -> Markup {
                 @for shard in shards {
                     tr {
                         td { (shard.id) }
-                        td { @if is_replica(nodes) { "upstream" } @else if shard.leader.is_empty() { b.bad { "none" } } @else { "node " (shard.leader) @if is_lost(&shard.leader) { b.bad { ", unreachable" } } } }
+                        td { @if is_replica(nodes) { "upstream" } @else if let Some(leader) = &shard.leader { "node " (leader) @if is_lost(leader) { b.bad { ", unreachable" } } } @else { b.bad { "none" } } }
                         td { (shard.voters) }
                         td { (shard.learners) @if !shard.to_vote.is_empty() { " (" (shard.to_vote) " will become a voter)" } }
                         td.number data-sort=(shard.last) { (grouped(shard.last)) }
@@ -215,33 +278,32 @@ fn part_label(part: &str) -> String {
     wording::capitalised(if part == "past" { "history" } else { part })
 }
 
-fn storage(rows: Vec<TextRow>) -> Markup {
-    let bytes = |text: &String| text.parse::<u64>().unwrap_or(0);
-    let rows: Vec<[String; 4]> = rows.into_iter().map(values).collect();
-    let total: u64 = rows.iter().map(|row| bytes(&row[1])).sum();
+fn storage(rows: Vec<(String, u64)>) -> Markup {
+    let total: u64 = rows.iter().map(|(_, bytes)| bytes).sum();
     html! {
         table.rows {
             thead { tr { th { "Part" } th.number { "Size" } } }
             tbody {
-                @for row in &rows { tr { td { (part_label(&row[0])) } td.number { (size(bytes(&row[1]))) } } }
+                @for (part, bytes) in &rows { tr { td { (part_label(part)) } td.number { (size(*bytes)) } } }
                 tr { td { b { "Total" } } td.number { b { (size(total)) } } }
             }
         }
     }
 }
 
-fn settings_of(rows: Vec<TextRow>) -> Markup {
-    let rows: Vec<[String; 6]> = rows.into_iter().map(values).collect();
-    let (other, usual): (Vec<_>, Vec<_>) = rows.into_iter().partition(|row| row[1] != row[3]);
-    let table = |rows: &[[String; 6]]| {
+fn settings_of(rows: Vec<Setting>) -> Markup {
+    let (other, usual): (Vec<_>, Vec<_>) =
+        rows.into_iter().partition(|row| row.value != or_blank(&row.default));
+    let table = |rows: &[Setting]| {
         html! {
             table.rows.settings {
                 tbody {
-                    @for [name, setting, unit, usual, description, needs_restart] in rows {
+                    @for Setting { name, value, unit, default, description, needs_restart } in rows {
+                        @let usual = or_blank(default);
                         tr {
                             td { code { (name) } }
-                            td { b { (setting) } " " (unit) @if setting != usual && !usual.is_empty() { span.quiet { " default: " (usual) } } }
-                            td.quiet { (description) @if needs_restart == "t" { " Changing it requires a restart." } }
+                            td { b { (value) } " " (or_blank(unit)) @if value != usual && !usual.is_empty() { span.quiet { " default: " (usual) } } }
+                            td.quiet { (description) @if *needs_restart { " Changing it requires a restart." } }
                         }
                     }
                 }
@@ -268,7 +330,7 @@ pub(super) async fn cancel(
 ) -> Response {
     const CANCEL: &str = "SELECT pg_cancel_backend(pid) FROM pg_stat_activity
         WHERE pid = $1 AND coalesce(query_start = $2::timestamptz, true)";
-    let cancelled = request.query(CANCEL.to_owned(), vec![Some(pid.to_string()), seen]).await;
+    let cancelled = request.query::<()>(CANCEL.to_owned(), vec![Some(pid.to_string()), seen]).await;
     let response = cancelled.and_then(|sessions| {
         if sessions.is_empty() {
             return Err(stale("the session's statement").into());
@@ -290,6 +352,6 @@ mod tests {
         {
             assert_eq!(size(bytes), text);
         }
-        assert_eq!(["7", "600", "90000"].map(duration), ["7 s", "0:10", "25:00"]);
+        assert_eq!([7, 600, 90_000].map(duration), ["7 s", "0:10", "25:00"]);
     }
 }

@@ -30,8 +30,8 @@ pub(super) struct Node {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Shard {
     pub(super) id: String,
-    /// The leader's node id, or empty if there is no leader.
-    pub(super) leader: String,
+    /// The leader's node id, if there is a leader.
+    pub(super) leader: Option<String>,
     pub(super) voters: String,
     pub(super) learners: String,
     /// The learners that will become voters.
@@ -125,7 +125,7 @@ fn membership_problems(nodes: &[Node], shards: &[Shard]) -> Vec<Problem> {
     let command = |text: String| format!("rotabase cluster {text} --peer {peer}");
     let mut problems = Vec::new();
     let leaderless: Vec<&str> =
-        shards.iter().filter(|it| it.leader.is_empty()).map(|it| it.id.as_str()).collect();
+        shards.iter().filter(|it| it.leader.is_none()).map(|it| it.id.as_str()).collect();
     if !leaderless.is_empty() && !is_replica(nodes) {
         let text = format!(
             "{} without a leader: {}. The affected data is read-only until a quorum of voters is reachable.",
@@ -275,7 +275,7 @@ mod tests {
     }
 
     fn shard_of(voters: &str) -> Shard {
-        Shard { leader: "1".to_owned(), voters: voters.to_owned(), ..Shard::default() }
+        Shard { leader: Some("1".to_owned()), voters: voters.to_owned(), ..Shard::default() }
     }
 
     #[test]
@@ -304,12 +304,12 @@ mod tests {
     #[test]
     fn unreachable_node_is_reported_with_commands() {
         let nodes = [node("1", false), node("2", true), node("3", true)];
-        let shard = |leader: &str| Shard {
+        let shard = |leader: Option<&str>| Shard {
             id: "0".to_owned(),
-            leader: leader.to_owned(),
+            leader: leader.map(str::to_owned),
             ..shard_of("1, 2, 3")
         };
-        let found = problems(&nodes, &[shard("2")], None);
+        let found = problems(&nodes, &[shard(Some("2"))], None);
         assert_eq!(found.len(), 1);
         assert!(
             found[0].is_bad && found[0].text.starts_with("Node 1 at 10.0.0.1:7433 is unreachable.")
@@ -317,7 +317,7 @@ mod tests {
         assert!(found[0].text.contains("Writes continue."));
         assert_eq!(found[0].commands[0], "rotabase cluster add --peer 10.0.0.2:7433");
         assert_eq!(found[0].commands[1], "rotabase cluster remove 1 --peer 10.0.0.2:7433");
-        let found = problems(&nodes, &[shard("")], None);
+        let found = problems(&nodes, &[shard(None)], None);
         assert!(found[0].text.starts_with("1 shard is without a leader: 0."), "{}", found[0].text);
     }
 

@@ -12,7 +12,7 @@ use rotabase_database::Database;
 use rotabase_database::session::ClientInfo;
 use rotabase_queries::error::SqlError;
 
-use crate::sessions::{ConsoleState, texts, values};
+use crate::sessions::{ConsoleState, fetch};
 
 /// The number of samples kept.
 const SAMPLES_MAX: usize = 90;
@@ -58,22 +58,28 @@ async fn take(database: &Database) -> Result<Sample, SqlError> {
     let settings = SETTINGS.map(|(name, value)| (name.to_owned(), value.to_owned())).to_vec();
     let mut session =
         database.session_of(OWNER, ClientInfo { settings, ..ClientInfo::default() })?;
-    let rows = texts(&mut session, SAMPLE, &[]).await;
+    let rows = fetch::<[Option<f64>; 4]>(&mut session, SAMPLE, &[]).await;
     session.end().await;
-    let [transactions, entries, sessions, lag] =
-        values(rows?.into_iter().next().unwrap_or_default());
-    let number = |text: String| text.parse().unwrap_or(0.0);
+    let row = rows?.pop().ok_or_else(|| SqlError::internal("the sample has no row"))?;
+    // An aggregate is NULL if this node has nothing to count, such as no projection that lags.
+    let [transactions, entries, sessions, lag] = row.map(|it| it.unwrap_or(0.0));
+
     let metrics = database.node().metrics();
-    let commits = metrics.commits.load(Ordering::Relaxed);
+    #[expect(
+        clippy::as_conversions,
+        clippy::cast_precision_loss,
+        reason = "a chart is approximate"
+    )]
+    let commits = metrics.commits.load(Ordering::Relaxed) as f64;
     let latency = Duration::from_micros(metrics.commit_microseconds.load(Ordering::Relaxed));
     Ok(Sample {
         at: Instant::now(),
-        transactions: number(transactions),
-        entries: number(entries),
-        commits: number(commits.to_string()),
+        transactions,
+        entries,
+        commits,
         commit_seconds: latency.as_secs_f64(),
-        sessions: number(sessions),
-        lag: number(lag),
+        sessions,
+        lag,
     })
 }
 

@@ -6,7 +6,7 @@ use rotabase_queries::types::wording::counted;
 use super::listing;
 use crate::changes::house_rules::UncheckedRule;
 use crate::changes::{BreachChanges, BreachList, BreachSeries};
-use crate::format::{grouped, time};
+use crate::format::{grouped, or_blank, time};
 use crate::sessions::AuthenticatedRequest;
 
 /// Renders the new and the ended breaches, or nothing if the database has no rules.
@@ -43,16 +43,15 @@ pub(crate) fn table(
 }
 
 fn row(request: Option<&AuthenticatedRequest>, series: &BreachSeries) -> Markup {
-    let has_leg = !series.flight.is_empty();
     html! {
         tr {
             td { (series.rule) }
             td.tight {
-                @if let (Some(request), true) = (request, has_leg) { a href=(request.link_to_leg(&series.leg)) { (series.flight) } }
-                @else { (series.flight) }
+                @if let (Some(request), Some(leg), Some(flight)) = (request, &series.leg, &series.flight) { a href=(request.link_to_leg(leg)) { (flight) } }
+                @else { (or_blank(&series.flight)) }
             }
-            td { (series.message) @if series.has_other_messages { div.quiet { "and other messages" } } }
-            td.tight { @if has_leg { (time::period(&series.first_day, &series.last_day)) } }
+            td { (or_blank(&series.message)) @if series.has_other_messages { div.quiet { "and other messages" } } }
+            td.tight { @if let (Some(first), Some(last)) = (&series.first_day, &series.last_day) { (time::period(first, last)) } }
             td.number { (grouped(series.count)) }
         }
     }

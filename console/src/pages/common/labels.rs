@@ -17,24 +17,22 @@ pub(crate) const KINDS: [(&str, &str, &str); 5] = [
 impl Pattern {
     /// Renders the rule that is broken, as in `Ground time at DEL 1:45, minimum 2:00`.
     pub(crate) fn description(&self) -> Markup {
-        self.description_up_to(&self.ground)
+        self.description_up_to(self.ground)
     }
 
     /// Like [`Self::description`], for ground times and minimums that range up to `longest`.
-    pub(crate) fn description_up_to(&self, longest: &[String; 2]) -> Markup {
-        let ([flight, from, to], [other, other_from, _]) = (&self.leg, &self.other);
-        let [ground, minimum] = [0, 1].map(|at| {
-            let [least, most] =
-                [&self.ground, longest].map(|it| time::duration(it[at].parse().unwrap_or(0)));
-            if least == most { least } else { format!("{least}–{most}") }
-        });
+    pub(crate) fn description_up_to(&self, longest: Option<[i64; 2]>) -> Markup {
+        let [flight, from, to] = &self.leg;
+        let range = |least: i64, most: i64| {
+            html! { (time::duration(least)) @if least != most { "–" (time::duration(most)) } }
+        };
         html! {
-            @match self.kind.as_str() {
-                "ground_time" => { "Ground time at " b { (to) " " (ground) } ", minimum " (minimum) }
-                "continuity" => { "Station mismatch: arrives " b { (to) } ", next leg departs " b { (other_from) } }
-                "designator" => { "Duplicate flight number: " b { (flight) " ex " (from) } }
-                "maintenance" => { "Conflict with " b { "maintenance" } " of the aircraft" }
-                _ => { b { @if other.is_empty() { "Rotation has several aircraft" } @else { "Overlapping rotations" } } }
+            @match (self.kind.as_str(), &self.other, self.ground.zip(longest)) {
+                ("ground_time", _, Some((least, most))) => { "Ground time at " b { (to) " " (range(least[0], most[0])) } ", minimum " (range(least[1], most[1])) }
+                ("continuity", Some([_, next_from, _]), _) => { "Station mismatch: arrives " b { (to) } ", next leg departs " b { (next_from) } }
+                ("designator", ..) => { "Duplicate flight number: " b { (flight) " ex " (from) } }
+                ("maintenance", ..) => { "Conflict with " b { "maintenance" } " of the aircraft" }
+                (_, other, _) => { b { @if other.is_none() { "Rotation has several aircraft" } @else { "Overlapping rotations" } } }
             }
         }
     }
@@ -46,7 +44,7 @@ impl Pattern {
         };
         html! {
             (leg(&self.leg, day))
-            @if !self.other[0].is_empty() { (if self.kind == "airplane" { " and " } else { " → " }) (leg(&self.other, other_day)) }
+            @if let Some(other) = &self.other { (if self.kind == "airplane" { " and " } else { " → " }) (leg(other, other_day)) }
         }
     }
 }

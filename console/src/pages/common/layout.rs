@@ -51,8 +51,7 @@ struct Head {
 async fn head(request: &AuthenticatedRequest) -> Result<Head> {
     const RIGHTS: &str = "SELECT has_table_privilege('legs', 'SELECT'), pg_is_in_recovery(),
         has_table_privilege('rotations', 'SELECT') AND has_table_privilege('airplanes', 'SELECT') AND has_table_privilege('airports', 'SELECT')";
-    let [may_read, is_replica, may_read_fleet] =
-        request.row(RIGHTS, &[]).await?.map(|it| it == "t");
+    let [may_read, is_replica, may_read_fleet]: [bool; 3] = request.row(RIGHTS, &[]).await?;
     // Ignore a failed count, so that a partitioned node can still show its pages.
     let counts = if may_read { counts(request).await.ok() } else { None };
     let [violations, unassigned] = counts.unwrap_or_default();
@@ -70,7 +69,7 @@ async fn head(request: &AuthenticatedRequest) -> Result<Head> {
 /// Counts the violations and the unassigned legs.
 async fn counts(request: &AuthenticatedRequest) -> Result<[u64; 2]> {
     let sql = format!("SELECT (SELECT count(*) FROM schedule_violations), ({COUNT_UNASSIGNED})");
-    Ok(request.row(&sql, &[]).await?.map(|it| it.parse().unwrap_or(0)))
+    request.row(&sql, &[]).await
 }
 
 /// Renders a page with the navigation bar. `more` is added to the HTML head.

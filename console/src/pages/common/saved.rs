@@ -3,6 +3,7 @@
 use maud::{Markup, html};
 
 use super::form::key_field;
+use super::layout;
 use crate::changes::{ChangeRow, Difference, phrases};
 use crate::format::Address;
 use crate::sessions::AuthenticatedRequest;
@@ -13,7 +14,7 @@ pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Markup 
         return saved_step(request, id);
     }
     let change =
-        ChangeRow::find(request, id).await.ok().filter(|change| change.undone_by.is_empty());
+        ChangeRow::find(request, id).await.ok().filter(|change| change.undone_by.is_none());
     html! {
         @if let Some(change) = change {
             p.success role="status" {
@@ -26,7 +27,10 @@ pub(crate) async fn message(request: &AuthenticatedRequest, id: &str) -> Markup 
 /// Renders the success message for the step `id`, which the user has just saved. Renders nothing for an unknown id.
 fn saved_step(request: &AuthenticatedRequest, id: &str) -> Markup {
     let Some(step) = request.step(id) else { return html! {} };
-    let rows: Vec<Difference> = step.rows.iter().map(Difference::of_entry).collect();
+    let rows: Vec<Difference> = match step.rows.iter().map(Difference::of_entry).collect() {
+        Ok(rows) => rows,
+        Err(error) => return layout::sql_error(&error),
+    };
     let phrases = Some(phrases(&rows, true).join("; ")).filter(|it| !it.is_empty());
     html! {
         form.success role="status" method="post" action=(request.link("/scenario/decide")) {

@@ -4,7 +4,7 @@ use maud::{Markup, html};
 
 use super::form::key_field;
 use crate::format::Address;
-use crate::sessions::{AuthenticatedRequest, values};
+use crate::sessions::{AuthenticatedRequest, ask, fetch, settings};
 
 /// The maximum number of scenarios in the menu.
 const LISTED_MAX: usize = 8;
@@ -13,7 +13,7 @@ const LISTED_MAX: usize = 8;
 #[derive(Default)]
 pub(super) struct Selector {
     /// The names and comments, most recently changed first. `None` if the role cannot read them.
-    all: Option<Vec<[String; 2]>>,
+    all: Option<Vec<(String, Option<String>)>>,
     /// The name proposed for a new scenario, if the role can create one.
     proposed: Option<String>,
 }
@@ -25,14 +25,17 @@ impl Selector {
         const MAY_CREATE: &str =
             "SELECT 1 WHERE has_table_privilege('scenarios', 'INSERT') AND NOT pg_is_in_recovery()";
         let plan = request.within(None);
-        let Ok([all, may_create]) = plan.read([(ALL, Vec::new()), (MAY_CREATE, Vec::new())]).await
-        else {
-            return Self::default();
-        };
-        let all: Vec<[String; 2]> = all.into_iter().map(values).collect();
-        let is_free = |name: &String| all.iter().all(|[other, _]| other != name);
+        let read = plan.work(settings(), |session| {
+            Box::pin(async move {
+                let all: Vec<(String, Option<String>)> = fetch(session, ALL, &[]).await?;
+                Ok((all, !ask(session, MAY_CREATE, &[]).await?.rows.is_empty()))
+            })
+        });
+        let Ok((all, may_create)) = read.await.map(|it| it.value) else { return Self::default() };
+
+        let is_free = |name: &String| all.iter().all(|(other, _)| other != name);
         let proposed = (1..=all.len() + 1).map(|number| format!("what-if-{number}")).find(is_free);
-        Self { proposed: proposed.filter(|_| !may_create.is_empty()), all: Some(all) }
+        Self { proposed: proposed.filter(|_| may_create), all: Some(all) }
     }
 
     /// Renders the menu of the page at `path`.
@@ -45,7 +48,7 @@ impl Selector {
                         (self.form(request, path))
                         ul {
                             @if request.scenario.is_some() { li { a href=(in_plan(path)) { b { "The plan" } } } }
-                            @for [name, _] in all.iter().take(LISTED_MAX) {
+                            @for (name, _) in all.iter().take(LISTED_MAX) {
                                 li { a href=(Address::new(Some(name), path)) aria-current=[(request.scenario.as_ref() == Some(name)).then_some("true")] { (name) } }
                             }
                             @if !all.is_empty() { li { a href=(request.link("/scenarios")) { "All scenarios…" } } }
@@ -75,14 +78,14 @@ impl Selector {
     /// Renders the banner of the page at `path`, unless it shows the plan.
     pub(super) fn banner(&self, request: &AuthenticatedRequest, path: &str) -> Markup {
         let Some(name) = &request.scenario else { return html! {} };
-        let found = self.all.as_ref().map(|all| all.iter().find(|[other, _]| other == name));
+        let found = self.all.as_ref().map(|all| all.iter().find(|(other, _)| other == name));
         html! {
             div #scenario role="region" aria-label="Scenario" {
                 span { "Scenario " b { (name) } }
                 span.purpose {
                     @match found {
                         Some(None) => "does not exist.",
-                        Some(Some([_, comment])) if !comment.is_empty() => (comment),
+                        Some(Some((_, Some(comment)))) if !comment.is_empty() => (comment),
                         _ => "Changes here do not affect the plan.",
                     }
                 }

@@ -8,10 +8,10 @@ use serde::Deserialize;
 use super::rows::{find_row, no_table};
 use super::tables::Table;
 use crate::changes::{Action, Confirmation, Outcome, Preview};
-use crate::error::Result;
-use crate::format::{counted, time};
+use crate::error::{Result, SqlResult};
+use crate::format::{counted, or_blank, time};
 use crate::pages::common::{Reader, Submitted, layout, named, type_mismatches};
-use crate::sessions::{AuthenticatedRequest, TextRow, bound, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, bound};
 
 const LIST: &str = "/data/rotations";
 
@@ -23,6 +23,30 @@ pub(super) struct PageParams {
     /// The selected airplane, or empty before one is selected.
     registration: String,
 }
+
+/// A row of the table of rotations.
+struct Rotation {
+    name: Option<String>,
+    aircraft: Option<String>,
+    legs: u64,
+    first: Option<String>,
+    last: Option<String>,
+}
+
+impl FromRow for Rotation {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            name: row.get("name")?,
+            aircraft: row.get("aircraft")?,
+            legs: row.get("legs")?,
+            first: row.get("first_departure")?,
+            last: row.get("last_arrival")?,
+        })
+    }
+}
+
+/// The registration and type of an airplane, whether it has the type of the legs, and whether it is free.
+type Candidate = (String, Option<String>, bool, bool);
 
 pub(super) async fn page(
     Reader(request): Reader,
@@ -39,16 +63,22 @@ fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
     const RELEASE: &str =
         "DELETE FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2";
     const ASSIGN: &str = "INSERT INTO airplane_rotations (rotation_id, registration) VALUES ($1::uuid, $2) ON CONFLICT DO NOTHING";
-    const PROBES: [&str; 3] = [
+    const COUNTS: [&str; 2] = [
         "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE rotation_id = $1::uuid AND registration = $2",
         "SELECT count(*) FROM type_mismatches WHERE rotation_id = $1::uuid AND registration = $2",
-        "SELECT registration FROM airplane_rotations WHERE rotation_id = $1::uuid AND registration <> $2 ORDER BY 1",
     ];
+    const RELEASED: &str = "SELECT registration, rotation FROM airplane_rotations
+        WHERE rotation_id = $1::uuid AND registration <> $2 ORDER BY 1";
     let with_keys = |sql: &str| (sql.to_owned(), bound(&[&asked.key, &asked.registration]));
     // A first assignment must not require the DELETE privilege.
     let statements =
         is_assigned.then_some(RELEASE).into_iter().chain([ASSIGN]).map(with_keys).collect();
-    Action { statements, probes: PROBES.map(with_keys).into(), ..Action::default() }
+    Action {
+        statements,
+        counts: COUNTS.map(with_keys).into(),
+        assignments: Some(with_keys(RELEASED)),
+        ..Action::default()
+    }
 }
 
 async fn respond(
@@ -65,11 +95,11 @@ async fn respond(
                     AND other.first_departure < r.last_arrival AND other.last_arrival > r.first_departure) AS is_free
         FROM airplanes ORDER BY fits DESC, is_free DESC, registration";
     let table = Table::find("rotations").ok_or_else(|| no_table("rotations"))?;
-    let [_, _, name, current, legs, first, last] =
-        values(find_row(request, table, &asked.key).await?);
+    let Rotation { name, aircraft, legs, first, last } =
+        find_row(request, table, &asked.key).await?;
     let mut outcome = html! {};
     if !asked.registration.is_empty() {
-        outcome = match assignment(asked, !current.is_empty()).run(request, confirmation).await? {
+        outcome = match assignment(asked, aircraft.is_some()).run(request, confirmation).await? {
             Outcome::Saved(change) => {
                 return Ok(request.link(LIST).with("saved", change).redirect());
             }
@@ -77,21 +107,17 @@ async fn respond(
         };
     }
     let fleet = request.rows(FLEET, &[&asked.key]).await?;
-    let title = format!("Assign rotation {}", named(&name));
-    let mut facts = vec![counted(legs.parse().unwrap_or(0_u64), "leg")];
-    facts
-        .extend(first.get(..10).zip(last.get(..10)).map(|(first, last)| time::period(first, last)));
-    facts.push(if current.is_empty() {
-        "unassigned".to_owned()
-    } else {
-        format!("assigned to {current}")
-    });
+    let title = format!("Assign rotation {}", named(or_blank(&name)));
+    let mut facts = vec![counted(legs, "leg")];
+    let [first, last] = [&first, &last].map(|at| at.as_deref()?.get(..10));
+    facts.extend(first.zip(last).map(|(first, last)| time::period(first, last)));
+    facts.push(aircraft.map_or_else(|| "unassigned".to_owned(), |it| format!("assigned to {it}")));
     let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(request, asked, fleet)) (outcome) } };
     Ok(layout::page(request, "/data", &title, html! {}, body).await)
 }
 
 /// Renders the list of airplanes.
-fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow>) -> Markup {
+fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<Candidate>) -> Markup {
     html! {
         @if fleet.is_empty() {
             p.empty.box { "The fleet is empty. " a href=(request.link("/data/airplanes")) { "Add an aircraft" } " first." }
@@ -102,11 +128,11 @@ fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow
                     span { "Aircraft" }
                     select name="registration" required {
                         option value="" { "Choose an aircraft" }
-                        @for [registration, kind, fits, is_free] in fleet.into_iter().map(values) {
+                        @for (registration, kind, fits, is_free) in fleet {
                             option value=(registration) selected[registration == asked.registration] {
-                                (registration) @if !kind.is_empty() { " · " (kind) }
-                                @if fits != "t" { " · other type" }
-                                @if is_free == "t" { " · available" } @else { " · not available" }
+                                (registration) @if let Some(kind) = kind { " · " (kind) }
+                                @if !fits { " · other type" }
+                                @if is_free { " · available" } @else { " · not available" }
                             }
                         }
                     }
@@ -119,12 +145,11 @@ fn choice(request: &AuthenticatedRequest, asked: &PageParams, fleet: Vec<TextRow
 }
 
 fn render(request: &AuthenticatedRequest, preview: &Preview, registration: &str) -> Markup {
-    let ([_, legs], [_, mismatches]) = (preview.counts(0), preview.counts(1));
-    let released = preview.probes.get(2).into_iter().flat_map(|[before, _]| before);
-    let released: Vec<&str> = released.flatten().flatten().map(String::as_str).collect();
+    let ([_, legs], [_, mismatches]) = (preview.counts[0], preview.counts[1]);
+    let released: Vec<&str> = preview.assignments[0].iter().map(|it| it.0.as_str()).collect();
     let content = html! {
         h2 { "Preview" }
-        @if preview.rows == 0 && released.is_empty() {
+        @if preview.rows == Some(0) && released.is_empty() {
             p { "The rotation is already assigned to " (registration) "." }
         } @else {
             p {

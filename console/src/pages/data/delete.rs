@@ -10,9 +10,9 @@ use super::rows::{find_row, no_table};
 use super::tables::Table;
 use crate::changes::{Action, Confirmation, Outcome};
 use crate::error::Result;
-use crate::format::{counted, description, time};
+use crate::format::{counted, description, or_blank, time};
 use crate::pages::common::{Reader, Submitted, layout, named};
-use crate::sessions::{AuthenticatedRequest, ask_optional, bound, settings, values};
+use crate::sessions::{AuthenticatedRequest, ask_optional, bound, settings};
 
 /// A count that a deletion changes: its query, whose parameter is the row's key, the counted noun, and the predicate.
 type Consequence = (&'static str, &'static str, &'static str);
@@ -112,11 +112,13 @@ async fn respond(
     let found = Table::find(name).zip(Target::of_table(name));
     let (table, target) = found.ok_or_else(|| no_table(name))?;
     let consequences = consequences(target).ok_or_else(|| no_table(name))?;
-    let [key, revision, label, start] = values(find_row(request, table, key).await?);
+    let (key, revision, label, start): (String, String, Option<String>, Option<String>) =
+        find_row(request, table, key).await?;
+    let (label, start) = (or_blank(&label), or_blank(&start));
     let consequences = readable(request, consequences, &key).await?;
-    let probes = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
+    let counts = consequences.iter().map(|it| (it.0.to_owned(), bound(&[&key]))).collect();
     let action =
-        Action { probes, needs_row: true, ..Action::of(table.delete, bound(&[&key, &revision])) };
+        Action { counts, needs_row: true, ..Action::of(table.delete, bound(&[&key, &revision])) };
     let list = request.link(&format!("/data/{}", table.name));
     let preview = match action.run(request, confirmation).await? {
         Outcome::Saved(change) => return Ok(list.with("saved", change).redirect()),
@@ -125,18 +127,17 @@ async fn respond(
     let (noun, label) = match target {
         Target::GroundTimeRules => ("rule", key),
         Target::MaintenancePeriods => {
-            ("maintenance period", format!("of {label} on {}", time::day(&start)))
+            ("maintenance period", format!("of {label} on {}", time::day(start)))
         }
-        _ => (description(target).noun, named(&label).to_owned()),
+        _ => (description(target).noun, named(label).to_owned()),
     };
     let title = format!("Delete {noun} {label}?");
     let body = html! {
         main.page {
             (layout::title(&title, "Nothing has been deleted yet", &html! {}))
             (preview.form(request, &html! {
-                @for (probe, (_, noun, predicate)) in consequences.iter().enumerate() {
-                    @let [before, after] = preview.counts(probe);
-                    @if before != after { p.warned { b { (counted(before.abs_diff(after), noun)) } " " (predicate) "." } }
+                @for ((_, noun, predicate), [before, after]) in consequences.iter().zip(&preview.counts) {
+                    @if before != after { p.warned { b { (counted(before.abs_diff(*after), noun)) } " " (predicate) "." } }
                 }
                 (preview.controls(&format!("Delete {noun}"), true, "", &list))
             }))

@@ -67,11 +67,11 @@ async fn complete_times(
     const FORMAT: &str = "YYYY-MM-DD\"T\"HH24:MI:SS.US";
     let next = Mark::new(partner, options);
     let since = Some(options.since.trim()).filter(|it| !it.is_empty()).or(marks.sent_until(&next));
-    let times: [String; 2] =
+    let times: [Option<String>; 2] =
         request.row(TIMES, &[since.unwrap_or_default(), &options.until, FORMAT]).await?;
     // An infinite time has no such form, and stays as it is.
     for (option, time) in [&mut options.since, &mut options.until].into_iter().zip(times) {
-        if !time.is_empty() {
+        if let Some(time) = time.filter(|it| !it.is_empty()) {
             *option = time;
         }
     }

@@ -39,8 +39,8 @@ async fn count_selected(
     options: &ExportOptions,
     check: &RuleCheck,
 ) -> Result<usize> {
-    let with_leg = check.breaches.iter().filter(|it| !it.flight.is_empty());
-    let legs: Vec<&str> = with_leg.map(|it| it.leg.as_str()).collect();
+    let with_leg = check.breaches.iter().filter(|it| it.flight.is_some());
+    let legs: Vec<&str> = with_leg.filter_map(|it| it.leg.as_deref()).collect();
     let selection = options.where_clause("legs")?;
     if legs.is_empty() || selection.is_empty() {
         return Ok(check.breaches.len());
@@ -49,6 +49,6 @@ async fn count_selected(
     let sql = format!(
         "SELECT leg FROM unnest($1::uuid[]) leg WHERE leg IN (SELECT id FROM legs{selection})"
     );
-    let selected = request.rows(&sql, &[&format!("{{{}}}", legs.join(","))]).await?;
+    let selected = request.rows::<()>(&sql, &[&format!("{{{}}}", legs.join(","))]).await?;
     Ok(check.breaches.len() - legs.len() + selected.len())
 }

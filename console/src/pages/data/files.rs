@@ -8,6 +8,7 @@ use rotabase_sheets::tables::TABLES;
 use super::export_form;
 use super::rows::tabs;
 use crate::error::Result;
+use crate::format::or_blank;
 use crate::pages::common::{Reader, layout};
 use crate::sessions::{AuthenticatedRequest, may_write};
 
@@ -34,20 +35,22 @@ async fn body(request: &AuthenticatedRequest, host: &str, headers: &HeaderMap) -
         pg_is_in_recovery(), current_setting('port', true), \
             has_table_privilege('scenarios', 'INSERT')"
     );
-    let [may_load, is_replica, port, may_start] = request.row(STATE, &[]).await?;
+    let (may_load, is_replica, port, may_start): (bool, bool, Option<String>, bool) =
+        request.row(STATE, &[]).await?;
     let is_empty = request.has_no_legs().await?;
+    let port = or_blank(&port);
     let connection = format!("host={host} port={port} user={} dbname=rotabase", request.login.role);
     Ok(html! {
         main.page.files {
             div.title { h1 { (TITLE) } }
             div.bar { (tabs(request, "")) }
             div.halves {
-                @if may_load == "t" || may_start == "t" { section.box {
+                @if may_load || may_start { section.box {
                     h2 { @if is_empty { "No legs yet: import a schedule" } @else { "Import" } }
-                    @if is_replica == "t" {
+                    @if is_replica {
                         p.quiet { "This node is a read replica. Import files on a node that accepts writes." }
-                    } @else if may_load == "t" {
-                        (import_form(request, !is_empty, may_start == "t" && request.scenario.is_none()))
+                    } @else if may_load {
+                        (import_form(request, !is_empty, may_start && request.scenario.is_none()))
                         details hidden[request.scenario.is_some() || !request.is_administrator()] {
                             summary { "For very large files use psql" }
                             pre.plan { "psql \"" (connection) "\" -c \"\\copy schedule FROM 'schedule.ssim'\"" }

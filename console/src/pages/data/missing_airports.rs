@@ -9,9 +9,9 @@ use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
 use rotabase_queries::error::SqlError;
 
-use crate::format::{counted, grouped, time};
+use crate::format::{counted, grouped, or_blank, time};
 use crate::pages::common::{Reader, layout};
-use crate::sessions::{array, ask_optional, inspected, may_write, settings, values};
+use crate::sessions::{array, fetch_optional, finds, inspected, may_write, settings};
 
 /// The maximum number of airports that the form shows. The busiest come first. The button registers the others too.
 const AIRPORTS_MAX: usize = 200;
@@ -20,8 +20,8 @@ const AIRPORTS_MAX: usize = 200;
 pub(super) struct MissingAirport {
     code: String,
     legs: u64,
-    /// Its time zone in `known_airports`, or an empty string.
-    zone: String,
+    /// Its time zone in `known_airports`.
+    zone: Option<String>,
     /// The UTC offsets of its departures, as `minutes@time` and separated by spaces. The picker ranks zones by them.
     offsets: String,
 }
@@ -48,15 +48,13 @@ pub(super) async fn read(
     const AIRPORTS: &str = "SELECT code, legs FROM unregistered_airports ORDER BY legs DESC, code";
     const OFFSETS: &str = "SELECT departure_airport, departure_utc_offset, min(departure_time)
         FROM legs WHERE departure_airport = ANY ($1) GROUP BY 1, 2";
-    if inspected(session, Side::After, MAY_REGISTER, &[]).await?.is_empty() {
+    if !finds(session, Side::After, MAY_REGISTER, &[]).await? {
         return Ok(Vec::new());
     }
-    let rows = inspected(session, Side::After, AIRPORTS, &[]).await?;
-    let counted_legs = |[code, legs]: [String; 2]| (code, legs.parse::<u64>().unwrap_or(0));
-    let mut airports: Vec<_> = rows.into_iter().map(values).map(counted_legs).collect();
+    let mut airports: Vec<(String, u64)> = inspected(session, Side::After, AIRPORTS, &[]).await?;
     if offer == Offer::WithNewLegs && !airports.is_empty() {
-        let rows = inspected(session, Side::Before, AIRPORTS, &[]).await?;
-        let before: BTreeMap<_, _> = rows.into_iter().map(values).map(counted_legs).collect();
+        let rows: Vec<(String, u64)> = inspected(session, Side::Before, AIRPORTS, &[]).await?;
+        let before: BTreeMap<_, _> = rows.into_iter().collect();
         airports.retain(|(code, legs)| before.get(code).is_none_or(|earlier| legs > earlier));
     }
     if airports.is_empty() {
@@ -65,13 +63,12 @@ pub(super) async fn read(
     let codes = || airports.iter().map(|(code, _)| code.as_str());
     let mut zones = known_zones(session, array(codes())).await?.unwrap_or_default();
     let codes = array(codes().take(AIRPORTS_MAX));
-    let offsets: Vec<[String; 3]> =
-        inspected(session, Side::After, OFFSETS, &[codes]).await?.into_iter().map(values).collect();
+    let offsets: Vec<[String; 3]> = inspected(session, Side::After, OFFSETS, &[codes]).await?;
     let airport = |(code, legs): (String, u64)| {
         let own = offsets.iter().filter(|[airport, ..]| *airport == code);
         let own: Vec<String> =
             own.map(|[_, minutes, at]| format!("{minutes}@{}", time::instant(at))).collect();
-        let zone = zones.remove(&code).unwrap_or_default();
+        let zone = zones.remove(&code).flatten();
         MissingAirport { code, legs, zone, offsets: own.join(" ") }
     };
     Ok(airports.into_iter().map(airport).collect())
@@ -81,10 +78,10 @@ pub(super) async fn read(
 pub(super) async fn known_zones(
     session: &mut Session,
     codes: Option<String>,
-) -> Result<Option<BTreeMap<String, String>>, SqlError> {
+) -> Result<Option<BTreeMap<String, Option<String>>>, SqlError> {
     const ZONES: &str = "SELECT code, time_zone FROM known_airports WHERE code = ANY ($1)";
-    let rows = ask_optional(session, ZONES, &[codes]).await?.map(|it| it.text_rows(session));
-    Ok(rows.map(|rows| rows.into_iter().map(values).map(|[code, zone]| (code, zone)).collect()))
+    let rows = fetch_optional::<(String, Option<String>)>(session, ZONES, &[codes]).await?;
+    Ok(rows.map(BTreeMap::from_iter))
 }
 
 /// Renders the form for the stored schedule.
@@ -104,7 +101,7 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
                 p.notice {
                     b { (count) @if airports.len() == 1 { " is" } @else { " are" } " not registered." }
                     " Minimum ground times apply only at registered airports."
-                    @if airports.iter().any(|it| it.zone.is_empty()) { " Local times also need the time zone." }
+                    @if airports.iter().any(|it| it.zone.is_none()) { " Local times also need the time zone." }
                 }
                 div.fields {
                     label { span { "Default minimum ground time" } input.default-minutes autocomplete="off" placeholder="0:00"; }
@@ -119,7 +116,7 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
                                     td { b { (code) } }
                                     td.number { (grouped(*legs)) }
                                     td.tight { input.minutes autocomplete="off" aria-label={ "Minimum ground time at " (code) }; }
-                                    td { (time_zone_picker(code, zone, offsets)) }
+                                    td { (time_zone_picker(code, or_blank(zone), offsets)) }
                                 }
                             }
                         }
@@ -128,7 +125,7 @@ pub(super) fn form(airports: &[MissingAirport]) -> Markup {
                 @if !others.is_empty() {
                     p.quiet {
                         "The list shows the " (AIRPORTS_MAX) " busiest airports. The others get the default minimum and their known time zone."
-                        @for it in others { span data-code=(it.code) { input.zone type="hidden" value=(it.zone); } }
+                        @for it in others { span data-code=(it.code) { input.zone type="hidden" value=(or_blank(&it.zone)); } }
                     }
                 }
             }

@@ -17,8 +17,9 @@ pub(super) async fn next_step(request: &AuthenticatedRequest) -> Markup {
         WHERE {MAY_ASSIGN}"
     );
     // A role that cannot read these tables gets no step.
-    let counts: [String; 3] = request.row(&sql, &[]).await.unwrap_or_default();
-    let [legs, aircraft, violations] = counts.map(|it| it.parse::<u64>().unwrap_or_default());
+    let Ok(Some([legs, aircraft, violations])) = request.first::<[u64; 3]>(&sql, &[]).await else {
+        return html! {};
+    };
 
     html! {
         @if legs > 0 || violations > 0 {

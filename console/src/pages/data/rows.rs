@@ -12,10 +12,10 @@ use serde::Deserialize;
 
 use super::next_step::next_step;
 use super::tables::{Column, Kind, TABLES, Table};
-use crate::error::{HttpError, Result};
-use crate::format::{Address, counted, encoded, time};
+use crate::error::{HttpError, Result, SqlResult};
+use crate::format::{Address, counted, encoded, or_blank, time};
 use crate::pages::common::{ROWS, Reader, SortColumn, key_field, layout, listing, named, saved};
-use crate::sessions::{AuthenticatedRequest, Rights, TextRow, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Rights, Row, TextRow};
 
 /// The maximum number of unregistered airports that are named. The button registers all of them.
 const UNREGISTERED_MAX: usize = 40;
@@ -64,6 +64,19 @@ impl PageParams {
     }
 }
 
+/// A row of [`Table::select`].
+struct StoredRow {
+    key: String,
+    revision: String,
+    cells: TextRow,
+}
+
+impl FromRow for StoredRow {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self { key: row.at(0)?, revision: row.at(1)?, cells: row.texts_from(2)? })
+    }
+}
+
 /// The state that rendering a row needs.
 struct View<'v> {
     request: &'v AuthenticatedRequest,
@@ -100,14 +113,13 @@ pub(super) fn no_table(name: &str) -> HttpError {
 }
 
 /// Reads the row with `key` as [`Table::select`] returns it.
-pub(super) async fn find_row(
+pub(super) async fn find_row<T: FromRow>(
     request: &AuthenticatedRequest,
     table: &Table,
     key: &str,
-) -> Result<TextRow> {
-    let rows =
-        if key.is_empty() { Vec::new() } else { request.rows(table.select, &["", key]).await? };
-    rows.into_iter().next().ok_or_else(|| {
+) -> Result<T> {
+    let row = if key.is_empty() { None } else { request.first(table.select, &["", key]).await? };
+    row.ok_or_else(|| {
         let message = format!("row \"{key}\" does not exist in {}", table.title);
         HttpError::not_found(message).with_hint("Another user may have deleted it.")
     })
@@ -135,17 +147,17 @@ async fn body(
         table.columns.iter().map(|it| (it.name, it.title, it.name)).collect();
     let order = listing::order(&columns, &asked.sort, table.order);
     let sql = format!("{} ORDER BY {order} {}", table.select, listing::limit(asked.page));
-    let rows = request.rows(&sql, &[asked.find.trim(), ""]).await?;
+    let rows: Vec<StoredRow> = request.rows(&sql, &[asked.find.trim(), ""]).await?;
 
     // Another user's change can delete the row of a rejected edit, or move it off this page.
     let (mut moved, mut deleted) = (None, None);
-    let is_listed = |key: &String| rows.iter().take(ROWS).any(|row| row[0].as_ref() == Some(key));
+    let is_listed = |key: &String| rows.iter().take(ROWS).any(|row| row.key == *key);
     if let Some((_, fields)) = refused
         && fields.get("do").is_some_and(|it| it == "update")
         && !asked.edit.is_empty()
         && !is_listed(&asked.edit)
     {
-        moved = request.rows(table.select, &["", asked.edit.as_str()]).await?.pop();
+        moved = request.first::<StoredRow>(table.select, &["", asked.edit.as_str()]).await?;
         deleted = moved.is_none().then(|| with_key_columns(table, &asked.edit, fields));
     }
 
@@ -229,15 +241,15 @@ async fn unregistered(
         "SELECT code, ({UNREGISTERED_DIGEST}) FROM unregistered_airports ORDER BY legs DESC, code"
     );
     // A role that cannot read legs gets no list.
-    let rows = request.rows(&sql, &[]).await.unwrap_or_default();
+    let rows: Vec<[String; 2]> = request.rows(&sql, &[]).await.unwrap_or_default();
     let count = rows.len();
-    let [_, digest] = values(rows.first().cloned().unwrap_or_default());
+
     html! {
-        @if count > 0 {
+        @if let Some([_, digest]) = rows.first() {
             form.notice.unchecked method="post" {
                 p {
                     b { "Legs use " (counted(count, "unregistered airport")) ":" }
-                    @for [code] in rows.into_iter().take(UNREGISTERED_MAX).map(values) { " " a href=(address.with("add", &code)) { (code) } }
+                    @for [code, _] in rows.iter().take(UNREGISTERED_MAX) { " " a href=(address.with("add", code)) { (code) } }
                     @if count > UNREGISTERED_MAX { " …" }
                 }
                 div.fields {
@@ -258,8 +270,7 @@ async fn missing_type(request: &AuthenticatedRequest) -> String {
             AND NOT EXISTS (SELECT 1 FROM airplanes a WHERE a.aircraft_type = planned.aircraft_type)
         ORDER BY legs DESC, 1 LIMIT 1";
     // A role that cannot read legs gets no type.
-    let [missing]: [String; 1] = request.row(TYPE, &[]).await.unwrap_or_default();
-    missing
+    request.first(TYPE, &[]).await.ok().flatten().unwrap_or_default()
 }
 
 /// Returns the query for the values that a field suggests.
@@ -292,8 +303,8 @@ async fn suggestions(request: &AuthenticatedRequest, table: &Table) -> Markup {
         @for column in table.columns {
             @if let Some(sql) = suggestion_query(table, column) {
                 @let sql = format!("{sql} ORDER BY 1 LIMIT {SUGGESTIONS_MAX}");
-                @let rows = request.query(sql, Vec::new()).await.unwrap_or_default();
-                datalist id={ "suggest-" (column.name) } { @for [value] in rows.into_iter().map(values) { option value=(value) {} } }
+                @let rows = request.query::<String>(sql, Vec::new()).await.unwrap_or_default();
+                datalist id={ "suggest-" (column.name) } { @for value in rows { option value=(value) {} } }
             }
         }
     }
@@ -375,25 +386,24 @@ impl View<'_> {
         }
     }
 
-    fn row(&self, row: &TextRow) -> Markup {
+    fn row(&self, StoredRow { key, revision, cells }: &StoredRow) -> Markup {
         let Self { request, table, asked, rights, .. } = self;
-        let value = |at: usize| row.get(at).cloned().flatten().unwrap_or_default();
-        let (key, revision) = (value(0), value(1));
+
         let first_seen = self.entered("update", "revision").filter(|_| !self.is_conflict);
-        let revision = first_seen.unwrap_or(&revision);
-        let is_edited = asked.edit == key && rights.update;
-        let edit = asked.address(request, table).with("edit", &key);
+        let revision = first_seen.unwrap_or(revision);
+        let is_edited = asked.edit == *key && rights.update;
+        let edit = asked.address(request, table).with("edit", key);
         let hidden = html! { input type="hidden" name="key" value=(key); input type="hidden" name="revision" value=(revision); };
         html! {
             tr.editing[is_edited] {
-                @for (at, column) in table.columns.iter().enumerate() {
-                    @let value = shown(column, &value(at + 2), is_edited);
+                @for (at, (column, cell)) in table.columns.iter().zip(cells).enumerate() {
+                    @let value = shown(column, or_blank(cell), is_edited);
                     td.number[column.kind == Kind::Number].tight[column.kind == Kind::Instant] {
                         @if is_edited && matches!(column.kind, Kind::Text | Kind::Minutes | Kind::Time) {
                             (self.edited_field(column, &value))
                         }
                         @else if at == 0 && rights.update { a.whole href=(edit) { b { (named(&value)) } } }
-                        @else if column.kind == Kind::Derived && value.is_empty() { span.badge.warned { "unassigned" } }
+                        @else if column.kind == Kind::Derived && cell.is_none() { span.badge.warned { "unassigned" } }
                         @else { (value) }
                     }
                 }
@@ -405,17 +415,17 @@ impl View<'_> {
                             a.button href=(asked.address(request, table)) { "Close" }
                         }
                     } @else {
-                        @if let Some((path, name)) = table.link { a href=(request.link(&format!("{path}{}", encoded(&key)))) { (name) } }
+                        @if let Some((path, name)) = table.link { a href=(request.link(&format!("{path}{}", encoded(key)))) { (name) } }
                         @if table.name == "airports" {
-                            a href=(request.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", &key)])) { "Rules by type" }
+                            a href=(request.link("/data/ground_time_rules").and([("find", key.as_str()), ("add", key)])) { "Rules by type" }
                         }
-                        @if table.name == "maintenance_periods" { a href=(board_at(request, &value(2), &value(3))) { "Board" } }
-                        @if self.may_assign { a href=(request.link("/data/rotations/assign").with("key", &key)) { "Assign…" } }
+                        @if let ("maintenance_periods", [Some(registration), Some(start), ..]) = (table.name, cells.as_slice()) { a href=(board_at(request, registration, start)) { "Board" } }
+                        @if self.may_assign { a href=(request.link("/data/rotations/assign").with("key", key)) { "Assign…" } }
                         @if rights.update { a href=(edit) { "Edit" } }
                         @if rights.delete && table.update.is_empty() {
                             a.bad href=(request.link(ASSIGNMENT_PREVIEW).and([("do", "delete"), ("key", key.as_str())])) { "Unassign…" }
                         } @else if rights.delete {
-                            a.bad href=(request.link(&format!("/data/{}/delete", table.name)).with("key", &key)) { "Delete…" }
+                            a.bad href=(request.link(&format!("/data/{}/delete", table.name)).with("key", key)) { "Delete…" }
                         }
                     }
                 }

@@ -106,7 +106,7 @@ async fn save(
     let sets_minimum =
         ["minimum_ground_time", "minimum_for_all"].iter().any(|it| fields.contains_key(*it));
     let sets_period = fields.contains_key("starts_at");
-    if !(sets_minimum || sets_period) || request.rows(MAY_PREVIEW, &[]).await?.is_empty() {
+    if !(sets_minimum || sets_period) || !request.finds(MAY_PREVIEW, &[]).await? {
         return action.save(request, "").await.map(saved);
     }
 

@@ -8,9 +8,9 @@ use super::rows::{Fields, PageParams, no_table, rejected};
 use super::tables::{Kind, Table, given};
 use crate::changes::{Action, Confirmation, Outcome, Preview, stale_row};
 use crate::error::{HttpError, Result};
-use crate::format::counted;
+use crate::format::{counted, or_blank};
 use crate::pages::common::{Reader, Submitted, layout, named, type_mismatches};
-use crate::sessions::{AuthenticatedRequest, bound, values};
+use crate::sessions::{AuthenticatedRequest, bound};
 
 const TABLE: &str = "airplane_rotations";
 const LIST: &str = "/data/airplane_rotations";
@@ -30,9 +30,9 @@ pub(super) async fn page(
     }
 }
 
-/// Returns the action for a form of the table. Its probes read the assignment, its legs and its type mismatches.
+/// Returns the action for a form of the table. Its queries read the assignment, its legs and its type mismatches.
 fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
-    const PROBES: [&str; 3] = [
+    const QUERIES: [&str; 3] = [
         "SELECT registration, rotation FROM airplane_rotations",
         "SELECT sum(legs) FROM airplane_rotations JOIN rotations ON id = rotation_id",
         "SELECT count(*) FROM type_mismatches",
@@ -56,8 +56,9 @@ fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
         }
         other => return Err(HttpError::malformed(format!("unknown row action \"{other}\""))),
     };
-    let probes = PROBES.map(|sql| (format!("{sql} WHERE {condition}"), parameters.clone()));
-    Ok(Action { probes: probes.into(), ..action })
+    let [assignments, counts @ ..] =
+        QUERIES.map(|sql| (format!("{sql} WHERE {condition}"), parameters.clone()));
+    Ok(Action { counts: counts.into(), assignments: Some(assignments), ..action })
 }
 
 async fn run(
@@ -82,20 +83,22 @@ async fn run(
 
 /// Returns the title and the content of the preview.
 fn render(request: &AuthenticatedRequest, preview: &Preview) -> Result<(String, Markup)> {
-    let [before, after] = preview.probes.first().cloned().unwrap_or_default();
-    let row = before.first().or(after.first()).ok_or_else(stale_row)?;
-    let [registration, rotation] = values(row.clone());
+    let [before, after] = &preview.assignments;
+    let (registration, rotation) = before.first().or(after.first()).ok_or_else(stale_row)?;
     let is_removal = after.is_empty();
     let (verb, preposition) = if is_removal { ("Unassign", "from") } else { ("Assign", "to") };
-    let [legs_before, legs_after] = preview.counts(1);
+    let [legs_before, legs_after] = preview.counts[0];
     let content = html! {
         p.warned[is_removal] {
             b { (counted(legs_before.abs_diff(legs_after), "leg")) }
             @if is_removal { " would no longer be flown by " } @else { " would be flown by " }
             b { (registration) } "."
         }
-        (type_mismatches(preview.counts(2)[1]))
+        (type_mismatches(preview.counts[1][1]))
         (preview.controls(verb, is_removal, "", &request.link(LIST)))
     };
-    Ok((format!("{verb} rotation {} {preposition} {registration}?", named(&rotation)), content))
+    Ok((
+        format!("{verb} rotation {} {preposition} {registration}?", named(or_blank(rotation))),
+        content,
+    ))
 }

@@ -12,7 +12,7 @@ use super::tables::{Kind, given};
 use crate::changes::stale;
 use crate::error::Result;
 use crate::pages::common::{Reader, layout};
-use crate::sessions::{AuthenticatedRequest, values};
+use crate::sessions::AuthenticatedRequest;
 
 /// Follows the airport code in the name of a field with a ground time.
 const MINIMUM_SUFFIX: &str = ".minimum";
@@ -39,7 +39,7 @@ async fn fields(
     let zones = names(request).await?;
 
     // The form offers only airports without a zone.
-    for [airport, stored] in request.rows(STORED, &[]).await?.into_iter().map(values) {
+    for [airport, stored] in request.rows::<[String; 2]>(STORED, &[]).await? {
         if let Some(text) = entered.get(&airport)
             && find_zone(&zones, &airport, text.trim())? != stored
         {
@@ -57,8 +57,7 @@ async fn fields(
 }
 
 async fn names(request: &AuthenticatedRequest) -> Result<Vec<String>> {
-    let rows = request.rows("SELECT name FROM pg_timezone_names ORDER BY 1", &[]).await?;
-    Ok(rows.into_iter().flatten().flatten().collect())
+    request.rows("SELECT name FROM pg_timezone_names ORDER BY 1", &[]).await
 }
 
 /// Returns the name of the time zone that a user has entered for an airport.

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use crate::error::{HttpError, Result};
 use crate::format::Address;
 use crate::pages::common::{Reader, layout};
-use crate::sessions::{AuthenticatedRequest, values};
+use crate::sessions::{AuthenticatedRequest, TextRow};
 
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -51,9 +51,8 @@ async fn address(
             .with_hint("The series may have been cancelled.")
     };
     let id = leg.parse::<uuid::Uuid>().map_err(|_| missing())?;
-    let flights = request.rows(FLIGHT, &[&id.to_string()]).await?;
-    let [series] =
-        request.read([(SERIES, flights.into_iter().next().ok_or_else(missing)?)]).await?;
-    let [first, period, days, rate] = values(series.into_iter().next().ok_or_else(missing)?);
+    let flight: TextRow = request.first(FLIGHT, &[&id.to_string()]).await?.ok_or_else(missing)?;
+    let series: Vec<[String; 4]> = request.query(SERIES.to_owned(), flight).await?;
+    let [first, period, days, rate] = series.into_iter().next().ok_or_else(missing)?;
     Ok(board.with("leg", first).with("period", period).with("days", days).with("rate", rate))
 }

@@ -8,11 +8,11 @@ use maud::{Markup, html};
 use rotabase_queries::error::error;
 use serde::Deserialize;
 
-use super::row::{COLUMNS, SELECTED, Series, date_shift, select, unassigned_legs};
+use super::row::{COLUMNS, Series, date_shift, select, unassigned_legs};
 use crate::error::Result;
 use crate::format::{Address, time};
 use crate::pages::common::{Reader, Times, layout, listing, saved};
-use crate::sessions::{AuthenticatedRequest, Rights, TextRow};
+use crate::sessions::{AuthenticatedRequest, Rights};
 
 /// The order in which `flight_series` computes its rows. A page in this order reads only the flights up to its end.
 const ORDER: &str = "carrier, flight_number, suffix, series_number";
@@ -130,7 +130,7 @@ async fn body(request: &AuthenticatedRequest, filter: &Filter, times: Times) -> 
         listing::order(&COLUMNS, &filter.sort, ORDER),
         listing::limit(filter.page),
     );
-    let rows = request.query(sql, parameters).await?;
+    let rows: Vec<Series> = request.query(sql, parameters).await?;
     let unassigned = unassigned_legs(request, &rows).await?;
     let rights = request.rights("legs").await?;
     let here = filter.address(request);
@@ -190,20 +190,20 @@ fn filters(request: &AuthenticatedRequest, filter: &Filter) -> Markup {
 /// Renders a series. Its links identify it by its first leg, and their forms return to `back`.
 fn row(
     request: &AuthenticatedRequest,
-    row: &TextRow,
+    series: &Series,
     unassigned: &BTreeSet<String>,
     rights: Rights,
     times: Times,
     back: &Address,
 ) -> Markup {
-    let leg = row.get(SELECTED).cloned().flatten().unwrap_or_default();
+    let leg = &series.first_leg;
     let form = |operation: &str| {
-        request.link(&format!("/flights/{operation}")).with("leg", &leg).with("back", back)
+        request.link(&format!("/flights/{operation}")).with("leg", leg).with("back", back)
     };
-    let (board, edit) = (request.link_to_leg(&leg), form("edit"));
+    let (board, edit) = (request.link_to_leg(leg), form("edit"));
     html! {
         tr {
-            (Series::new(row.clone()).cells(if rights.update { &edit } else { &board }, times, unassigned))
+            (series.cells(if rights.update { &edit } else { &board }, times, unassigned))
             td.links {
                 a href=(board) { "Board" }
                 @if rights.update { a href=(edit) { "Edit" } }

@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use maud::{Markup, html};
+use rotabase_queries::error::SqlError;
 
-use crate::error::Result;
-use crate::format::{Address, grouped, time};
+use crate::error::{Result, SqlResult};
+use crate::format::{Address, grouped, or_blank, time};
 use crate::pages::common::{SortColumn, Times};
-use crate::sessions::{AuthenticatedRequest, TextRow, array, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, array};
 
 /// Returns the SQL for the local time or UTC of the `end` of a series' first leg. `clock` is `std` or `sta`.
 fn first_time(times: Times, end: &str, clock: &str) -> String {
@@ -26,21 +27,18 @@ pub(super) fn date_shift(times: Times) -> String {
     }
 }
 
-/// Returns the columns that [`Series::new`] reads, and then the remaining ones that [`COLUMNS`] sorts by.
+/// Returns the columns of a [`Series`], and then the remaining ones that [`COLUMNS`] sorts by.
 pub(super) fn select(times: Times) -> String {
     let shift = date_shift(times);
     let [std, sta] = [first_time(times, "departure", "std"), first_time(times, "arrival", "sta")];
     format!(
         "carrier, flight_number, suffix, period_from + {shift} AS first_date, period_to + {shift} AS last_date,
         substr(repeat(translate(days_of_operation, '1234567', 'xxxxxxx'), 3), 8 - {shift} % 7, 7) AS weekdays, frequency_rate,
-        aircraft_type, service_type, operating_carrier, leg_sequence, legs, array_to_string(leg_ids, ','),
+        aircraft_type, service_type, operating_carrier, leg_sequence, legs, array_to_string(leg_ids, ',') AS all_legs,
         departure_airport, std, departure_day_offset, departure_utc_offset,
         arrival_airport, sta, arrival_day_offset, arrival_utc_offset,
-        leg_ids[1], {std}::time AS shown_std, {sta}::time AS shown_sta")
+        leg_ids[1] AS first_leg, {std}::time AS shown_std, {sta}::time AS shown_sta")
 }
-
-/// The number of columns that [`Series::new`] reads. The id of the first leg follows them.
-pub(super) const SELECTED: usize = 21;
 
 /// The columns that [`Series::cells`] renders.
 pub(super) const COLUMNS: [SortColumn; 10] = [
@@ -62,6 +60,8 @@ struct End {
     airport: String,
     /// The local time, as in `07:05`.
     time: String,
+    /// The same time in minutes since midnight.
+    minutes: i64,
     /// The number of days from the day of origin to the local date.
     day_offset: i64,
     /// The UTC offset in minutes.
@@ -69,19 +69,22 @@ struct End {
 }
 
 impl End {
-    fn new([airport, time, day_offset, utc_offset]: [String; 4]) -> Self {
-        let time = time.get(..5).unwrap_or_default().to_owned();
-        Self {
-            airport,
+    /// Reads the columns of `end`. `clock` is `std` or `sta`.
+    fn read(row: &Row<'_>, end: &str, clock: &str) -> SqlResult<Self> {
+        let time: String = row.get::<String>(clock)?.chars().take(5).collect();
+        let minutes = time::clock_minutes(&time);
+        Ok(Self {
+            airport: row.get(&format!("{end}_airport"))?,
+            minutes: minutes.ok_or_else(|| SqlError::internal(format!("invalid time {time}")))?,
             time,
-            day_offset: day_offset.parse().unwrap_or(0),
-            utc_offset: utc_offset.parse().unwrap_or(0),
-        }
+            day_offset: row.get(&format!("{end}_day_offset"))?,
+            utc_offset: row.get(&format!("{end}_utc_offset"))?,
+        })
     }
 
     /// Returns the number of minutes from the local midnight of the day of origin.
     fn local_minutes(&self) -> i64 {
-        self.day_offset * 1440 + time::clock_minutes(&self.time).unwrap_or(0)
+        self.day_offset * 1440 + self.minutes
     }
 
     fn utc_minutes(&self) -> i64 {
@@ -111,14 +114,15 @@ pub(super) struct Series {
     /// The days of operation, as in `1.3.5..`.
     days: String,
     /// The number of weeks from one week of operation to the next.
-    rate: String,
-    aircraft_type: String,
+    rate: u64,
+    aircraft_type: Option<String>,
     service_type: String,
-    operating_carrier: String,
-    leg_sequence: String,
+    operating_carrier: Option<String>,
+    leg_sequence: u64,
     legs: u64,
     /// The ids of the legs, with commas between them.
     leg_ids: String,
+    pub(super) first_leg: String,
     departure: End,
     arrival: End,
 }
@@ -126,50 +130,39 @@ pub(super) struct Series {
 /// Returns the ids of the unassigned legs of some series.
 pub(super) async fn unassigned_legs(
     request: &AuthenticatedRequest,
-    rows: &[TextRow],
+    series: &[Series],
 ) -> Result<BTreeSet<String>> {
     const SQL: &str = "SELECT id FROM rotabase.unassigned_legs WHERE id = ANY ($1::uuid[])";
-    let series: Vec<Series> = rows.iter().cloned().map(Series::new).collect();
+
     let ids = array(series.iter().map(|it| it.leg_ids.as_str()));
 
-    let found = request.query(SQL.to_owned(), vec![ids]).await?;
-    Ok(found.into_iter().flatten().flatten().collect())
+    let found = request.query::<String>(SQL.to_owned(), vec![ids]).await?;
+    Ok(found.into_iter().collect())
+}
+
+impl FromRow for Series {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let weekdays: String = row.get("weekdays")?;
+        let days = weekdays.chars().zip('1'..='7');
+        Ok(Self {
+            flight: [row.get("carrier")?, row.get("flight_number")?, row.get("suffix")?],
+            period: [row.get("first_date")?, row.get("last_date")?],
+            days: days.map(|(mark, day)| if mark == '.' { mark } else { day }).collect(),
+            rate: row.get("frequency_rate")?,
+            aircraft_type: row.get("aircraft_type")?,
+            service_type: row.get("service_type")?,
+            operating_carrier: row.get("operating_carrier")?,
+            leg_sequence: row.get("leg_sequence")?,
+            legs: row.get("legs")?,
+            leg_ids: row.get("all_legs")?,
+            first_leg: row.get("first_leg")?,
+            departure: End::read(row, "departure", "std")?,
+            arrival: End::read(row, "arrival", "sta")?,
+        })
+    }
 }
 
 impl Series {
-    pub(super) fn new(row: TextRow) -> Self {
-        let [carrier, number, suffix, first, last, days, rate, rest @ ..]: [String; SELECTED] =
-            values(row);
-        let [
-            aircraft_type,
-            service_type,
-            operating_carrier,
-            leg_sequence,
-            legs,
-            leg_ids,
-            ends @ ..,
-        ] = rest;
-        let [from, std, day_offset, utc_offset, arrival @ ..] = ends;
-        Self {
-            flight: [carrier, number, suffix],
-            period: [first, last],
-            days: days
-                .chars()
-                .zip('1'..='7')
-                .map(|(mark, day)| if mark == '.' { mark } else { day })
-                .collect(),
-            rate,
-            aircraft_type,
-            service_type,
-            operating_carrier,
-            leg_sequence,
-            legs: legs.parse().unwrap_or(0),
-            leg_ids,
-            departure: End::new([from, std, day_offset, utc_offset]),
-            arrival: End::new(arrival),
-        }
-    }
-
     /// Returns the block time in minutes.
     fn block_time(&self) -> i64 {
         self.arrival.utc_minutes() - self.departure.utc_minutes()
@@ -188,16 +181,16 @@ impl Series {
         html! {
             td.tight {
                 a.whole href=(link) { (flight) }
-                @if self.leg_sequence != "1" { div.quiet { "leg " (self.leg_sequence) } }
-                @if !self.operating_carrier.is_empty() { div.quiet { "operated by " (self.operating_carrier) } }
+                @if self.leg_sequence != 1 { div.quiet { "leg " (self.leg_sequence) } }
+                @if let Some(operator) = &self.operating_carrier { div.quiet { "operated by " (operator) } }
             }
             td.tight { (time::period(first, last)) }
-            td.tight { span.mono { (self.days) } @if self.rate != "1" { div.quiet { "every " (self.rate) " weeks" } } }
+            td.tight { span.mono { (self.days) } @if self.rate != 1 { div.quiet { "every " (self.rate) " weeks" } } }
             td.tight { (departure.airport) "–" (arrival.airport) }
             td.tight { (departure.render(times, departure)) }
             td.tight { (arrival.render(times, departure)) }
             td { (time::duration(self.block_time())) }
-            td { (self.aircraft_type) }
+            td { (or_blank(&self.aircraft_type)) }
             td { (self.service_type) }
             td.number {
                 (grouped(self.legs))

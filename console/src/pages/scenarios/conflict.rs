@@ -10,7 +10,7 @@ use serde_json::Value;
 use crate::changes::{Difference, assigned_rotations, text};
 use crate::error::SqlResult;
 use crate::pages::common::fields::{FIELDS, RotationLabels, RowFormat};
-use crate::sessions::{texts, values};
+use crate::sessions::fetch;
 
 /// Returns the fields that a decision sets together: the route and times of a leg, or the times of a maintenance period.
 fn linked() -> impl Iterator<Item = &'static str> {
@@ -44,8 +44,8 @@ pub(super) async fn plan_rows(
         let sql =
             format!("SELECT {key}, {row} FROM {table} t WHERE {key} = ANY ($1::{key_type}[])");
         let keys = Some(format!("{{\"{}\"}}", keys.join("\",\"")));
-        for [key, row] in texts(session, &sql, &[keys]).await?.into_iter().map(values) {
-            rows.insert((table, key), serde_json::from_str(&row).unwrap_or_default());
+        for (key, row) in fetch::<(String, Value)>(session, &sql, &[keys]).await? {
+            rows.insert((table, key), row);
         }
     }
     Ok(rows)

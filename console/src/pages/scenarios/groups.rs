@@ -2,18 +2,19 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_queries::tables::{ChangedRow, Target};
+use rotabase_queries::error::SqlError;
+use rotabase_queries::tables::Target;
 use serde_json::Value;
 
 use super::conflict::{PlanRows, Versions, plan_rows};
 use crate::changes::{
     Authors, Difference, flight, given_name, leg_verbs, other_name, other_verbs, overruled, text,
 };
-use crate::error::Result;
+use crate::error::{Result, SqlResult};
 use crate::format::{Digest, checksum};
 use crate::pages::common::Times;
 use crate::pages::common::fields::{RotationLabels, RowFormat};
-use crate::sessions::{AuthenticatedRequest, Sql, TextRow, settings, texts, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, Sql, fetch, settings};
 
 /// The description that the entries of a group share. Groups are listed in this order.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -63,10 +64,9 @@ pub(super) struct Changes {
 }
 
 /// Labels a rotation with its registration or, without an airplane, its name.
-fn label(row: TextRow) -> (String, String) {
-    let [id, registration, name] = values(row);
-    let name = given_name(&name).unwrap_or("a rotation without an aircraft");
-    (id, if registration.is_empty() { name.to_owned() } else { registration })
+fn label((id, registration, name): (String, Option<String>, Option<String>)) -> (String, String) {
+    let name = name.as_deref().and_then(given_name).unwrap_or("a rotation without an aircraft");
+    (id, registration.unwrap_or_else(|| name.to_owned()))
 }
 
 /// Reads the changes of the request's scenario.
@@ -81,12 +81,13 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
     let read = plan.work(settings(), move |session| {
         Box::pin(async move {
             session.run_text("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY", &[], 0).await?;
-            let [version] = values(
-                texts(session, VERSION, &name).await?.into_iter().next().unwrap_or_default(),
-            );
+            let entries: Vec<Entry> = fetch(session, ENTRIES, &name).await?;
             let (rows, conflicts): (Vec<_>, Vec<_>) =
-                texts(session, ENTRIES, &name).await?.into_iter().map(entry).unzip();
-            let owners = [texts(session, OWNERS, &[]).await?, owners];
+                entries.into_iter().map(|it| (it.row, it.conflict)).unzip();
+            let version = fetch(session, VERSION, &name).await?.pop();
+            let version =
+                version.ok_or_else(|| SqlError::internal("the scenario has no version"))?;
+            let owners = [fetch(session, OWNERS, &[]).await?, owners];
             let owners = owners.map(|rows| rows.into_iter().map(label).collect());
             let authors = overruled::authors(session, &rows).await?;
             let in_conflict: Vec<_> =
@@ -99,18 +100,24 @@ pub(super) async fn read(request: &AuthenticatedRequest, times: Times) -> Result
     Ok(read.await?.value)
 }
 
-fn entry(row: TextRow) -> (Difference, Option<String>) {
-    let [relation, key, before, after, conflict] =
-        <[Option<String>; 5]>::try_from(row).unwrap_or_default();
-    let table =
-        Target::ALL.map(Target::table).into_iter().find(|it| Some(*it) == relation.as_deref());
-    let row = ChangedRow {
-        table: table.unwrap_or("filed_legs"),
-        key: key.unwrap_or_default(),
-        before,
-        after,
-    };
-    (Difference::new(row), conflict)
+/// A row of `scenario_changes`.
+struct Entry {
+    row: Difference,
+    conflict: Option<String>,
+}
+
+impl FromRow for Entry {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let relation: String = row.get("relation")?;
+        let table = Target::ALL.map(Target::table).into_iter().find(|it| *it == relation);
+        let difference = Difference {
+            table: table.unwrap_or("filed_legs"),
+            key: row.get("key")?,
+            before: row.get::<Option<Value>>("before")?.into(),
+            after: row.get::<Option<Value>>("after")?.into(),
+        };
+        Ok(Self { row: difference, conflict: row.get("conflict")? })
+    }
 }
 
 fn grouped<'r>(

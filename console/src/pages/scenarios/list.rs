@@ -7,9 +7,9 @@ use serde::Deserialize;
 
 use crate::changes::scenarios;
 use crate::error::{HttpError, Result};
-use crate::format::{Address, counted, grouped, time};
+use crate::format::{Address, counted, grouped, or_blank, time};
 use crate::pages::common::{Reader, key_and_version, layout, listing};
-use crate::sessions::{AuthenticatedRequest, local_redirect, values};
+use crate::sessions::{AuthenticatedRequest, local_redirect};
 
 pub(super) async fn page(Reader(request): Reader) -> Response {
     layout::answer(&request, "/scenarios", "Scenarios", html! {}, body(&request).await).await
@@ -18,21 +18,22 @@ pub(super) async fn page(Reader(request): Reader) -> Response {
 async fn body(request: &AuthenticatedRequest) -> Result<Markup> {
     const ALL: &str = "SELECT name, comment, created_by, changed_at, changes FROM scenarios ORDER BY changed_at DESC";
     let plan = request.within(None);
-    let (rows, rights) = (plan.rows(ALL, &[]).await?, plan.rights("scenarios").await?);
+    let rows: Vec<(String, Option<String>, String, String, u64)> = plan.rows(ALL, &[]).await?;
+    let rights = plan.rights("scenarios").await?;
     let table = html! {
         table.rows.sortable {
             thead { tr { th { "Scenario" } th { "Purpose" } th { "Started by" } th { "Last changed" } th.number { "Changed rows" } (listing::unseen_heading("Actions")) } }
             tbody {
-                @for [name, comment, by, at, changes] in rows.iter().cloned().map(values) {
+                @for (name, comment, by, at, changes) in &rows {
                     tr {
-                        td { a.whole href=(Address::new(Some(&name), "/")) { b { (name) } } }
-                        td { (comment) }
+                        td { a.whole href=(Address::new(Some(name), "/")) { b { (name) } } }
+                        td { (or_blank(comment)) }
                         td { (by) }
-                        td data-sort=(time::sort_key(&at)) { (time::done(&at)) }
-                        td.number data-sort=(changes) { (grouped(changes.parse().unwrap_or(0_u64))) }
+                        td data-sort=(time::sort_key(at)) { (time::done(at)) }
+                        td.number data-sort=(changes) { (grouped(changes)) }
                         td.links {
-                            a href=(Address::new(Some(&name), "/changes")) { "Review" }
-                            @if rights.delete { a href=(Address::new(Some(&name), "/scenario/delete")) { "Delete…" } }
+                            a href=(Address::new(Some(name), "/changes")) { "Review" }
+                            @if rights.delete { a href=(Address::new(Some(name), "/scenario/delete")) { "Delete…" } }
                         }
                     }
                 }
@@ -73,17 +74,16 @@ pub(super) async fn ask_delete(Reader(request): Reader) -> Response {
 async fn deletion_form(request: &AuthenticatedRequest, message: Markup) -> Result<Markup> {
     const STATE: &str = "SELECT changes, created_by, version FROM scenarios WHERE name = $1";
     let name = request.scenario_name()?;
-    let [changes, by, version] = request.within(None).row(STATE, &[name]).await?;
-    if version.is_empty() {
-        return Err(HttpError::not_found(format!("scenario \"{name}\" does not exist")));
-    }
+    let state: Option<(u64, String, String)> = request.within(None).first(STATE, &[name]).await?;
+    let (changes, by, version) =
+        state.ok_or_else(|| HttpError::not_found(format!("scenario \"{name}\" does not exist")))?;
 
     Ok(html! {
         main.page {
             (layout::title(&format!("Delete scenario {name}"), "", &html! {}))
             (message)
             form.box.preview method="post" {
-                p { (by) " started this scenario. It has " b { (counted(changes.parse().unwrap_or(0_u64), "changed row")) } ". Deleting it cannot be undone, and does not affect the plan." }
+                p { (by) " started this scenario. It has " b { (counted(changes, "changed row")) } ". Deleting it cannot be undone, and does not affect the plan." }
                 (key_and_version(request, &version))
                 div.fields { button.main.danger type="submit" { "Delete scenario" } a.button href=(request.link("/changes")) { "Back" } }
             }

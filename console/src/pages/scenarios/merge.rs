@@ -44,8 +44,9 @@ pub(super) async fn page(
 /// Returns whether the scenario has changed since the review.
 async fn is_outdated(request: &AuthenticatedRequest, reviewed: &Reviewed) -> Result<bool> {
     const VERSION: &str = "SELECT version FROM scenarios WHERE name = $1";
-    let [version] = request.within(None).row(VERSION, &[request.scenario_name()?]).await?;
-    Ok(version != reviewed.version.to_string())
+    let version: Option<i64> =
+        request.within(None).first(VERSION, &[request.scenario_name()?]).await?;
+    Ok(version != Some(reviewed.version))
 }
 
 async fn merge(
@@ -56,7 +57,7 @@ async fn merge(
     let name = request.scenario_name()?;
     let arguments = bound(&[name, &reviewed.version.to_string()]);
     let action = Action {
-        probes: vec![("SELECT changes FROM scenarios WHERE name = $1".to_owned(), bound(&[name]))],
+        counts: vec![("SELECT changes FROM scenarios WHERE name = $1".to_owned(), bound(&[name]))],
         is_summarised: true,
         ..Action::of("CALL merge_scenario($1, $2::int8)", arguments)
     };
@@ -72,7 +73,7 @@ async fn merge(
             return Ok(page.redirect());
         }
     };
-    let [rows, _] = preview.counts(0);
+    let [rows, _] = preview.counts[0];
     let body = html! {
         main.page {
             (layout::title(TITLE, &counted(rows, "changed row"), &html! {}))

@@ -15,7 +15,7 @@ use crate::format::{counted, grouped, time};
 use crate::pages::common::{
     COUNT_UNASSIGNED, KINDS, Times, breaches, key_field, layout, listing, saved,
 };
-use crate::sessions::{AuthenticatedRequest, array, values};
+use crate::sessions::{AuthenticatedRequest, array};
 
 /// The query parameters of the page.
 #[derive(Debug, Default, Deserialize)]
@@ -49,7 +49,8 @@ async fn body(
     const WRITABLE: &str = "SELECT 1 FROM unnest($1::text[]) name WHERE has_table_privilege(name, 'INSERT, UPDATE, DELETE')";
     let (changes, plan) = (groups::read(request, times).await?, request.within(None));
     let rights = plan.rights("scenarios").await?;
-    let [writable] = plan.read([(WRITABLE, vec![array(Target::ALL.map(Target::table))])]).await?;
+    let tables = array(Target::ALL.map(Target::table));
+    let writable = plan.query::<()>(WRITABLE.to_owned(), vec![tables]).await?;
     let count = |is_wanted: fn(&Heading) -> bool| -> usize {
         let groups = changes.groups.iter().filter(|(heading, _)| is_wanted(heading));
         groups.map(|(_, group)| group.keys.len()).sum()
@@ -102,12 +103,7 @@ async fn totals(request: &AuthenticatedRequest) -> Result<BTreeMap<String, i64>>
         UNION ALL SELECT 'aircraft', count(DISTINCT registration) FROM airplane_rotations JOIN rotations ON id = rotation_id WHERE legs > 0
         UNION ALL SELECT kind, count(*) FROM schedule_violations GROUP BY kind";
     let sql = format!("{TOTALS} UNION ALL SELECT 'unassigned', ({COUNT_UNASSIGNED})");
-    let rows = request.rows(&sql, &[]).await?;
-    Ok(rows
-        .into_iter()
-        .map(values)
-        .map(|[name, total]| (name, total.parse().unwrap_or(0)))
-        .collect())
+    Ok(request.rows::<(String, i64)>(&sql, &[]).await?.into_iter().collect())
 }
 
 /// Renders the totals of the plan and of the request's scenario.

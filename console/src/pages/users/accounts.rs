@@ -6,13 +6,14 @@ use rotabase_database::session::Session;
 use rotabase_queries::error::{SqlError, SqlState, error};
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::functions::quote_ident;
+use serde_json::Value;
 
 use super::level::{Level, OTHER_RELATIONS};
 use crate::changes::{Applied, Transaction, preview_or_save, stale};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::pages::common::listing;
-use crate::sessions::{AuthenticatedRequest, TextRow, ask, bound, settings, texts, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, ask, bound, fetch, settings};
 
 /// The maximum length of a name. The parser would truncate a longer one.
 const NAME_BYTES_MAX: usize = 63;
@@ -29,9 +30,35 @@ pub(super) struct User {
     /// The roles of which it is a direct member.
     pub(super) groups: Vec<String>,
     /// The views that it owns, separated by commas.
-    pub(super) views: String,
+    pub(super) views: Option<String>,
     /// A checksum of these values and of the password verifier.
     pub(super) version: String,
+}
+
+impl FromRow for User {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let holds = |name| row.get::<bool>(name);
+        let (reads, writes_scenarios) = (holds("reads")?, holds("writes_scenarios")?);
+        let (level, is_complete) =
+            match (holds("administers")?, holds("writes_any")?, writes_scenarios) {
+                (true, ..) => (Level::Administrator, holds("rolsuper")?),
+                (_, true, _) => (Level::Planner, reads && holds("writes_all")? && writes_scenarios),
+                (.., true) => (Level::Analyst, reads),
+                _ => (Level::Viewer, reads),
+            };
+
+        let groups =
+            row.get::<Option<Value>>("member_of")?.map_or(Ok(Vec::new()), serde_json::from_value);
+        Ok(Self {
+            name: row.get("rolname")?,
+            level: is_complete.then_some(level),
+            is_expired: row.get::<Option<bool>>("is_expired")? == Some(true),
+            groups: groups
+                .map_err(|error| SqlError::internal(format!("invalid roles: {error}")))?,
+            views: row.get("views")?,
+            version: checksum(&row.texts_from(0)?),
+        })
+    }
 }
 
 impl User {
@@ -47,49 +74,27 @@ impl User {
             ["INSERT", "UPDATE", "DELETE"].map(|it| on_plan(it, " AND ")).join(" AND ");
         format!(
             "SELECT rolname,
-                (SELECT json_agg(pg_get_userbyid(roleid)) FROM pg_auth_members WHERE member = r.oid),
-                (SELECT string_agg(relname, ', ') FROM pg_class WHERE relowner = r.oid),
-                rolvaliduntil < now(), rolsuper, rolsuper OR rolcreaterole OR rolreplication,
-                {reads}, {writes_any}, {writes_all},
-                has_table_privilege(rolname, 'scenarios', 'INSERT, UPDATE, DELETE'),
+                (SELECT json_agg(pg_get_userbyid(roleid)) FROM pg_auth_members WHERE member = r.oid) AS member_of,
+                (SELECT string_agg(relname, ', ') FROM pg_class WHERE relowner = r.oid) AS views,
+                rolvaliduntil < now() AS is_expired, rolsuper, rolsuper OR rolcreaterole OR rolreplication AS administers,
+                {reads} AS reads, {writes_any} AS writes_any, {writes_all} AS writes_all,
+                has_table_privilege(rolname, 'scenarios', 'INSERT, UPDATE, DELETE') AS writes_scenarios,
                 (SELECT passwd FROM pg_shadow WHERE usename = r.rolname)
             FROM (SELECT * FROM pg_roles WHERE rolcanlogin {clauses}) r ORDER BY lower(rolname), rolname"
         )
-    }
-
-    fn of(row: TextRow) -> Self {
-        let version = checksum(&row);
-        let [name, groups, views, flags @ ..] = values::<10>(row);
-        let [
-            is_expired,
-            is_superuser,
-            administers,
-            reads,
-            writes_any,
-            writes_all,
-            writes_scenarios,
-        ] = flags.map(|it| it == "t");
-        let (level, is_complete) = match (administers, writes_any, writes_scenarios) {
-            (true, ..) => (Level::Administrator, is_superuser),
-            (_, true, _) => (Level::Planner, reads && writes_all && writes_scenarios),
-            (.., true) => (Level::Analyst, reads),
-            _ => (Level::Viewer, reads),
-        };
-        let groups = serde_json::from_str(&groups).unwrap_or_default();
-        Self { name, level: is_complete.then_some(level), is_expired, groups, views, version }
     }
 
     /// Returns one page of the users, by name.
     pub(super) async fn list(request: &AuthenticatedRequest, page: usize) -> Result<Vec<Self>> {
         let sql =
             Self::query(&format!("ORDER BY lower(rolname), rolname {}", listing::limit(page)));
-        Ok(request.within(None).rows(&sql, &[]).await?.into_iter().map(Self::of).collect())
+        request.within(None).rows(&sql, &[]).await
     }
 
     async fn find(session: &mut Session, name: &str) -> SqlResult<Self> {
         let mut rows =
-            texts(session, &Self::query("AND rolname::text = $1"), &bound(&[name])).await?;
-        rows.pop().map(Self::of).ok_or_else(|| no_role(name))
+            fetch(session, &Self::query("AND rolname::text = $1"), &bound(&[name])).await?;
+        rows.pop().ok_or_else(|| no_role(name))
     }
 }
 
@@ -158,7 +163,7 @@ pub(super) async fn apply(
     saved.await?;
 
     if is_removal {
-        plan.rows(DISCONNECT, &[name]).await?;
+        plan.rows::<()>(DISCONNECT, &[name]).await?;
     }
     Ok(())
 }
@@ -189,7 +194,7 @@ async fn run(session: &mut Session, name: &str, change: Change) -> SqlResult<()>
             format!("ALTER ROLE {role} VALID UNTIL 'infinity' PASSWORD '{verifier}'")
         }
         Change::Password(verifier) => format!("ALTER ROLE {role} PASSWORD '{verifier}'"),
-        Change::Remove if User::find(session, name).await?.views.is_empty() => {
+        Change::Remove if User::find(session, name).await?.views.is_none() => {
             format!("DROP ROLE {role}")
         }
         Change::Remove => replacement(session, name).await?,
@@ -215,8 +220,7 @@ async fn revoke_delegated_grants(session: &mut Session, name: &str) -> SqlResult
     const GRANTS: &str = "SELECT DISTINCT quote_ident(pg_get_userbyid(grantor)), c.oid::regclass::text
         FROM pg_class c, aclexplode(relacl) WHERE pg_get_userbyid(grantee) = $1 AND grantor <> relowner";
     let role = quote_ident(name);
-    for row in texts(session, GRANTS, &bound(&[name])).await? {
-        let [grantor, relation] = values(row);
+    for [grantor, relation] in fetch::<[String; 2]>(session, GRANTS, &bound(&[name])).await? {
         let revoke = format!("REVOKE ALL ON {relation} FROM {role} CASCADE");
         ask(session, &format!("SET LOCAL ROLE {grantor}; {revoke}; RESET ROLE"), &[]).await?;
     }
@@ -228,8 +232,9 @@ async fn verify(session: &mut Session, name: &str, level: Level) -> SqlResult<()
     const WRITABLE: &str = "SELECT relation FROM unnest(string_to_array($2, ', ')) relation
         WHERE has_table_privilege($1::name, relation, 'INSERT, UPDATE, DELETE, TRUNCATE')";
     let (_, protected) = level.tables();
-    let mut writable = texts(session, WRITABLE, &bound(&[name, &protected.join(", ")])).await?;
-    let Some([table]) = writable.pop().map(values) else { return Ok(()) };
+    let mut writable =
+        fetch::<String>(session, WRITABLE, &bound(&[name, &protected.join(", ")])).await?;
+    let Some(table) = writable.pop() else { return Ok(()) };
 
     let (label, group) = (level.label().0, level.group().unwrap_or_default());
     Err(error!(INVALID_GRANT_OPERATION, "{label} access would allow changes to {table}.")
@@ -260,8 +265,7 @@ async fn replacement(session: &mut Session, name: &str) -> SqlResult<String> {
 
     let mut statements = vec![format!("CREATE ROLE {SUCCESSOR}")];
     for sql in TRANSFERS {
-        let rows = texts(session, sql, &bound(&[name, SUCCESSOR])).await?;
-        statements.extend(rows.into_iter().flatten().flatten());
+        statements.extend(fetch::<String>(session, sql, &bound(&[name, SUCCESSOR])).await?);
     }
 
     let role = quote_ident(name);
@@ -287,7 +291,7 @@ async fn grants(session: &mut Session, role: &str, level: Level) -> SqlResult<St
     const EXISTS: &str = "SELECT 1 FROM pg_roles WHERE rolname = $1";
     let Some(group) = level.group() else { return Ok(format!("ALTER ROLE {role} SUPERUSER")) };
     let (written, _) = level.tables();
-    let is_new = texts(session, EXISTS, &bound(&[group])).await?.is_empty();
+    let is_new = fetch::<()>(session, EXISTS, &bound(&[group])).await?.is_empty();
     let mut statements = Vec::new();
     if is_new {
         statements.push(format!("CREATE ROLE {group}"));

@@ -197,7 +197,7 @@ fn form(request: &AuthenticatedRequest, fields: &Fields, selected: Option<&User>
             "Remove user",
             html! {
                 p { "The user is logged out at once. Their changes and scenarios are kept." }
-                @if !user.views.is_empty() { p.notice { "A role of this name remains without a login, because it owns these SQL views: " (user.views) } }
+                @if let Some(views) = &user.views { p.notice { "A role of this name remains without a login, because it owns these SQL views: " (views) } }
             },
         ),
         _ => (

@@ -5,13 +5,14 @@ use std::collections::BTreeMap;
 
 use maud::Markup;
 use rotabase_engine::sort::SharedSort as _;
+use rotabase_queries::error::SqlError;
 use serde::Deserialize;
 
 use crate::changes::{Pattern, given_name};
-use crate::error::Result;
-use crate::format::Address;
+use crate::error::{Result, SqlResult};
+use crate::format::{Address, or_blank};
 use crate::pages::common::{SortColumn, Times, listing};
-use crate::sessions::{AuthenticatedRequest, TextRow, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row};
 
 /// A query for all violations, extended by their legs and by ground times in minutes. An overlap begins with the later
 /// rotation, so its two legs are swapped: `leg_id` always dates and locates a violation. The optimiser would underestimate
@@ -104,8 +105,8 @@ impl Filter {
             |name: &str, wanted: &str, has: &str| name == but || wanted.is_empty() || wanted == has;
         is("kind", &self.kind, &tally.kind)
             && is("airport", &self.airport, &tally.airport)
-            && is("airplane", &self.airplane, &tally.registration)
-            && is("rotation", &self.rotation, &tally.rotation)
+            && is("airplane", &self.airplane, or_blank(&tally.registration))
+            && is("rotation", &self.rotation, or_blank(&tally.rotation))
             && (but == "time" || self.days().contains(&tally.days))
     }
 
@@ -142,12 +143,26 @@ pub(super) struct Tally {
     kind: String,
     /// The airport at which the violations occur.
     airport: String,
-    registration: String,
-    pub(super) rotation: String,
-    pub(super) rotation_name: String,
+    registration: Option<String>,
+    pub(super) rotation: Option<String>,
+    pub(super) rotation_name: Option<String>,
     /// A number of days from now that lies in the same ranges of [`TIMES`] as the departures.
     days: i64,
     count: u64,
+}
+
+impl FromRow for Tally {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            kind: row.get("kind")?,
+            airport: row.get("airport")?,
+            registration: row.get("registration")?,
+            rotation: row.get("rotation_id")?,
+            rotation_name: row.get("rotation_name")?,
+            days: row.get("days_from")?,
+            count: row.get("count")?,
+        })
+    }
 }
 
 /// Counts the violations that match the filter's search text and series.
@@ -155,15 +170,11 @@ pub(super) async fn tallies(request: &AuthenticatedRequest, filter: &Filter) -> 
     let (source, parameters) = filter.source();
     let sql = format!(
         "SELECT kind, airport, registration, rotation_id, rotation_name,
-            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END, count(*)
+            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END AS days_from,
+            count(*)
         {source} GROUP BY 1, 2, 3, 4, 5, 6"
     );
-    let tally = |row: TextRow| {
-        let [kind, airport, registration, rotation, rotation_name, days, count] = values(row);
-        let (days, count) = (days.parse().unwrap_or(0), count.parse().unwrap_or(0));
-        Tally { kind, airport, registration, rotation, rotation_name, days, count }
-    };
-    Ok(request.query(sql, parameters).await?.into_iter().map(tally).collect())
+    request.query(sql, parameters).await
 }
 
 /// A facet: the number of violations for each value of one criterion, with the other criteria applied.
@@ -174,27 +185,28 @@ pub(super) struct Group {
     pub(super) values: Vec<(String, String, u64)>,
 }
 
-/// Extracts a facet's value and label from a tally.
-type Value = fn(&Tally) -> (&str, &str);
+/// Extracts a facet's value and label from a tally, if it has them.
+type Value = fn(&Tally) -> Option<(&str, &str)>;
 
 /// Counts violations by airport, airplane and rotation. Rotations without a given name are omitted.
 pub(super) fn groups(tallies: &[Tally], filter: &Filter) -> Vec<Group> {
     let all: [(&str, &str, Value); 3] = [
-        ("airport", "Airports", |it| (&it.airport, &it.airport)),
-        ("airplane", "Aircraft", |it| (&it.registration, &it.registration)),
+        ("airport", "Airports", |it| Some((&it.airport, &it.airport))),
+        ("airplane", "Aircraft", |it| it.registration.as_deref().map(|it| (it, it))),
         ("rotation", "Rotations", |it| {
-            (&it.rotation, given_name(&it.rotation_name).unwrap_or_default())
+            it.rotation.as_deref().zip(given_name(it.rotation_name.as_deref()?))
         }),
     ];
     all.into_iter()
         .map(|(name, title, value)| {
             let mut counts: BTreeMap<(&str, &str), u64> = BTreeMap::new();
             for tally in tallies.iter().filter(|it| filter.takes(it, name)) {
-                *counts.entry(value(tally)).or_default() += tally.count;
+                if let Some(value) = value(tally) {
+                    *counts.entry(value).or_default() += tally.count;
+                }
             }
             let mut values: Vec<_> = counts
                 .into_iter()
-                .filter(|((_, shown), _)| !shown.is_empty())
                 .map(|((value, shown), count)| (value.to_owned(), shown.to_owned(), count))
                 .collect();
             values.sort_shared_by_key(|(_, _, count)| std::cmp::Reverse(*count));
@@ -218,7 +230,7 @@ pub(super) fn count(tallies: &[Tally], filter: &Filter, name: &'static str, valu
 pub(super) struct Series {
     /// The shared values, with the shortest ground time and minimum.
     pub(super) pattern: Pattern,
-    longest: [String; 2],
+    longest: Option<[i64; 2]>,
     /// The value of [`Filter::series`] that selects this series.
     pub(super) key: String,
     pub(super) count: u64,
@@ -227,14 +239,14 @@ pub(super) struct Series {
     /// The weekdays, with Monday as the lowest bit.
     pub(super) weekdays: u8,
     /// The first registration in alphabetical order, and the number of aircraft.
-    pub(super) aircraft: (String, u64),
+    pub(super) aircraft: (Option<String>, u64),
     /// The first rotation name in alphabetical order, and the number of rotations.
-    pub(super) rotations: (String, u64),
+    pub(super) rotations: (Option<String>, u64),
     /// The next violation of the series, or the latest one if all are in the past.
     pub(super) nearest: Violation,
 }
 
-/// The ids and days of origin of one violation.
+/// The ids and days of origin of one violation, for links and labels. Those that it lacks are empty.
 #[derive(Debug)]
 pub(super) struct Violation {
     pub(super) leg: String,
@@ -272,16 +284,18 @@ pub(super) async fn series(
     );
     let each = if lists_each { ", leg_id, other_leg_id, registration" } else { "" };
     let sql = format!(
-        "SELECT {nearest}, concat_ws('-', {PATTERN}), count(*), min({date}), max({date}), \
-            bit_or(1 << (date_part('isodow', {date})::int - 1)),
-            min(registration), count(DISTINCT registration), min(rotation_name), \
-            count(DISTINCT rotation_id),
-            {PATTERN}, min(ground), min(minimum), max(ground), max(minimum)
+        "SELECT {nearest} AS nearest, concat_ws('-', {PATTERN}) AS series, count(*),
+            min({date}) AS first_date, max({date}) AS last_date,
+            bit_or(1 << (date_part('isodow', {date})::int - 1)) AS weekdays,
+            min(registration) AS first_aircraft, count(DISTINCT registration) AS aircraft,
+            min(rotation_name) AS first_rotation, count(DISTINCT rotation_id) AS rotations, {PATTERN},
+            min(ground) AS least_ground, min(minimum) AS least_minimum,
+            max(ground) AS most_ground, max(minimum) AS most_minimum
         {source} GROUP BY {PATTERN}{each} ORDER BY {} {}",
         listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),
         listing::limit(filter.page),
     );
-    Ok(request.query(sql, parameters).await?.into_iter().map(Series::new).collect())
+    request.query(sql, parameters).await
 }
 
 /// A leg that has a violation of a series.
@@ -300,35 +314,50 @@ pub(super) async fn occurrences(
     let ((source, parameters), [date, _]) = (filter.matching(), date_and_arrival(times));
     let sql =
         format!("SELECT DISTINCT leg_id, {date}, days >= 0, departure_time {source} ORDER BY 4, 1");
-    let rows = request.query(sql, parameters).await?.into_iter().map(values);
-    Ok(rows
-        .map(|[leg, date, upcoming]| Occurrence { leg, date, is_upcoming: upcoming == "t" })
-        .collect())
+    let rows = request.query(sql, parameters).await?.into_iter();
+    Ok(rows.map(|(leg, date, is_upcoming)| Occurrence { leg, date, is_upcoming }).collect())
 }
 
 impl Series {
     /// Renders the rule that is broken.
     pub(super) fn description(&self) -> Markup {
-        self.pattern.description_up_to(&self.longest)
+        self.pattern.description_up_to(self.longest)
     }
+}
 
-    fn new(row: TextRow) -> Self {
-        let [nearest, key, count, first, last, weekdays, rest @ ..]: [String; 21] = values(row);
-        let [registration, aircraft, rotation_name, rotations, pattern @ .., ground, minimum] =
-            rest;
-        let [_, leg, other, rotation, day, other_day, turn] =
-            values(nearest.split(' ').map(|it| Some(it.to_owned())).collect());
-        Self {
-            pattern: Pattern::new(pattern),
-            longest: [ground, minimum],
-            key,
-            count: count.parse().unwrap_or(0),
-            period: [first, last],
-            weekdays: weekdays.parse().unwrap_or(0),
-            aircraft: (registration, aircraft.parse().unwrap_or(0)),
-            rotations: (rotation_name, rotations.parse().unwrap_or(0)),
+impl FromRow for Series {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let nearest: String = row.get("nearest")?;
+        let parts: Vec<String> = nearest.split(' ').map(str::to_owned).collect();
+        let Ok([_, leg, other, rotation, day, other_day, turn]) = <[String; 7]>::try_from(parts)
+        else {
+            return Err(SqlError::internal(format!("invalid violation \"{nearest}\"")));
+        };
+
+        let route = [row.get("flight")?, row.get("origin")?, row.get("destination")?];
+        let next_route = match row.get::<Option<String>>("next_flight")? {
+            Some(flight) => Some([flight, row.get("next_origin")?, row.get("next_destination")?]),
+            None => None,
+        };
+        let minutes = |ground, minimum| -> SqlResult<Option<[i64; 2]>> {
+            Ok(row
+                .get::<Option<i64>>(ground)?
+                .zip(row.get::<Option<i64>>(minimum)?)
+                .map(Into::into))
+        };
+        let shortest = minutes("least_ground", "least_minimum")?;
+
+        Ok(Self {
+            pattern: Pattern::new(row.get("kind")?, route, next_route, shortest),
+            longest: minutes("most_ground", "most_minimum")?,
+            key: row.get("series")?,
+            count: row.get("count")?,
+            period: [row.get("first_date")?, row.get("last_date")?],
+            weekdays: row.get("weekdays")?,
+            aircraft: (row.get("first_aircraft")?, row.get("aircraft")?),
+            rotations: (row.get("first_rotation")?, row.get("rotations")?),
             nearest: Violation { leg, other, rotation, day, other_day, turn },
-        }
+        })
     }
 }
 

@@ -10,7 +10,7 @@ use serde::Deserialize;
 use crate::changes::{Action, FIXES};
 use crate::error::Result;
 use crate::pages::common::{Reader, key_field, layout};
-use crate::sessions::{AuthenticatedRequest, values};
+use crate::sessions::AuthenticatedRequest;
 
 /// The kinds of violations that have fixes.
 pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];
@@ -40,13 +40,14 @@ pub(super) async fn page(
 }
 
 async fn list(request: &AuthenticatedRequest, asked: &PageParams) -> Result<Markup> {
-    let rows = request.rows(&format!("{FIXES} ORDER BY rank"), &[&asked.kind, &asked.leg]).await?;
+    let rows: Vec<[String; 2]> =
+        request.rows(&format!("{FIXES} ORDER BY rank"), &[&asked.kind, &asked.leg]).await?;
     let may_apply = request.rights("legs").await?.update;
     Ok(html! {
         div.fixes data-part {
             @if rows.is_empty() { p.quiet { "No single swap, delay or unassignment ends this violation." } }
             @else { a href=(request.link_to_leg(&asked.leg)) { "Compare on the board" } }
-            @for [description, fix] in rows.into_iter().map(values) {
+            @for [description, fix] in rows {
                 form method="post" action=(request.link("/violations/fixes").with("kind", &asked.kind).with("leg", &asked.leg)) {
                     @if may_apply { button type="submit" name="fix" value=(fix) { "Apply" } " " }
                     (description)

@@ -7,10 +7,10 @@ use maud::{Markup, html};
 use rotabase_queries::planning::check::FindingKind;
 use serde::Deserialize;
 
-use crate::error::Result;
-use crate::format::{grouped, time};
+use crate::error::{Result, SqlResult};
+use crate::format::{grouped, or_blank, time};
 use crate::pages::common::{KINDS, Reader, layout, listing};
-use crate::sessions::{AuthenticatedRequest, array, values};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, array};
 
 pub(super) const PATH: &str = "/violations/further";
 
@@ -26,6 +26,30 @@ pub(super) struct FurtherFindings {
     pub(super) has_violations: Option<bool>,
 }
 
+/// A row of `schedule_findings`.
+struct Finding {
+    is_violation: bool,
+    kind: String,
+    message: String,
+    period: [String; 2],
+    days: u64,
+    /// `None` if the finding concerns no stored leg.
+    first_leg: Option<String>,
+}
+
+impl FromRow for Finding {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        Ok(Self {
+            is_violation: row.get::<String>("severity")? == "violation",
+            kind: row.get("kind")?,
+            message: row.get("message")?,
+            period: [row.get("first_day")?, row.get("last_day")?],
+            days: row.get("days")?,
+            first_leg: row.get("first_leg")?,
+        })
+    }
+}
+
 /// The query parameter with the number of a page, from 0.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
@@ -36,8 +60,8 @@ pub(super) struct PageNumber {
 /// Returns the first findings, or a link that loads them. A failure does not prevent the rest of the page.
 pub(super) async fn first(request: &AuthenticatedRequest) -> FurtherFindings {
     let unread = |section| FurtherFindings { section, has_violations: None };
-    let legs = request.row("SELECT count(*) FROM legs", &[]).await;
-    if legs.is_ok_and(|[legs]| legs.parse().is_ok_and(|legs: u64| legs > INLINE_LEGS_MAX)) {
+    let legs = request.row::<u64>("SELECT count(*) FROM legs", &[]).await;
+    if legs.is_ok_and(|legs| legs > INLINE_LEGS_MAX) {
         return unread(html! {
             section { a href=(request.link(PATH)) data-part="view" { "Show further findings" } }
         });
@@ -73,13 +97,12 @@ async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFind
     let sql = format!(
         "SELECT severity, kind, message, first_day, last_day, days,
             (SELECT id FROM unnest(leg_ids) affected (id) JOIN legs USING (id)
-                ORDER BY departure_time LIMIT 1)
+                ORDER BY departure_time LIMIT 1) AS first_leg
         FROM (SELECT * FROM schedule_findings
             WHERE kind <> ALL ($1::text[]) {ORDER} {}) shown {ORDER}",
         listing::limit(page)
     );
-    let rows = request.query(sql, vec![array(KINDS.map(|(kind, ..)| kind))]).await?;
-    let rows: Vec<[String; 7]> = rows.into_iter().map(values).collect();
+    let rows: Vec<Finding> = request.query(sql, vec![array(KINDS.map(|(kind, ..)| kind))]).await?;
 
     let table = html! {
         table.rows {
@@ -97,19 +120,20 @@ async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFind
             }
         }
     };
-    let has_violations = Some(rows.iter().any(|[severity, ..]| severity == "violation"));
+    let has_violations = Some(rows.iter().any(|it| it.is_violation));
     Ok(FurtherFindings { section, has_violations })
 }
 
-fn row(request: &AuthenticatedRequest, finding: &[String; 7]) -> Markup {
-    let [severity, kind, message, first_day, last_day, days, leg] = finding;
+fn row(request: &AuthenticatedRequest, finding: &Finding) -> Markup {
+    let Finding { is_violation, kind, message, period: [first_day, last_day], days, first_leg } =
+        finding;
     let known = FindingKind::ALL.iter().find(|it| it.name() == kind);
     html! {
         tr {
-            td { a href=(request.link_to_leg(leg)) { (known.map_or(kind.as_str(), |it| it.title())) ": " (message) } }
-            td { @if severity == "violation" { span.badge.bad { "Violation" } } @else { span.badge.warned { "Warning" } } }
+            td { a href=(request.link_to_leg(or_blank(first_leg))) { (known.map_or(kind.as_str(), |it| it.title())) ": " (message) } }
+            td { @if *is_violation { span.badge.bad { "Violation" } } @else { span.badge.warned { "Warning" } } }
             td.tight { (time::period(first_day, last_day)) }
-            td.number { (grouped(days.parse::<u64>().unwrap_or(0))) }
+            td.number { (grouped(days)) }
         }
     }
 }

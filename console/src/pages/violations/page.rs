@@ -12,11 +12,11 @@ use super::fixes::FIXABLE;
 use super::{findings, further, house_rules, series_fix, unchecked};
 use crate::changes::given_name;
 use crate::error::Result;
-use crate::format::{Address, counted, grouped, time};
+use crate::format::{Address, counted, grouped, or_blank, time};
 use crate::pages::common::{
     KINDS, Reader, Times, layout, listing, named, plan_season_button, saved, sign,
 };
-use crate::sessions::{AuthenticatedRequest, Rights, array, values};
+use crate::sessions::{AuthenticatedRequest, Rights, array};
 
 /// The number of facet values shown while collapsed. `VALUES_MAX` applies when expanded.
 const VALUES: usize = 8;
@@ -46,9 +46,9 @@ async fn body(
     filter: &Filter,
     saved: &Markup,
 ) -> Result<Markup> {
-    let [total] = request.row("SELECT count(*) FROM schedule_violations", &[]).await?;
+    let total: u64 = request.row("SELECT count(*) FROM schedule_violations", &[]).await?;
     let rules = Box::pin(house_rules::first(request)).await;
-    if total == "0" {
+    if total == 0 {
         return Ok(html! {
             main.page {
                 (layout::title("Violations", "", &html! {}))
@@ -70,7 +70,7 @@ async fn body(
         further::first(request),
     );
     let (tallies, series) = (tallies?, series?);
-    let (total, rights) = (total.parse().unwrap_or(0), request.rights("legs").await?);
+    let rights = request.rights("legs").await?;
     let subtitle = match count(&tallies, filter, "kind", &filter.kind) {
         matching if matching < total => {
             format!("{} of {}", grouped(matching), counted(total, "violation"))
@@ -102,8 +102,9 @@ async fn body(
 
 /// Renders the filter bar: a tab per kind, the active filters and the search field.
 fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Markup {
-    let rotation = all.iter().find(|it| it.rotation == filter.rotation);
-    let rotation = rotation.map_or(filter.rotation.as_str(), |it| named(&it.rotation_name));
+    let rotation = all.iter().find(|it| it.rotation.as_ref() == Some(&filter.rotation));
+    let rotation =
+        rotation.map_or(filter.rotation.as_str(), |it| named(or_blank(&it.rotation_name)));
     let active = [
         ("airport", &filter.airport, "Airport", filter.airport.as_str()),
         ("airplane", &filter.airplane, "Aircraft", &filter.airplane),
@@ -216,8 +217,8 @@ fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights:
         ("leg", &nearest.leg),
         ("other", &nearest.other),
     ]);
-    let some = |(first, count): &(String, u64)| {
-        html! { @if *count > 0 { (first) } @if *count > 1 { " +" (grouped(count - 1)) } }
+    let some = |(first, count): &(Option<String>, u64)| {
+        html! { (or_blank(first)) @if *count > 1 { " +" (grouped(count - 1)) } }
     };
     html! {
         tr {
@@ -246,7 +247,7 @@ fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights:
             }
             td {
                 span.tight { (some(&series.aircraft)) }
-                @if given_name(&series.rotations.0).is_some() { div.quiet title="Rotation" { (some(&series.rotations)) } }
+                @if series.rotations.0.as_deref().and_then(given_name).is_some() { div.quiet title="Rotation" { (some(&series.rotations)) } }
             }
             td.quiet { a href=(cause) data-part="view" { "Show cause" } }
         }
@@ -286,7 +287,7 @@ async fn cause_of(request: &AuthenticatedRequest, asked: &PageParams) -> Result<
             AND (change IS NULL OR change ?| ARRAY['carrier', 'flight_number', 'suffix', 'departure_airport', 'day_of_origin'])
         ORDER BY changed_at DESC LIMIT 1";
     let some = |text: &str| Some(text.to_owned()).filter(|it| !it.is_empty());
-    let statement = if asked.rotation.is_empty() {
+    let (sql, parameters) = if asked.rotation.is_empty() {
         (OF_DESIGNATOR, vec![array([asked.leg.as_str(), &asked.other])])
     } else {
         (
@@ -294,12 +295,11 @@ async fn cause_of(request: &AuthenticatedRequest, asked: &PageParams) -> Result<
             vec![some(&asked.rotation), some(&asked.kind), some(&asked.leg), some(&asked.other)],
         )
     };
-    let [rows] = request.read([statement]).await?;
-    let [change, at, by, note] = values(rows.into_iter().next().unwrap_or_default());
+    let causes: Vec<[Option<String>; 4]> = request.query(sql.to_owned(), parameters).await?;
     Ok(html! {
-        @if change.is_empty() { @if request.scenario.is_some() { "this scenario" } @else { "unknown" } } @else {
-            a href=(Address::of_change(&change, "")) { (time::done(&at)) } " " (by)
-            @if !note.is_empty() { ", " q title=(note) { (note) } }
-        }
+        @if let Some([Some(change), Some(at), by, note]) = causes.first() {
+            a href=(Address::of_change(change, "")) { (time::done(at)) } " " (or_blank(by))
+            @if let Some(note) = note { ", " q title=(note) { (note) } }
+        } @else if request.scenario.is_some() { "this scenario" } @else { "unknown" }
     })
 }

@@ -66,8 +66,7 @@ const MISMATCH_LIST: &str = "SELECT registration, airplane_type, aircraft_type, 
 
 /// Runs a query that counts rows. Returns the error's message if it fails, for example for lack of a privilege.
 async fn count(request: &AuthenticatedRequest, sql: &'static str) -> Result<u64, String> {
-    let [count] = request.row(sql, &[]).await.map_err(|it| it.error.message)?;
-    Ok(count.parse().unwrap_or(0))
+    request.row(sql, &[]).await.map_err(|it| it.error.message)
 }
 
 /// Renders the status of a schedule that has legs. Only a fully checked schedule without violations is a success.

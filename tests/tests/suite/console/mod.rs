@@ -19,6 +19,7 @@ mod locking_roles;
 mod modules;
 mod nginx;
 mod nodes;
+mod null_values;
 mod page_labels;
 mod page_previews;
 mod pages;

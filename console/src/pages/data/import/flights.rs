@@ -8,8 +8,9 @@ use rotabase_database::session::inspection::Side;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_queries::error::SqlError;
 
-use crate::format::{counted, grouped, time};
-use crate::sessions::{TextRow, array, inspected, values};
+use crate::error::SqlResult;
+use crate::format::{counted, grouped, or_blank, time};
+use crate::sessions::{FromRow, Row, array, finds, inspected};
 
 /// The number of legs above which the comparison is not attempted.
 const LEGS_MAX: u64 = 300_000;
@@ -33,8 +34,8 @@ pub(super) struct Series {
     days: String,
     /// The local departure and arrival times.
     times: [String; 2],
-    utc_offsets: [String; 2],
-    aircraft_type: String,
+    utc_offsets: [i64; 2],
+    aircraft_type: Option<String>,
     /// The service type and, for a codeshare, the operating carrier.
     service: String,
     legs: u64,
@@ -54,10 +55,10 @@ pub(super) async fn read(
         _ => (" WHERE carrier = ANY ($1)", vec![array(carriers.split(','))]),
     };
     let too_many = format!("SELECT 1 FROM legs{condition} HAVING count(*) > {LEGS_MAX}");
-    if !inspected(session, side, &too_many, &parameters).await?.is_empty() {
+    if finds(session, side, &too_many, &parameters).await? {
         return Ok(None);
     }
-    let mut rows = Vec::new();
+    let mut rows: Vec<SeriesRow> = Vec::new();
     if carriers.is_empty() {
         rows = inspected(session, side, SERIES, &[]).await?;
     }
@@ -67,7 +68,7 @@ pub(super) async fn read(
         rows.extend(inspected(session, side, &of_carrier, &[Some(carrier.to_owned())]).await?);
     }
     let mut flights = Flights::new();
-    for (flight, series) in rows.into_iter().map(series) {
+    for SeriesRow(flight, series) in rows {
         flights.entry(flight).or_default().push(series);
     }
     for series in flights.values_mut() {
@@ -76,26 +77,40 @@ pub(super) async fn read(
     Ok(Some(flights))
 }
 
-fn series(mut row: TextRow) -> (Flight, Series) {
-    let [aircraft_type, service, operator, departure_offset, arrival_offset, legs] =
-        values(row.split_off(13));
-    let [first, last, days, rate, std, std_days, sta, sta_days] = values(row.split_off(5));
-    let [carrier, number, suffix, from, to] = values(row);
-    let clock =
-        |time: &str, days: &str| match (time.get(..5).unwrap_or(time), days.parse().unwrap_or(0)) {
-            (time, 0) => time.to_owned(),
-            (time, days) => format!("{time} {days:+}"),
+/// A row of [`SERIES`].
+struct SeriesRow(Flight, Series);
+
+impl FromRow for SeriesRow {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        let text = |name| row.get::<String>(name);
+        let clock = |time, day_offset| -> SqlResult<String> {
+            let time = text(time)?;
+            let time = time.get(..5).unwrap_or(&time);
+            Ok(match row.get::<i64>(day_offset)? {
+                0 => time.to_owned(),
+                days => format!("{time} {days:+}"),
+            })
         };
-    let series = Series {
-        period: [first, last],
-        days: if rate == "1" { days } else { format!("{days} /W{rate}") },
-        times: [clock(&std, &std_days), clock(&sta, &sta_days)],
-        utc_offsets: [departure_offset, arrival_offset],
-        aircraft_type,
-        service: if operator.is_empty() { service } else { format!("{service}, by {operator}") },
-        legs: legs.parse().unwrap_or(0),
-    };
-    ((carrier, number.parse().unwrap_or(0), suffix, format!("{from}–{to}")), series)
+
+        let (days, service) = (text("days_of_operation")?, text("service_type")?);
+        let series = Series {
+            period: [text("period_from")?, text("period_to")?],
+            days: match row.get::<u64>("frequency_rate")? {
+                1 => days,
+                rate => format!("{days} /W{rate}"),
+            },
+            times: [clock("std", "departure_day_offset")?, clock("sta", "arrival_day_offset")?],
+            utc_offsets: [row.get("departure_utc_offset")?, row.get("arrival_utc_offset")?],
+            aircraft_type: row.get("aircraft_type")?,
+            service: match row.get::<Option<String>>("operating_carrier")? {
+                Some(operator) => format!("{service}, by {operator}"),
+                None => service,
+            },
+            legs: row.get("legs")?,
+        };
+        let route = format!("{}–{}", text("departure_airport")?, text("arrival_airport")?);
+        Ok(Self((text("carrier")?, row.get("flight_number")?, text("suffix")?, route), series))
+    }
 }
 
 /// The effect of an import on a series. The table lists flights in this order.
@@ -171,8 +186,8 @@ fn row((carrier, number, suffix, route): &Flight, effect: Effect, series: &Serie
             }
             td data-sort=(first) { (time::period(first, last)) }
             td.mono { (days) }
-            @for (time, offset) in times.iter().zip(utc_offsets) { td title={ "UTC offset: " (time::shift(offset.parse().unwrap_or(0))) } { (time) } }
-            td { (aircraft_type) }
+            @for (time, offset) in times.iter().zip(utc_offsets) { td title={ "UTC offset: " (time::shift(*offset)) } { (time) } }
+            td { (or_blank(aircraft_type)) }
             td { (service) }
             td.number data-sort=(legs) { (grouped(*legs)) }
         }

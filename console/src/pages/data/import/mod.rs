@@ -221,14 +221,15 @@ async fn load_into_new(
 ) -> Result<Markup> {
     // Only the import is the request's save, and uses its key.
     let plan = request.within(None);
-    plan.rows(scenarios::CREATE, &[name, options.note.as_deref().unwrap_or_default()]).await?;
+    plan.rows::<()>(scenarios::CREATE, &[name, options.note.as_deref().unwrap_or_default()])
+        .await?;
 
     // The review of the scenario takes the place of a confirmed preview.
     let loaded =
         load(&request.within(Some(name)), options, upload, FormParams { seen: None, ..form }).await;
     if loaded.as_ref().is_err_and(|it| it.error.state != SqlState::TRANSACTION_RESOLUTION_UNKNOWN) {
         // The error of the import matters more than that of a role which cannot drop scenarios.
-        let _ = plan.rows(scenarios::DROP, &[name]).await;
+        let _ = plan.rows::<()>(scenarios::DROP, &[name]).await;
     }
     loaded.map(|_| html! { section data-part data-state="loaded" data-board=(Address::new(Some(name), "/changes")) {} })
 }
@@ -265,8 +266,8 @@ async fn load(
         let position = Some(result.position).filter(|it| !it.is_empty());
         let after = AuthenticatedRequest { position, ..request.clone() };
         if is_first {
-            let [day] = after.row(FIRST_DAY, &[]).await.unwrap_or_default();
-            board = (!day.is_empty()).then(|| request.link(&format!("/?from={day}T00:00")));
+            let day: Option<String> = after.row(FIRST_DAY, &[]).await.unwrap_or_default();
+            board = day.map(|day| request.link(&format!("/?from={day}T00:00")));
         }
         advice = next_step(&after).await;
     }

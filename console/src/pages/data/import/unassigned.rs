@@ -6,7 +6,7 @@ use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
 
 use crate::error::SqlResult;
-use crate::sessions::{array, inspected};
+use crate::sessions::{array, finds, inspected};
 
 /// The maximum number of ids in one statement.
 const IDS_MAX: usize = 10_000;
@@ -19,7 +19,7 @@ pub(super) async fn count(session: &mut Session) -> SqlResult<u64> {
     const OPEN: &str = "SELECT id FROM legs WHERE id = ANY ($1::uuid[])
         AND rotation_id IS NULL AND operating_carrier IS NULL AND service_type NOT IN ('U', 'V')
         AND coalesce(aircraft_type, '') NOT IN ('BUS', 'TRN', 'RFS')";
-    if inspected(session, Side::Before, ANY_ASSIGNED, &[]).await?.is_empty() {
+    if !finds(session, Side::Before, ANY_ASSIGNED, &[]).await? {
         return Ok(0);
     }
 
@@ -27,9 +27,9 @@ pub(super) async fn count(session: &mut Session) -> SqlResult<u64> {
     let written: Vec<_> = session.written_rows().legs.iter().map(ToString::to_string).collect();
     for ids in written.chunks(IDS_MAX) {
         let ids = [array(ids.iter().map(String::as_str))];
-        let before = inspected(session, Side::Before, OPEN, &ids).await?;
+        let before = inspected::<String>(session, Side::Before, OPEN, &ids).await?;
         let before: BTreeSet<_> = before.into_iter().collect();
-        for leg in inspected(session, Side::After, OPEN, &ids).await? {
+        for leg in inspected::<String>(session, Side::After, OPEN, &ids).await? {
             legs += u64::from(!before.contains(&leg));
         }
     }
