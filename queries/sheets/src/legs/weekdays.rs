@@ -11,7 +11,7 @@ use crate::notation::MIXED;
 use crate::parsed::Parsed;
 use crate::sheet::{First, Sheet};
 use crate::tables::{ColumnId, WEEKDAY_COLUMNS};
-use crate::values::days::{DAYS, EVERY_DAY, LANGUAGES, day_named, days_text, mark};
+use crate::values::days::{DAYS, EVERY_DAY, LANGUAGES, day_named, days_text, is_doubtful, mark};
 use crate::values::whole_number;
 
 pub(super) enum Weekdays<'s> {
@@ -35,14 +35,21 @@ impl<'s> Weekdays<'s> {
         if let Some(field) = sheet.field(ColumnId::DaysOfOperation) {
             check_numbering(sheet, field);
             let [days] = sheet.parse_together([ColumnId::DaysOfOperation], &DAYS)?;
+            for value in field.texts().filter(|it| is_doubtful(it.text())) {
+                if let Some(read) = days.valid(value.row) {
+                    days.doubt(value.row, || doubt_of(value.text(), *read));
+                }
+            }
             return Ok(Self::Listed(days));
         }
         if let Some(text) = &sheet.layout.days {
             let days = (DAYS.plain)(text, &sheet.calendar)
-                .or_else(|| DAYS.read_as(MIXED, text, &sheet.calendar));
-            return days
-                .map(Self::Fixed)
-                .ok_or_else(|| invalid(&format!("{} is not {}", quoted(text), DAYS.expected)));
+                .or_else(|| DAYS.read_as(MIXED, text, &sheet.calendar))
+                .ok_or_else(|| invalid(&format!("{} is not {}", quoted(text), DAYS.expected)))?;
+            if is_doubtful(text) {
+                sheet.doubt(|| doubt_of(text, days));
+            }
+            return Ok(Self::Fixed(days));
         }
         let on = |text: &str, days: &str| {
             sheet.choice(text, Layout { days: Some(days.to_owned()), ..Layout::default() })
@@ -74,6 +81,11 @@ impl<'s> Weekdays<'s> {
             }),
         }
     }
+}
+
+fn doubt_of(text: &str, days: u8) -> String {
+    let (text, days) = (quoted(text), days_text(days));
+    format!("{text} was read as {days}; write a range as \"Mon-Fri\", and a list as \"Mon, Fri\"")
 }
 
 /// Returns whether any row has more than one day of operation.

@@ -1,13 +1,13 @@
 //! Parses days of operation into a bit set, with Monday as the lowest bit.
 
-use super::{is_digits, whole_number};
+use super::{day_names, is_digits, whole_number};
 use crate::notation::{Notations, Reading, fallback, likely_if, notation};
 use crate::words::folded;
 
 pub(crate) const EVERY_DAY: u8 = 0x7f;
 
 /// The names of the days in one language, beginning with Monday.
-type Names = [&'static str; 7];
+pub(crate) type Names = [&'static str; 7];
 
 pub(crate) const LANGUAGES: [Names; 6] = [
     ["monday", "tuesday", "wednesday", "thursday", "friday", "saturday", "sunday"],
@@ -129,44 +129,32 @@ fn numbered(text: &str, digits: &str) -> Option<Reading<u8>> {
     let text = whole_number(text);
     let is_repeated = digits.chars().any(|digit| text.matches(digit).count() > 1);
     let day = |word: &str| digits.find(word).filter(|_| word.len() == 1);
-    let several =
-        |word: &str| word.chars().try_fold(0, |days, digit| Some(days | 1 << digits.find(digit)?));
-    likely_if(true, listed(text, day, several).filter(|_| !is_repeated)?)
+
+    let mut days = 0;
+    let text = text.replace('–', "-").replace(" - ", "-").replace(" to ", "-");
+    for part in text.split(|it| ",;/.|&+ _[]'\"".contains(it)) {
+        days |= match part.split_once('-').and_then(|(first, last)| day(first).zip(day(last))) {
+            Some((first, last)) => day_names::range(first, last),
+            None => part.chars().try_fold(0, |days, it| Some(days | 1 << digits.find(it)?))?,
+        };
+    }
+    if days == 0 || is_repeated { None } else { likely_if(true, days) }
 }
 
 fn named(text: &str, language: usize) -> Option<Reading<u8>> {
-    let day = |word: &str| day_named(word, &LANGUAGES[language]);
-    // `MoWeFr` has no separators.
-    let several = |word: &str| {
-        let mut names = word.rmatch_indices(char::is_uppercase).map(|(at, _)| at);
-        let joined = || {
-            names.try_fold((0, word), |(days, rest), at| {
-                Some((days | 1 << day(&rest[at..])?, &rest[..at]))
-            })
-        };
-        day(word)
-            .map(|day| 1 << day)
-            .or_else(|| { joined }().filter(|(_, rest)| rest.is_empty()).map(|(days, _)| days))
-    };
-    likely_if(true, listed(text, day, several)?)
+    likely_if(true, day_names::parse(text, &LANGUAGES[language])?.days)
 }
 
-/// Parses a list whose parts are ranges of one `day` to another, or words that name `several`.
-fn listed(
-    text: &str,
-    day: impl Fn(&str) -> Option<usize>,
-    several: impl Fn(&str) -> Option<u8>,
-) -> Option<u8> {
-    let mut days = 0;
-    let text = text.replace('–', "-").replace(" - ", "-").replace(" to ", "-");
-    for part in text.split(|it| ",;/.|&+ _[]'\"".contains(it)).filter(|it| !it.is_empty()) {
-        days |= match part.split_once('-').and_then(|(first, last)| day(first).zip(day(last))) {
-            Some((first, last)) => (0..=(last + 7 - first) % 7)
-                .fold(0, |days, later| days | 1 << ((first + later) % 7)),
-            None => several(part)?,
-        };
+/// Returns whether valid days can be a range as well as a list, as `Mon÷Fri` and `1..5` can.
+pub(crate) fn is_doubtful(text: &str) -> bool {
+    if let Some(named) = LANGUAGES.iter().find_map(|names| day_names::parse(text, names)) {
+        return named.is_doubtful;
     }
-    Some(days).filter(|days| *days != 0)
+
+    let is_digit = |it: char| it.is_ascii_digit();
+    let gap = text.strip_prefix(is_digit).and_then(|it| it.strip_suffix(is_digit));
+    // `1.....7` has a character for each day.
+    gap.is_some_and(|it| it.contains("..") && !it.contains(is_digit) && it != ".....")
 }
 
 /// Returns whether the mark in the column of a `day` means a flight, if it has only one meaning.

@@ -3,6 +3,7 @@
 pub(crate) mod aircraft_types;
 pub(crate) mod codes;
 pub(crate) mod dates;
+mod day_names;
 pub(crate) mod days;
 pub(crate) mod durations;
 pub(crate) mod offsets;
