@@ -3,12 +3,12 @@
 //! Leases have the columns of maintenance periods, and checks with a "Type" have those of a fleet.
 
 use rotabase_values::datetime::DAY;
-use rotabase_values::error::{SqlState, error};
+use rotabase_values::error::{SqlError, SqlState, error};
 
 use crate::field::Field;
 use crate::fleet::Fleet;
 use crate::layout::Layout;
-use crate::report::Choice;
+use crate::report::{Choice, Suggestion};
 use crate::rows::Rows;
 use crate::sheet::{First, Sheet};
 use crate::stored_periods::listed_periods;
@@ -51,15 +51,24 @@ impl Sheet<'_> {
             self.ask_for_table();
         } else if let Some(objection) = objection {
             let title = self.table.title;
-            let confirmation = self.choice_of_table(self.table).answer;
-            let confirmation = confirmation.added_to(&self.options.layout);
-            let hint = format!("Undo the import, or confirm the table with {confirmation}");
             let warning = error!(WARNING, "the rows are read as {title}, but {objection}");
             match self.choice_to_skip() {
                 Some(choice) => self.suggest(warning, choice),
-                None => self.warn(warning.with_hint(hint)),
+                None => self.offer_confirmation(warning),
             }
         }
+    }
+
+    /// Records a warning about the table, with the layout that confirms it.
+    fn offer_confirmation(&self, warning: SqlError) {
+        let answer = self.choice_of_table(self.table).answer;
+        let layout = answer.added_to(&self.options.layout);
+        let warning =
+            warning.with_hint(format!("Undo the import, or confirm the table with {layout}"));
+        self.warn(warning.clone());
+
+        let choice = Choice { text: "Confirm the table".to_owned(), answer };
+        self.findings.borrow_mut().confirmations.push(Suggestion::new(self.name, warning, choice));
     }
 
     /// Returns whether all rows are valid periods of known airplanes, which raise no question and name no stored row.
@@ -137,7 +146,7 @@ impl Sheet<'_> {
         self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Arbitrary);
     }
 
-    fn choice_of_table(&self, table: &Table) -> Choice {
+    pub(crate) fn choice_of_table(&self, table: &Table) -> Choice {
         let effect = match table.id {
             TableId::Airplanes => ", which registers airplanes and sets their types",
             TableId::MaintenancePeriods => ", during which the airplanes cannot fly",

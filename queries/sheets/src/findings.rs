@@ -62,6 +62,7 @@ pub(crate) struct Findings {
     pub(crate) doubts: List,
     pub(crate) warnings: Vec<SqlError>,
     pub(crate) suggestions: Vec<Suggestion>,
+    pub(crate) confirmations: Vec<Suggestion>,
     pub(crate) questions: Vec<Question>,
     /// The number of bad rows, their errors, and the first one.
     pub(crate) bad_rows: u64,
@@ -116,7 +117,7 @@ impl Findings {
     }
 }
 
-fn choices(question: &Question, given: &Layout) -> String {
+pub(crate) fn choices(question: &Question, given: &Layout) -> String {
     let line = |Choice { text, answer }: &Choice| format!("- {text}: {}", answer.added_to(given));
     question.choices.iter().map(line).collect::<Vec<_>>().join("\n")
 }

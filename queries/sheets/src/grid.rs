@@ -117,6 +117,8 @@ pub(crate) struct Grid {
     pub(crate) lines: Vec<u32>,
     /// The number of fields in each row of a CSV file. It is empty for a workbook.
     pub(crate) widths: Vec<u16>,
+    /// The delimiter of a CSV file.
+    pub(crate) delimiter: Option<u8>,
     /// The lines that the spreadsheet hides, in ascending order.
     pub(crate) hidden: Vec<RangeInclusive<u32>>,
     /// The line and the 0-based column of each struck-through value, in ascending order.
@@ -191,6 +193,7 @@ impl Grid {
         let delimiter = delimiter.unwrap_or_else(|| best_delimiter(&chunk, layout));
         let (mut rows, mut parser, mut bytes) =
             (CsvRows::default(), Parser::new(delimiter, LINE_BYTES_MAX), 0);
+        rows.grid.delimiter = Some(delimiter);
         while !chunk.is_empty() {
             bytes += u64::try_from(chunk.len()).unwrap_or(0);
             if bytes > CSV_BYTES_MAX {

@@ -44,8 +44,10 @@ mod notation;
 mod options;
 mod parsed;
 mod plain;
+mod quoted_rows;
 mod recognise;
 mod report;
+mod required;
 mod rivals;
 mod row_dates;
 mod rows;
@@ -61,6 +63,7 @@ mod unread;
 mod unused;
 mod used_types;
 mod values;
+mod weekday_marks;
 mod words;
 mod workbook;
 mod zones;
@@ -337,6 +340,7 @@ pub fn read(
         }
         report.questions.extend(findings.questions);
         report.suggestions.extend(findings.suggestions);
+        report.confirmations.extend(findings.confirmations);
         report.time_modes.extend(findings.time_modes);
     }
     if options.is_complete {
@@ -388,7 +392,8 @@ fn read_sheet<'g>(
     if options.is_complete {
         sheet.check_unread_rows(head_rows)?;
     }
-    let is_complete = sheet.check_required();
+    sheet.check_quoted_rows(head_rows)?;
+    let is_complete = sheet.check_required(&known.fleet, head_rows..sheet.grid.lines.len());
     sheet.calendar.order = sheet.date_order();
     sheet.check_rivals(&assignment.ties);
     assignment.doubtful.into_iter().for_each(|at| sheet.check_doubtful(&sheet.fields[at]));

@@ -56,6 +56,8 @@ pub struct Report {
     pub questions: Vec<Question>,
     /// The warnings that offer another reading.
     pub suggestions: Vec<Suggestion>,
+    /// The warnings whose layout confirms the reading, and thereby ends the warning.
+    pub confirmations: Vec<Suggestion>,
     /// The layout that reads the same headings in the same way.
     pub layout: Layout,
     /// The clocks in which the sheets' times were read, such as `UTC` or `local time`.
@@ -71,6 +73,7 @@ impl Report {
             flight_dates: None,
             questions: Vec::new(),
             suggestions: Vec::new(),
+            confirmations: Vec::new(),
             layout: Layout::default(),
             time_modes: BTreeSet::new(),
         }

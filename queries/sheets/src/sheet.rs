@@ -28,6 +28,8 @@ const NOTES_MAX: usize = 100;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum First {
     Customary,
+    /// It is assumed, because earlier releases load the file so. Another choice is likelier, so no hint selects it.
+    Compatible,
     NotCustomary,
     /// It is not even the likeliest, so no hint selects it.
     Arbitrary,
@@ -288,14 +290,15 @@ impl<'g> Sheet<'g> {
 
     /// Records a question. The caller continues with the first choice, to find the other questions.
     pub(crate) fn ask(&self, state: SqlState, text: String, choices: Vec<Choice>, first: First) {
-        let is_assumed = first == First::Customary && self.options.assumes_answers;
+        let is_assumed =
+            matches!(first, First::Customary | First::Compatible) && self.options.assumes_answers;
         let question = Question {
             sheet: self.name.map(str::to_owned),
             state,
             text,
             choices,
             is_assumed,
-            is_ranked: first != First::Arbitrary,
+            is_ranked: matches!(first, First::Customary | First::NotCustomary),
         };
         self.findings.borrow_mut().questions.push(question);
     }
@@ -312,13 +315,7 @@ impl<'g> Sheet<'g> {
         fields: &[&Field<'_>],
         choices: &ColumnLayout,
     ) -> Choice {
-        // The answer keeps the user's earlier choices for the column, so that it can replace them.
-        let own = |field: &&Field<'_>| {
-            let mut merged = field.choices.clone();
-            merged.merge(choices);
-            (field.key.clone(), merged)
-        };
-        self.choice(text, Layout { columns: fields.iter().map(own).collect(), ..Layout::default() })
+        self.choice(text, layout_for(fields, choices))
     }
 
     pub(crate) fn choice_to_ignore(&self, field: &Field<'_>) -> Choice {
@@ -331,10 +328,25 @@ impl<'g> Sheet<'g> {
             .next()
             .map(|it| format!(", such as {},", self.example(field, it.row)))
             .unwrap_or_default();
-        self.choice_for(
-            format!("Read {}{example} as {}", field.name(), column.title()),
-            &[field],
-            &ColumnLayout::named(column.name),
-        )
+        let text = format!("Read {}{example} as {}", field.name(), column.title());
+        let own = layout_for(&[field], &ColumnLayout::named(column.name));
+
+        // Without its time of day, a period would end at midnight.
+        let Some((clocks, clock)) = self.clocks_beside(field, column) else {
+            return self.choice(text, own);
+        };
+        let mut both = layout_for(&[clocks], &ColumnLayout::named(clock.name));
+        both.merge(&own);
+        self.choice(format!("{text}, and {} as {}", clocks.name(), clock.title()), both)
     }
+}
+
+/// Returns the layout that gives `choices` to `fields`. It keeps the user's earlier choices, so that it can replace them.
+fn layout_for(fields: &[&Field<'_>], choices: &ColumnLayout) -> Layout {
+    let own = |field: &&Field<'_>| {
+        let mut merged = field.choices.clone();
+        merged.merge(choices);
+        (field.key.clone(), merged)
+    };
+    Layout { columns: fields.iter().map(own).collect(), ..Layout::default() }
 }

@@ -112,7 +112,7 @@ fn texts(grid: &Grid, row: usize) -> Vec<&str> {
     texts
 }
 
-fn resembles_leg(texts: &[&str], is_total: bool) -> bool {
+pub(crate) fn resembles_leg(texts: &[&str], is_total: bool) -> bool {
     let parts = texts.iter().flat_map(|it| it.split([',', ';', '\t', '|']));
     let cells: Vec<&str> =
         parts.map(|it| it.trim_matches([' ', '"'])).filter(|it| !it.is_empty()).collect();

@@ -1,18 +1,21 @@
 //! Accounts for the columns and rows whose use is not certain. Each is listed as ignored, or becomes a question.
 
+use rotabase_values::datetime::HOUR;
 use rotabase_values::error::SqlState;
 use rotabase_values::wording::counted_plain;
 
 use crate::field::{Distinct, Field, Role, any_moment};
 use crate::findings::{listed, quoted};
 use crate::layout::{ColumnLayout, IGNORED, Layout, column_letters};
-use crate::notation::MIXED;
+use crate::notation::{MIXED, Notation};
 use crate::report::Choice;
 use crate::row_dates::RowDates;
 use crate::sheet::{First, Sheet};
 use crate::tables::{Column, ColumnId, Kind, TableId, Usage, WEEKDAY_COLUMNS};
 use crate::time_modes::ends_in_half_day;
+use crate::values::dates::Calendar;
 use crate::values::days::DAYS;
+use crate::values::durations::GROUND_TIMES;
 use crate::values::times::TIMES;
 use crate::values::{is_digits, whole_number};
 use crate::words::{Stage, folded};
@@ -23,11 +26,10 @@ pub(crate) const OFFERED_MAX: usize = 5;
 /// The maximum number of questions about unused columns. A sheet with more has another shape than a table.
 const QUESTIONS_MAX: usize = 40;
 
-/// The fewest rows that show a column to be of another kind than its heading specifies.
-const JUDGED_ROWS_MIN: usize = 10;
+const WEEKDAY_MARKS: &str = "marks like the columns of weekdays";
 
-/// The fewest missing columns of legs with which a sheet of registrations may be a fleet list.
-const FLEET_LACKS_MIN: usize = 3;
+/// The longest value of an unused column that could be a minimum ground time.
+const GROUND_TIME_MAX: i64 = 6 * HOUR;
 
 /// Returns whether a value marks its row as not operating.
 fn is_cancelled(text: &str) -> bool {
@@ -40,78 +42,29 @@ fn is_false(text: &str) -> bool {
     matches!(folded(text).trim_start_matches('0'), "" | "n" | "no" | "false")
 }
 
+impl Field<'_> {
+    /// Returns whether the heading specifies that the values select the rows that operate.
+    pub(crate) fn has_statuses(&self) -> bool {
+        self.meaning.has_any(&["status", "cancelled", "active", "stops"])
+    }
+
+    /// Returns whether most values are possible ground times, in the unit of the heading if that has one.
+    fn may_have_ground_times(&self, calendar: &Calendar) -> bool {
+        let is_possible = |time: i64| (0..=GROUND_TIME_MAX).contains(&time);
+        let unit = self.meaning.unit;
+        let fits = |notation: &Notation<i64>, text: &str| {
+            let Some(reading) = (notation.read)(text, calendar) else { return false };
+            let is_meant = if unit.is_some() { notation.unit == unit } else { reading.is_likely };
+            is_meant && is_possible(reading.value)
+        };
+        self.is_mostly(|text| match (GROUND_TIMES.plain)(text, calendar) {
+            Some(time) => is_possible(time),
+            None => GROUND_TIMES.all.iter().any(|it| fits(it, text)),
+        })
+    }
+}
+
 impl Sheet<'_> {
-    /// Asks for the required columns that the sheet lacks. Returns whether it has all.
-    pub(crate) fn check_required(&self) -> bool {
-        let is_numbered = |id| id == ColumnId::FlightNumber && self.numbers_flights();
-        let missing = self.table.missing(|id| self.has(id) || is_numbered(id));
-        // The first choices of all questions form one layout, so each proposes another field.
-        let mut proposed = Vec::new();
-        for column in &missing {
-            let fields = self.fields_for(column, &proposed);
-            proposed.extend(fields.first().map(|it| it.at));
-            let mut choices: Vec<Choice> =
-                fields.iter().map(|it| self.choice_to_use(it, column)).collect();
-            if choices.is_empty() {
-                let layout = Layout::of_column("HEADING", ColumnLayout::named(column.name));
-                let text = "No column has such values. Add one, or select it by its heading or letter, as in";
-                choices.push(self.choice(text, layout).into_example());
-            }
-            if self.read_fields().next().is_none() && self.layout.heading_line.is_none() {
-                let layout = Layout { heading_line: Some(0), ..Layout::default() };
-                choices.push(self.choice("The file has no headings", layout));
-            }
-            if column.id == ColumnId::FlightNumber && self.table.has_legs() {
-                let layout = Layout { number_flights_from: Some(1), ..Layout::default() };
-                choices.push(self.choice("The legs have no flight numbers. Number them", layout));
-            }
-            if missing.len() >= FLEET_LACKS_MIN && self.has(ColumnId::Registration) {
-                let table = Some(TableId::Airplanes.name().to_owned());
-                let layout = Layout { table, ..Layout::default() };
-                choices.push(self.choice("The rows are a fleet list", layout));
-            }
-            choices.extend(self.choice_to_skip());
-            let text = format!("{} needs the column {}", self.table.title, column.title());
-            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::NotCustomary);
-        }
-        if self.options.skips_errors && self.rows.len() >= JUDGED_ROWS_MIN {
-            self.read_fields().for_each(|field| self.check_kind(field));
-        }
-        missing.is_empty()
-    }
-
-    /// Asks about a required column that would make `ON_ERROR ignore` skip most rows.
-    fn check_kind(&self, field: &Field<'_>) {
-        let Some(column) = field.column().filter(|it| {
-            it.usage == Usage::Required
-                && field.choices.column.is_none()
-                && !field.fits(it, &self.calendar)
-        }) else {
-            return;
-        };
-        let mut own = self.choice_to_use(field, column);
-        own.text.push_str(", and skip the rows with other values");
-        let mut choices = vec![own];
-        choices
-            .extend(self.fields_for(column, &[]).iter().map(|it| self.choice_to_use(it, column)));
-        let text =
-            format!("most values in {} are not of the kind {}", field.name(), column.title());
-        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
-    }
-
-    /// Returns the unused fields whose values fit a column, with the likeliest first and those at the positions `taken` last.
-    pub(crate) fn fields_for(&self, column: &'static Column, taken: &[usize]) -> Vec<&Field<'_>> {
-        let unused = self.fields.iter().filter(|it| it.column().is_none() && !it.is_empty());
-        let mut fields: Vec<_> = unused.filter(|it| it.fits(column, &self.calendar)).collect();
-        let is_likely = |field: &Field<'_>| match column.kind {
-            Kind::Time(_) => field.is_mostly(|text| any_moment(text, &self.calendar).is_some()),
-            _ => field.has_shape_of(column.id),
-        };
-        fields.sort_by_cached_key(|it| (taken.contains(&it.at), !is_likely(it)));
-        fields.truncate(OFFERED_MAX);
-        fields
-    }
-
     /// Asks whether the values under a heading such as "Aircraft" are registrations.
     pub(crate) fn check_doubtful(&self, field: &Field<'_>) {
         let Some(column) = field.column() else { return };
@@ -236,7 +189,9 @@ impl Sheet<'_> {
                 Role::Unused(_) | Role::Unfit(_)
                     if asked() < QUESTIONS_MAX
                         && field.choices.skip.is_empty()
-                        && !self.check_status(field) =>
+                        && !self.is_offered_as_clock(field)
+                        && !self.check_status(field)
+                        && !self.check_weekday(field, &example) =>
                 {
                     self.check_content(field, &example);
                 }
@@ -290,6 +245,22 @@ impl Sheet<'_> {
         true
     }
 
+    /// Asks about a column that marks a missing weekday. Returns whether it has asked.
+    fn check_weekday(&self, field: &Field<'_>, example: &str) -> bool {
+        let days = self.weekdays_marked_by(field);
+        if days.is_empty() {
+            return false;
+        }
+
+        let columns = days.into_iter().filter_map(|day| self.table.get(WEEKDAY_COLUMNS[day]));
+        let mut choices = vec![self.choice_to_ignore(field)];
+        choices.extend(columns.map(|it| self.choice_to_use(field, it)));
+        let text =
+            format!("{} is not used, but has {WEEKDAY_MARKS}, such as {example}", field.name());
+        self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Compatible);
+        true
+    }
+
     /// Returns whether a column could have the days of operation of a sheet whose flights would otherwise be daily.
     fn may_have_missing_days(&self, field: &Field<'_>) -> bool {
         let has_days = [ColumnId::DayOfOrigin, ColumnId::Day]
@@ -313,6 +284,10 @@ impl Sheet<'_> {
         if meaning.stage >= Stage::Estimated || meaning.has("delay") {
             return;
         }
+        if self.table.id == TableId::Airplanes && !self.may_complete_fleet(field) {
+            return self.warn_of_periods(field, example);
+        }
+
         // A bare number can be anything, unless the heading calls it a date or a time.
         let is_named = meaning.has_any(&["date", "time", "period"])
             && !meaning.has_any(&["ground", "block", "zone", "offset"]);
@@ -326,8 +301,6 @@ impl Sheet<'_> {
                 && (text.len() == 7 || !is_number(text) && text.len() > 2)
                 && !text.contains(':')
         };
-        let marks = || WEEKDAY_COLUMNS.iter().filter_map(|id| self.field(*id));
-        let is_mark = |text: &str| marks().any(|it| it.texts().any(|it| it.text() == text));
         let only_warns = || field.has_dotted_timestamps(calendar) || self.is_mere_record(field);
         let (what, kinds): (&str, &[Kind]) = match field.role {
             Role::Unused(Some(column)) => {
@@ -354,9 +327,7 @@ impl Sheet<'_> {
             {
                 ("values that may be days of the week", &[Kind::Days])
             }
-            _ if (1..7).contains(&marks().count()) && field.is_mostly(is_mark) => {
-                ("marks like the columns of weekdays", &[Kind::Mark])
-            }
+            _ if self.shares_weekday_marks(field) => (WEEKDAY_MARKS, &[Kind::Mark]),
             _ => return,
         };
         let text = format!("{} is not used, but has {what}, such as {example}", field.name());
@@ -366,6 +337,24 @@ impl Sheet<'_> {
             self.choices_among(field, kinds),
             First::Customary,
         );
+    }
+
+    /// Returns whether an unused column of a fleet list could be its registrations or its missing ground times.
+    fn may_complete_fleet(&self, field: &Field<'_>) -> bool {
+        matches!(field.role, Role::Unused(Some(it)) if it.kind == Kind::Registration)
+            || !self.has(ColumnId::MinimumGroundTime) && field.may_have_ground_times(&self.calendar)
+    }
+
+    /// Warns about a fleet list with several columns of dates, which may be a list of checks instead.
+    fn warn_of_periods(&self, field: &Field<'_>, example: &str) {
+        // Flight hours and cycles can resemble serial dates.
+        let has_dates = |it: &Field<'_>| {
+            it.texts().any(|it| it.text().parse::<f64>().is_err()) && it.is_dated(&self.calendar)
+        };
+        if has_dates(field) && self.fields.iter().any(|it| it.at != field.at && has_dates(it)) {
+            let name = field.name();
+            self.doubt(|| format!("{name} is ignored, but has dates or times, such as {example}"));
+        }
     }
 
     /// Returns the choices to ignore a field, or to use it as a missing column of one of the `kinds`.
