@@ -76,6 +76,7 @@ pub use format::{Format, HEAD_BYTES};
 pub use grid::CSV_BYTES_MAX;
 use grid::Grid;
 pub use layout::{ColumnLayout, Layout};
+pub use legs::Discarded;
 pub use options::{DateOrder, Lookup, Options, Stored, TimeMode};
 use recognise::{Recognised, layout_of, recognise};
 pub use report::{

@@ -5,6 +5,7 @@ use rotabase_values::Datum;
 use rotabase_values::datetime::DAY;
 
 use crate::grid::index;
+use crate::legs::Discarded;
 use crate::stamps::Export;
 use crate::tables::{ColumnId, Table};
 
@@ -76,6 +77,8 @@ pub struct Rows {
     pub export: Export,
     /// Whether the dates of all legs are written in UTC.
     pub has_utc_dates: bool,
+    /// The columns of a complete schedule that could have further legs, but that an assumed answer ignores.
+    pub discarded: Option<Discarded>,
     /// The line of each row of the sheet.
     pub(crate) lines: Vec<u32>,
     /// The values of each row of the sheet, without those of [`LEG_COLUMNS`] for legs.
@@ -99,6 +102,7 @@ impl Rows {
             columns,
             export: Export::default(),
             has_utc_dates: true,
+            discarded: None,
             lines: Vec::new(),
             values: Vec::new(),
             order: Order::Rows(Vec::new()),
@@ -119,6 +123,7 @@ impl Rows {
         size_of_val(self.values.as_slice())
             + size_of_val(self.lines.as_slice())
             + size_of_val(self.export.series.as_slice())
+            + self.discarded.as_ref().map_or(0, Discarded::bytes)
             + self.count() * size_of::<DatedLeg>()
     }
 

@@ -17,8 +17,8 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::datetime;
 use rotabase_sheets::tables::{TABLES, TableId};
 use rotabase_sheets::{
-    DateOrder, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored, TimeMode,
-    Topic,
+    DateOrder, Discarded, Format, HEAD_BYTES, Import, Input, Layout, Options, Report, Rows, Stored,
+    TimeMode, Topic,
 };
 
 use super::conversion::sheets::sheet::SheetInput;
@@ -247,9 +247,10 @@ async fn read_sheets(
             Some(period) => import.map_err(complete::without_skipping).and_then(|mut it| {
                 let bytes = |rows: &Rows| rows.bytes() + rows.count() * complete::LEG_BYTES;
                 memory.resize(it.sheets.iter().map(bytes).sum())?;
+                let discarded = it.sheets.iter_mut().filter_map(|it| it.discarded.take()).collect();
                 let flights =
                     complete::take_flights(&mut it, period, &options, &mut report, &cancel)?;
-                Ok((it, Some(flights)))
+                Ok((it, Some((flights, discarded))))
             }),
             None => import.and_then(|mut it| {
                 if compares_legs {
@@ -290,8 +291,8 @@ async fn read_sheets(
     let rank = TABLES.iter().take_while(|it| !it.has_legs()).count();
     let flights_at = sheets.partition_point(|it| it.table.rank() < rank);
     let mut parts: Vec<CopyPart> = sheets.into_iter().map(part).collect::<Result<_>>()?;
-    if let Some(flights) = flights {
-        parts.insert(flights_at, flights_part(context, (copy, load), flights, &memory)?);
+    if let Some((flights, discarded)) = flights {
+        parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
     }
     Ok((parts, messages))
 }
@@ -301,6 +302,7 @@ fn flights_part(
     context: &StatementContext,
     (copy, load): (&CopyFrom, &ScheduleLoad),
     flights: CompleteSheet,
+    discarded: Vec<Discarded>,
     memory: &Arc<PoolShare>,
 ) -> Result<CopyPart> {
     let options = CopyOptions { on_conflict: CopyConflict::Refuse, ..copy.options.clone() };
@@ -312,7 +314,7 @@ fn flights_part(
 
     let copy = CopyFrom { target: CopyTarget::Ssim, options, ..copy.clone() };
     check_privileges(context, &copy)?;
-    let flights = Arc::new(CompleteFlights::new(flights, action, memory));
+    let flights = Arc::new(CompleteFlights::new(flights, discarded, action, memory));
     Ok(CopyPart { copy, input: PartInput::Flights(flights) })
 }
 

@@ -3,6 +3,7 @@
 use std::num::NonZeroUsize;
 use std::sync::Arc;
 
+use rotabase_engine::schedule::Leg;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::memory_pool::PoolShare;
@@ -10,6 +11,7 @@ use rotabase_queries::planning::merge::{CompleteSheet, FlightList, SheetMerge, S
 use rotabase_queries::projection::Snapshot;
 use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::{counted, date, grouped};
+use rotabase_sheets::Discarded;
 
 use super::output::{MergeOutput, outcome, warn};
 use crate::state::session::api::Severity;
@@ -29,14 +31,20 @@ pub(crate) enum SheetAction {
 /// The flights of all sheets of a file.
 pub(crate) struct CompleteFlights {
     sheet: CompleteSheet,
+    discarded: Vec<Discarded>,
     action: SheetAction,
     /// The charge for the rows of all sheets.
     _memory: Arc<PoolShare>,
 }
 
 impl CompleteFlights {
-    pub(crate) fn new(sheet: CompleteSheet, action: SheetAction, memory: &Arc<PoolShare>) -> Self {
-        Self { sheet, action, _memory: Arc::clone(memory) }
+    pub(crate) fn new(
+        sheet: CompleteSheet,
+        discarded: Vec<Discarded>,
+        action: SheetAction,
+        memory: &Arc<PoolShare>,
+    ) -> Self {
+        Self { sheet, discarded, action, _memory: Arc::clone(memory) }
     }
 
     /// Sends the commands, and returns the number of legs.
@@ -67,7 +75,7 @@ impl CompleteFlights {
 
         let threads = std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN);
         let mut sink = MergeOutput::new(output);
-        let report = merge.merge(threads, &mut sink)?;
+        let report = merge.merge(threads, &mut sink, &|leg| self.check_discarded(leg, may_read))?;
         sink.finish(&report);
         self.check_cancellations(&report.omissions.cancelled, cancel_limit, may_read)?;
 
@@ -133,6 +141,18 @@ impl CompleteFlights {
         );
         error.table = Some("filed_legs".into());
         Err(error.with_detail(detail).with_hint(hint))
+    }
+
+    /// Fails if a cancelled leg may be in the columns that an assumed answer ignores.
+    fn check_discarded(&self, leg: &Leg, may_read: bool) -> Result<()> {
+        for discarded in &self.discarded {
+            if let Some(line) = discarded.line_with(leg) {
+                let example =
+                    may_read.then(|| format!("Line {line} may have leg {}.", leg.label()));
+                return Err(discarded.refusal(example));
+            }
+        }
+        Ok(())
     }
 
     /// Fails if a carrier loses too many legs. A sheet has no trailer that would reveal a truncation.

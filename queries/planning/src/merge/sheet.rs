@@ -189,10 +189,16 @@ impl<'a> SheetMerge<'a> {
         Ok(sources)
     }
 
-    /// Sends the commands that merge the sheet into the schedule.
-    pub fn merge(&self, threads: NonZeroUsize, output: &mut dyn MergeSink) -> Result<MergeReport> {
+    /// Sends the commands that merge the sheet into the schedule. `check_cancelled` can refuse each cancellation.
+    pub fn merge(
+        &self,
+        threads: NonZeroUsize,
+        output: &mut dyn MergeSink,
+        check_cancelled: &dyn Fn(&Leg) -> Result<()>,
+    ) -> Result<MergeReport> {
         let mut doubts = LegWarnings::default();
         let mut inspect = |flight: FlightId, merged: &MergedFlight| {
+            merged.cancelled().try_for_each(check_cancelled)?;
             warn_of_cut_legs(self.period, merged, &mut doubts);
             warn_of_new_legs(self.import.snapshot, self.period, flight, merged, &mut doubts)
         };

@@ -3,6 +3,7 @@
 mod cell_dates;
 mod checks;
 mod dates;
+mod discarded;
 mod fitting_mode;
 mod leg_order;
 mod through_rows;
@@ -15,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checks::{Checks, ReadLeg};
 use dates::Dates;
 pub(crate) use dates::date;
+pub use discarded::Discarded;
 use rotabase_engine::schedule::AirportCode;
 use rotabase_values::Datum;
 use rotabase_values::datetime::HOUR;
@@ -111,6 +113,9 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         Ok(())
     })?;
     checks.finish();
+    if sheet.is_whole_schedule() {
+        rows.discarded = Discarded::find(sheet, &flights, &times, &dates.weekdays, budget)?;
+    }
     warn_of_missing_zones(sheet, &without_zone);
     known.flight_numbers.extend(flights.numbers());
     known.has_numbered |= sheet.rows.iter().any(|row| flights.is_unnumbered(*row));

@@ -16,7 +16,7 @@ fn list(name: &str) -> String {
     std::fs::read_to_string(in_repository(&format!("tests/data/lists/{name}.csv"))).unwrap()
 }
 
-fn copy(text: &str, option: &str) -> String {
+pub(super) fn copy(text: &str, option: &str) -> String {
     let comma = if option.is_empty() { "" } else { "," };
     format!("COPY schedule FROM STDIN (FORMAT csv{comma} {option});\n{}\n\\.\n", text.trim_end())
 }
@@ -30,18 +30,18 @@ fn server_with(names: &[&str]) -> Server {
 }
 
 /// Loads CSV text and runs a query, in a transaction that is rolled back.
-fn load(server: &Server, text: &str, option: &str, query: &str) -> ProgramOutput {
+pub(super) fn load(server: &Server, text: &str, option: &str, query: &str) -> ProgramOutput {
     run(server, &format!("BEGIN;\n{}{query}\nROLLBACK;", copy(text, option)))
 }
 
 /// Returns the layouts that the messages offer.
-fn layouts(output: &ProgramOutput) -> Vec<&str> {
+pub(super) fn layouts(output: &ProgramOutput) -> Vec<&str> {
     output.err.lines().filter_map(|line| Some(&line[line.find("LAYOUT '")?..])).collect()
 }
 
 /// Asserts the result of a file that gets no offer.
 #[track_caller]
-fn assert_loads(server: &Server, text: &str, option: &str, query: &str, expected: &str) {
+pub(super) fn assert_loads(server: &Server, text: &str, option: &str, query: &str, expected: &str) {
     let output = load(server, text, option, query);
     assert!(output.success && layouts(&output).is_empty(), "{text}\n{}", output.err);
     assert_eq!(output.out.trim_end(), expected, "{text}\n{}", output.err);

@@ -1,6 +1,7 @@
 //! Tests of `COPY schedule`, with the files in `tests/data/sheets/`.
 
 mod cells;
+mod days;
 mod lists;
 mod readings;
 mod statement;
