@@ -15,9 +15,9 @@ pub(super) fn report(check: &Check, error: Option<&CliError>) -> String {
     let mut all_warnings: Vec<Value> =
         check.warnings.iter().map(|it| json!({"file": null, "message": it})).collect();
     for file in check.files.iter().filter(|file| file.is_loaded) {
-        all_warnings.extend(
-            warnings(file).map(|it| json!({"file": file.path.to_string_lossy(), "message": it})),
-        );
+        let own = warnings(file, &check.files).into_iter();
+        all_warnings
+            .extend(own.map(|it| json!({"file": file.path.to_string_lossy(), "message": it})));
     }
     let findings = check.findings.as_ref();
     let series = findings.iter().flat_map(|it| &it.report.findings);

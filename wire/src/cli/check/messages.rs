@@ -4,14 +4,15 @@ use std::fmt::Write as _;
 
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::layout::ZONE_PLACEHOLDER;
-use rotabase_sheets::{Answer, Format, Layout};
+use rotabase_sheets::{Answer, Format, Layout, Suggestion, Topic};
 
 use super::input::{InputFile, ReadArguments};
 use super::load::lacks_references;
 use crate::session::Severity;
 
 /// The options of `COPY schedule` that messages mention, with their flags.
-const FLAGS: [(&str, &str); 7] = [
+const FLAGS: [(&str, &str); 8] = [
+    ("CARRIER", "--carrier"),
     ("ENCODING", "--encoding"),
     ("FORMAT", "--format"),
     ("HORIZON", "--horizon"),
@@ -38,7 +39,7 @@ pub(super) fn problems(files: &[InputFile], arguments: &ReadArguments) -> String
         if file.open_questions().next().is_some() {
             continue;
         }
-        lines.push(format!("error: {name}: {}", message(error)));
+        lines.push(format!("error: {name}: {}", message(error, hint(error))));
         let has_bad_rows = file.report.iter().flat_map(|it| &it.sheets).any(|it| it.table.is_ok());
         let has_bad_records = file.format == Format::Ssim
             && error.state == SqlState::BAD_COPY_FILE_FORMAT
@@ -92,16 +93,33 @@ pub(super) fn notices(file: &InputFile) -> impl Iterator<Item = String> {
     let notices = file.notices.iter().filter(|notice| notice.severity != Severity::Warning);
     // Later files and --min-ground-time can register the airports, and the unchecked parts list the others.
     let notices = notices.filter(|it| it.error.table.as_deref() != Some("unregistered_airports"));
-    notices.map(|notice| message(&SqlError { hint: None, ..notice.error.clone() }))
+    notices.map(|notice| message(&notice.error, None))
 }
 
-pub(super) fn warnings(file: &InputFile) -> impl Iterator<Item = String> {
-    file.notices.iter().filter(|it| it.severity == Severity::Warning).map(|it| message(&it.error))
+/// Returns the warnings about `file`, which is one of `files`.
+pub(super) fn warnings(file: &InputFile, files: &[InputFile]) -> Vec<String> {
+    let offers =
+        || file.report.iter().flat_map(|it| it.suggestions.iter().chain(&it.confirmations));
+    let with_hint = |warning: &SqlError| {
+        // A layout needs the shell's quotes and the name of its file.
+        let offer = offers()
+            .find(|it| it.warning.message == warning.message && it.warning.hint == warning.hint);
+        let hint = match offer {
+            Some(Suggestion { choice, .. }) => {
+                Some(format!("{} with {}", choice.text, flag(&choice.answer, file, files)))
+            }
+            None => hint(warning),
+        };
+        message(warning, hint)
+    };
+
+    let warnings = file.notices.iter().filter(|it| it.severity == Severity::Warning);
+    warnings.map(|it| with_hint(&it.error)).collect()
 }
 
-/// Returns the message, followed by the indented context, detail and hint.
-fn message(error: &SqlError) -> String {
-    let parts = [error.context.clone(), error.detail.as_deref().map(with_flags), hint(error)];
+/// Returns the message, followed by the indented context, detail and `hint`.
+fn message(error: &SqlError, hint: Option<String>) -> String {
+    let parts = [error.context.clone(), error.detail.as_deref().map(with_flags), hint];
     let parts = parts.into_iter().flatten();
     parts.fold(with_flags(&error.message), |text, part| format!("{text}\n{}", indented(&part)))
 }
@@ -118,6 +136,7 @@ pub(super) fn hint(error: &SqlError) -> Option<String> {
         Some(Remedy::IgnoreRevisions) => {
             "Check this export without the other versions of its rows."
         }
+        None if Topic::Question.is_of(error) => "Add the flag of one choice for each question.",
         None if error.state == SqlState::CARDINALITY_VIOLATION => {
             "Remove or correct the duplicate."
         }
