@@ -218,7 +218,7 @@ impl<'g> Field<'g> {
             Kind::Minutes => GROUND_TIMES.admits(text, calendar),
             Kind::BlockTime => BLOCK_TIMES.admits(text, calendar),
             Kind::Offset => OFFSETS.admits(text, calendar),
-            Kind::Days => DAYS.admits(text, calendar),
+            Kind::Days => DAYS.admits(text, calendar) || days::has_only_names(text),
             Kind::Mark => {
                 text.chars().count() == 1 || (0..7).any(|day| days::mark(text, day).is_some())
             }

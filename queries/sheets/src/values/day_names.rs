@@ -91,6 +91,11 @@ pub(super) fn parse(text: &str, names: &Names) -> Option<NamedDays> {
     words.with_ranges()
 }
 
+/// Returns whether all words of a text are `names`, even if the signs between them are invalid.
+pub(super) fn has_only(text: &str, names: &Names) -> bool {
+    Words::split(text, names).is_some()
+}
+
 /// The names in a text, and the gaps around them.
 struct Words<'t> {
     /// There is at least one.

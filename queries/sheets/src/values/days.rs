@@ -145,6 +145,11 @@ fn named(text: &str, language: usize) -> Option<Reading<u8>> {
     likely_if(true, day_names::parse(text, &LANGUAGES[language])?.days)
 }
 
+/// Returns whether a text is meant as days, although it may be half a range such as `-Sat`.
+pub(crate) fn has_only_names(text: &str) -> bool {
+    LANGUAGES.iter().any(|names| day_names::has_only(text, names))
+}
+
 /// Returns whether valid days can be a range as well as a list, as `Mon÷Fri` and `1..5` can.
 pub(crate) fn is_doubtful(text: &str) -> bool {
     if let Some(named) = LANGUAGES.iter().find_map(|names| day_names::parse(text, names)) {

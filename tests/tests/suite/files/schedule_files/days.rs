@@ -219,7 +219,7 @@ fn a_fleet_list_asks_only_about_possible_ground_times() {
     assert_loads(&server, &file("17-fleet-with-hours"), "", airplanes, "1");
 
     let with = |headings: &str, cells: &str| format!("Reg,Type,{headings}\nSE-XQD,738,{cells}");
-    for (heading, cell) in [("Flight hours", "21400:30"), ("Burn (kg/h)", "240")] {
+    for (heading, cell) in [("Flight hours", "21400:30"), ("Burn (kg/h)", "450")] {
         assert_loads(&server, &with(heading, cell), "", airplanes, "1");
     }
     assert_loads(&server, &with("MGT,Cleaning time", "40,0:20"), "", airplanes, "1");
