@@ -1,6 +1,7 @@
 // The board's colours: text can be read on its bar, edges and marks are seen on the ground, and none is taken for another,
 // whatever colours an eye can tell apart.
 
+import { WORST_FIRST } from '../board/marks.js';
 import { DARK, LIGHT, systemTheme } from '../board/theme.js';
 import { same } from './server.js';
 
@@ -73,6 +74,9 @@ function distance([l1, a1, b1], [l2, a2, b2]) {
 
 const BARS = ['passenger', 'cargo', 'positioning', 'other'];
 
+/** The shades of a theme's marks by the name of their colour. */
+const marksOf = theme => Object.fromEntries(WORST_FIRST.map(it => [it.colour, theme.marks[it.kind]]));
+
 /** What is wrong with a theme, and its least values. */
 function check(name, theme) {
     const wrong = [];
@@ -87,9 +91,9 @@ function check(name, theme) {
     }
     atLeast('text on what is picked', 'text', contrast(theme.picked.text, theme.picked.fill), TEXT_MIN);
     atLeast('text on the ground', 'text', contrast(theme.text, theme.ground), TEXT_MIN);
-    // The violations that make a rotation impossible to fly share a colour, and differ in form.
-    const { airplane, maintenance, ...marks } = theme.marks;
-    for (const [kind, colour] of Object.entries({ ...marks, airplane, maintenance, now: theme.now, focus: theme.focus, quiet: theme.quiet })) {
+    // Kinds that share a colour differ in form.
+    const marks = marksOf(theme);
+    for (const [kind, colour] of Object.entries({ ...marks, now: theme.now, focus: theme.focus, quiet: theme.quiet })) {
         atLeast(`the mark ${kind}`, 'edge', contrast(colour, theme.ground), EDGE_MIN);
     }
     const groups = {
@@ -115,7 +119,8 @@ function pagesHaveTheSame() {
     const theme = systemTheme();
     const bars = { passenger: 'passenger', cargo: 'cargo', positioning: 'positioning', other: 'charter' };
     const wanted = Object.entries(bars).flatMap(([bar, name]) => [[name, theme[bar].fill], [`${name}-edge`, theme[bar].edge]]);
-    for (const kind of ['ground_time', 'continuity', 'designator']) wanted.push([kind.replace('_', '-'), theme.marks[kind]]);
+    wanted.push(...Object.entries(marksOf(theme)));
+    same(Object.keys(marksOf(theme)), ['red', 'orange', 'purple'], 'the colours of marks');
     for (const [name, colour] of [...wanted, ['ground', theme.ground], ['text', theme.text]]) {
         same(style.getPropertyValue(`--${name}`).trim(), colour, name);
     }

@@ -79,7 +79,7 @@ export class Card {
             ['Inbound turn', before && this.#stay(before)],
             ['Outbound turn', after && this.#stay(after)],
         ];
-        const problems = problemsOf(board, leg).map(({ kind, sign, text }) => make('li', { class: kind }, make('b', { 'aria-hidden': 'true' }, sign), text));
+        const problems = problemsOf(board, leg).map(({ colour, sign, text }) => make('li', { class: colour }, make('b', { 'aria-hidden': 'true' }, sign), text));
         return [
             make('header', {}, make('h2', {}, titleOf(leg)), make('p', { class: 'quiet' }, dayName(leg.day, true))),
             ...problems.length ? [make('ul', { class: 'problems' }, ...problems)] : [],

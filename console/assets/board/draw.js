@@ -3,7 +3,7 @@
 import { coloursOf, contentsOf, drawBar, font, saysAirports, widthOf } from './bar.js';
 import { drawLabel, drawTimes, outerStart, outerLabel, outerWidth } from './labels.js';
 import { WHOLE } from './lines.js';
-import { drawMark, hasWarning } from './marks.js';
+import { drawMark, hasWarning, worst } from './marks.js';
 import { drawPeriod, periodsIn } from './periods.js';
 import { LEVEL, hasDays, hoursStep, levelOf } from './scale.js';
 import { DAY, HOUR, MINUTE, dayOf, duration, weekday } from './time.js';
@@ -161,9 +161,9 @@ function drawOverlap(context, x, y, width, height, hasMarker, look) {
  * @param {number} y @param {number} height @param {Look} look
  */
 function drawBand(context, violations, start, end, y, height, look) {
-    const kind = violations.some(it => it.kind === 'continuity') ? 'continuity' : 'ground_time';
+    const kind = worst(violations.map(it => it.kind));
     const [x, width] = [Math.round(start), Math.round(end) - Math.round(start)];
-    if (width <= 0) return;
+    if (width <= 0 || !kind) return;
     context.fillStyle = look.theme.marks[kind] ?? look.theme.text;
     context.globalAlpha = 0.18;
     context.fillRect(x, y, width, height);
@@ -202,13 +202,13 @@ const LONG_STOP = 6 * HOUR;
 const labelFont = look => font(look, true, 10);
 
 /**
- * Returns the texts on both sides of a marker: the two airports, or the actual and minimum ground time.
+ * Returns the texts on both sides of a marker: the two airports, or the actual and minimum ground time. Other kinds have none.
  * @param {Violation} violation @param {Look} look
  */
 function labelsOf(violation, look) {
     if (look.hour < LABELLED_HOUR_MIN) return { left: '', right: '' };
     if (violation.kind === 'ground_time') return { left: '', right: `${duration(violation.stood ?? 0)} < ${duration(violation.needed ?? 0)}` };
-    const [left = '', right = ''] = (violation.detail ?? '').split(' ');
+    const [left = '', right = ''] = violation.kind === 'continuity' ? (violation.detail ?? '').split(' ') : [];
     return { left, right };
 }
 

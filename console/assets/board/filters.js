@@ -24,7 +24,7 @@ const WORDS = {
  */
 export const nameOf = ({ kind, value }) => {
     if (kind !== 'violations') return `${WORDS[kind]?.[0] ?? kind} ${value}`;
-    return value === 'any' ? 'With violations' : `With violations: ${KINDS[/** @type {import('./marks.js').Kind} */ (value)]?.name ?? value}`;
+    return value === 'any' ? 'With violations' : `With violations: ${KINDS[value]?.name ?? value}`;
 };
 
 /**

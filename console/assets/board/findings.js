@@ -2,6 +2,7 @@
 // between violations use them.
 
 import { overlapsIn } from './lines.js';
+import { WORST_FIRST } from './marks.js';
 
 /** @typedef {import('./lines.js').Line} Line */
 /**
@@ -10,8 +11,9 @@ import { overlapsIn } from './lines.js';
  *    later of two overlapping rotations; time: its departure; end: its arrival, or the end of the turn.
  */
 
+const TURNS = WORST_FIRST.filter(it => it.is_turn).map(it => `'${it.kind}'`);
 const SQL = `SELECT v.kind, l.rotation_id, l.id, extract(epoch FROM l.departure_time)::float8,
-        extract(epoch FROM CASE WHEN v.kind IN ('continuity', 'ground_time')
+        extract(epoch FROM CASE WHEN v.kind IN (${TURNS.join(', ')})
             THEN (SELECT departure_time FROM legs n WHERE n.id = v.other_leg_id) ELSE l.arrival_time END)::float8
     FROM schedule_violations v JOIN legs l
         ON l.id = CASE WHEN v.kind = 'airplane' THEN coalesce(v.other_leg_id, v.leg_id) ELSE v.leg_id END

@@ -89,7 +89,7 @@ export class History {
     async #readCauses(leg, place) {
         const rows = await this.board.remote.rows(CAUSES, [leg.rotation, leg.id]);
         place.replaceChildren(...rows.map(([kind, detail, at, by, note]) => {
-            const sign = KINDS[/** @type {import('./marks.js').Kind} */ (kind)]?.sign ?? '';
+            const sign = KINDS[kind ?? '']?.sign ?? '';
             const since = at === null ? `in ${SCENARIO ? 'this scenario' : 'an unknown change'}` : `by ${by}, ${said(new Date(at ?? ''))}${note ? `: ${note}` : ''}`;
             return make('p', { title: detail ?? '' }, `${sign} ${since}`);
         }));

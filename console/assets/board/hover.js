@@ -95,8 +95,7 @@ function showHead(board, card, line) {
  * Returns the symbol and description of each kind of violation.
  * @param {Set<string>} kinds
  */
-const titlesOf = kinds => [...kinds]
-    .map(it => KINDS[/** @type {import('./marks.js').Kind} */ (it)]).map(it => `${it.sign} ${it.title}`);
+const titlesOf = kinds => [...kinds].map(it => `${KINDS[it].sign} ${KINDS[it].title}`);
 
 /** @param {Board} board @param {HTMLElement} card @param {number} x @param {number} top @param {string[]} texts */
 function put(board, card, x, top, [title = '', ...texts]) {

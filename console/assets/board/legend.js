@@ -1,6 +1,6 @@
 // The legend, which a button in the status bar opens: the colours of bars, and the markers of violations and warnings.
 
-import { KINDS, WORST_FIRST, drawMark } from './marks.js';
+import { WORST_FIRST, drawMark } from './marks.js';
 import { menu } from './menu.js';
 import { make } from './page.js';
 import { look } from './theme.js';
@@ -20,9 +20,9 @@ export function legendOf(board) {
     if (board.reading.hasSurface) colours.push(['surface', 'Surface']);
     const hasPeriods = board.schedule.periods.size > 0;
     if (hasPeriods) colours.push(['maintenance', 'Maintenance']);
-    const marks = WORST_FIRST.filter(kind => hasPeriods || kind !== 'maintenance').map(kind => ({
-        kind: String(kind),
-        name: KINDS[kind].title,
+    const marks = WORST_FIRST.filter(it => hasPeriods || it.kind !== 'maintenance').map(it => ({
+        kind: it.kind,
+        name: it.title,
         title: 'Violation',
     }));
     const name = board.schedule.hasHouseRules ? 'Type mismatch or house rule' : 'Type mismatch';

@@ -2,14 +2,23 @@
 
 /** @typedef {import('./theme.js').Look} Look */
 
-/** The text symbol of each kind of violation, and its names in sentences and in headings. */
-export const KINDS = {
-    continuity: { sign: '≠', name: 'station mismatch', title: 'Station mismatch' },
-    airplane: { sign: '‖', name: 'overlap', title: 'Overlapping rotations' },
-    ground_time: { sign: '▲', name: 'ground time', title: 'Below minimum ground time' },
-    maintenance: { sign: '×', name: 'maintenance conflict', title: 'Maintenance conflict' },
-    designator: { sign: '=', name: 'duplicate flight number', title: 'Duplicate flight number' },
-};
+/**
+ * A kind of violation. The server's `ViolationKind` describes the fields.
+ * @typedef {{ kind: string, title: string, name: string, sign: string, colour: typeof COLOURS[number],
+ *    is_turn: boolean, has_fixes: boolean }} Kind
+ */
+
+/** The colours of markers, from the most to the least severe. */
+export const COLOURS = /** @type {const} */ (['red', 'orange', 'purple']);
+
+/** @type {Kind[]} */
+const listed = JSON.parse(document.getElementById('board')?.dataset.kinds ?? '[]');
+
+/** All kinds of violations. */
+export const WORST_FIRST = COLOURS.flatMap(colour => listed.filter(it => it.colour === colour));
+
+/** The kinds of violations by their names in SQL. */
+export const KINDS = Object.fromEntries(WORST_FIRST.map(it => [it.kind, it]));
 
 /** The warning for a leg that is planned for another aircraft type. It is not a violation. */
 export const MISMATCH = { sign: '◆', title: 'Aircraft type mismatch' };
@@ -41,18 +50,13 @@ export const breaches = new Map();
  */
 export const hasWarning = (leg, type) => isMismatch(leg, type) || breaches.has(leg.id);
 
-/** @typedef {keyof typeof KINDS} Kind */
-
-/** @type {Kind[]} */
-export const WORST_FIRST = ['continuity', 'airplane', 'maintenance', 'ground_time', 'designator'];
-
 /**
  * Returns the most severe of the given kinds.
- * @param {Iterable<string>} kinds @returns {Kind|null}
+ * @param {Iterable<string>} kinds @returns {string|null}
  */
 export function worst(kinds) {
     const there = new Set(kinds);
-    return WORST_FIRST.find(kind => there.has(kind)) ?? null;
+    return WORST_FIRST.find(it => there.has(it.kind))?.kind ?? null;
 }
 
 /**
@@ -62,9 +66,10 @@ export function worst(kinds) {
  */
 export function drawMark(context, kind, x, y, size, look) {
     const colour = look.theme.marks[kind] ?? look.theme.text;
+    const sign = KINDS[kind]?.sign;
     const half = size / 2;
     context.beginPath();
-    if (kind === 'ground_time') {
+    if (sign === '▲') {
         context.fillStyle = colour;
         context.moveTo(x, y - half);
         context.lineTo(x + half + 0.5, y + half);
@@ -82,30 +87,36 @@ export function drawMark(context, kind, x, y, size, look) {
         context.strokeStyle = look.theme.warning.edge;
         context.lineWidth = 1;
         context.stroke();
-    } else if (kind === 'designator') {
-        drawSign(context, kind, x, y, size, colour);
+    } else if (sign === '=') {
+        drawSign(context, sign, x, y, size, colour);
     } else {
-        // These violations make a rotation impossible to fly, so they get a filled badge.
         const side = Math.round(size + 3);
         const [left, top] = [Math.round(x - side / 2), Math.round(y - side / 2)];
         context.fillStyle = colour;
         context.fillRect(left, top, side, side);
-        drawSign(context, kind, left + side / 2, top + side / 2, size - 1, look.theme.ground);
+        drawSign(context, sign, left + side / 2, top + side / 2, size - 1, look.theme.ground);
     }
 }
 
 /**
- * Draws `=`, `≠`, `‖` or `×`.
- * @param {CanvasRenderingContext2D} context @param {string} kind @param {number} x @param {number} y
+ * Draws `=`, `≠`, `‖` or `×` with strokes, and any other sign as text.
+ * @param {CanvasRenderingContext2D} context @param {string} sign @param {number} x @param {number} y
  * @param {number} size @param {string} colour
  */
-function drawSign(context, kind, x, y, size, colour) {
+function drawSign(context, sign, x, y, size, colour) {
+    if (!'=≠‖×'.includes(sign)) {
+        context.save();
+        Object.assign(context, { font: `700 ${size + 3}px sans-serif`, fillStyle: colour, textAlign: 'center', textBaseline: 'middle' });
+        context.fillText(sign, x, y + 0.5);
+        context.restore();
+        return;
+    }
     const [half, third] = [size / 2, size / 4.5];
     for (const side of [-third, third]) {
-        if (kind === 'airplane') {
+        if (sign === '‖') {
             context.moveTo(x + side, y - half);
             context.lineTo(x + side, y + half);
-        } else if (kind === 'maintenance') {
+        } else if (sign === '×') {
             context.moveTo(x - half + 1, y + Math.sign(side) * (half - 1));
             context.lineTo(x + half - 1, y - Math.sign(side) * (half - 1));
         } else {
@@ -113,7 +124,7 @@ function drawSign(context, kind, x, y, size, colour) {
             context.lineTo(x + half, y + side);
         }
     }
-    if (kind === 'continuity') {
+    if (sign === '≠') {
         context.moveTo(x - third, y + half + 0.5);
         context.lineTo(x + third, y - half - 0.5);
     }

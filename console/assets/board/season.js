@@ -1,14 +1,11 @@
 // The season overview above the time axis. It shows all violations, and dragging in it scrolls the board.
 
 import { font, widthOf } from './bar.js';
-import { drawMark } from './marks.js';
+import { COLOURS, KINDS, drawMark } from './marks.js';
 import { look } from './theme.js';
 import { DAY, dateOf, dayOf, monthName } from './time.js';
 
 /** @typedef {import('./board.js').Board} Board */
-
-/** The kinds of violations in each row of the overview. */
-const ROWS = [['continuity', 'airplane', 'maintenance'], ['ground_time'], ['designator']];
 
 export class Season {
     #isWaiting = false;
@@ -116,20 +113,20 @@ export class Season {
     }
 
     /**
-     * Draws the violation markers, with one row for each group of kinds that occurs.
+     * Draws the violation markers, with one row for each colour that occurs.
      * @param {CanvasRenderingContext2D} context @param {number} width @param {number} top @param {number} height
      */
     #drawFindings(context, width, top, height) {
         const { findings, season: [first] } = this.board;
         const perPixel = this.#perPixel;
-        const there = new Set(findings.all.map(it => it.kind));
-        const rows = ROWS.filter(kinds => kinds.some(it => there.has(it)));
+        const there = new Set(findings.all.map(it => KINDS[it.kind].colour));
+        const rows = COLOURS.filter(colour => there.has(colour));
         const row = (height - top - 2) / Math.max(2, rows.length);
         const size = Math.min(7 * look.em, row - 1);
-        for (const [index, kinds] of rows.entries()) {
+        for (const [index, colour] of rows.entries()) {
             let free = -Infinity;
             for (const { time, kind } of findings.all) {
-                if (!kinds.includes(kind)) continue;
+                if (KINDS[kind].colour !== colour) continue;
                 const x = (time - first) / perPixel;
                 if (x < free || x > width) continue;
                 drawMark(context, kind, Math.max(size / 2, x), top + row * (index + 0.5), size, look);

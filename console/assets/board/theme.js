@@ -1,6 +1,7 @@
 // The board's colours. Fills, outlines and markers were calculated to be distinguishable with every type of colour
 // blindness and to contrast with their backgrounds. Check both properties again after changing a colour.
 
+import { WORST_FIRST } from './marks.js';
 import { UTC } from './time.js';
 
 /**
@@ -17,6 +18,12 @@ import { UTC } from './time.js';
  *    A legend entry: a colour and its label.
  */
 
+/**
+ * Returns the colour of each kind of violation in a theme.
+ * @param {Record<import('./marks.js').Kind['colour'], string>} shades
+ */
+const marksOf = shades => Object.fromEntries(WORST_FIRST.map(it => [it.kind, shades[it.colour]]));
+
 /** @type {Theme} */
 export const LIGHT = {
     passenger: { fill: '#C5DDF7', edge: '#2B6CA6' },
@@ -27,7 +34,7 @@ export const LIGHT = {
     maintenance: { fill: '#E9E4DA', edge: '#6B5B3E' },
     warning: { fill: '#FFC21A', edge: '#5C3D00' },
     picked: { fill: '#0B3A63', text: '#FFFFFF' },
-    marks: { ground_time: '#B83A00', continuity: '#850028', airplane: '#850028', maintenance: '#850028', designator: '#7A3E9D' },
+    marks: marksOf({ red: '#850028', orange: '#B83A00', purple: '#7A3E9D' }),
     ground: '#FFFFFF', cell: '#C5DDF7', text: '#14202B', quiet: '#55616D', row: '#E6EAEE', hour: '#EEF1F4', day: '#B9C2CB',
     weekend: '#F4F6F9', night: 'rgba(20, 50, 90, 0.045)', now: '#C0182B', focus: '#0B5CAD',
 };
@@ -42,7 +49,7 @@ export const DARK = {
     maintenance: { fill: '#332E24', edge: '#B9A888' },
     warning: { fill: '#FFC21A', edge: '#12181E' },
     picked: { fill: '#CFE6FF', text: '#0B1B2B' },
-    marks: { ground_time: '#FF8A4C', continuity: '#FF3D71', airplane: '#FF3D71', maintenance: '#FF3D71', designator: '#C99AE8' },
+    marks: marksOf({ red: '#FF3D71', orange: '#FF8A4C', purple: '#C99AE8' }),
     ground: '#12181E', cell: '#1B4A75', text: '#F2F6FA', quiet: '#A3AFBB', row: '#232C35', hour: '#1C242C', day: '#46525E',
     weekend: '#192129', night: 'rgba(0, 0, 0, 0.22)', now: '#FF6B7A', focus: '#7DB7EA',
 };
@@ -60,7 +67,7 @@ const FORCED = {
     maintenance: { fill: 'Canvas', edge: 'GrayText' },
     warning: { fill: 'CanvasText', edge: 'Canvas' },
     picked: { fill: 'Highlight', text: 'HighlightText' },
-    marks: { ground_time: 'CanvasText', continuity: 'CanvasText', airplane: 'CanvasText', maintenance: 'CanvasText', designator: 'CanvasText' },
+    marks: marksOf({ red: 'CanvasText', orange: 'CanvasText', purple: 'CanvasText' }),
     ground: 'Canvas', cell: 'GrayText', text: 'CanvasText', quiet: 'CanvasText', row: 'GrayText', hour: 'Canvas', day: 'CanvasText',
     weekend: 'Canvas', night: 'Canvas', now: 'Highlight', focus: 'Highlight',
 };

@@ -87,18 +87,22 @@ function conflictText(leg, period, problem) {
 /**
  * Describes a leg's violations and warnings.
  * @param {Board} board @param {Leg} leg
- * @returns {{ kind: string, sign: string, text: string }[]}
+ * @returns {{ colour: string, sign: string, text: string }[]}
  */
 export function problemsOf(board, leg) {
     const line = board.lineOf(leg);
     const { before, after } = staysOf(board, leg);
-    /** @type {[import('./marks.js').Kind, string][]} */
+    /** @type {[string, string][]} */
     const found = [];
     for (const stay of [before, after]) {
         if (!stay) continue;
         const mismatch = stay === before ? `previous leg arrives ${stay.leg.to}, departs ${leg.from}` : `arrives ${leg.to}, next leg departs ${stay.leg.from}`;
         if (stay.airport !== (stay === before ? leg : stay.leg).from) found.push(['continuity', `Station mismatch: ${mismatch}`]);
         if (stay.minutes < stay.needed) found.push(['ground_time', `Ground time at ${stay.airport} ${duration(stay.minutes)}, minimum ${duration(stay.needed)}`]);
+    }
+    // The server describes the violations of all other rules about turns.
+    for (const { kind, detail } of [...board.store.before(leg), ...board.store.after(leg)]) {
+        if (KINDS[kind].is_turn && kind !== 'continuity' && kind !== 'ground_time') found.push([kind, `${KINDS[kind].title}: ${detail}`]);
     }
     for (const { name } of line?.registration ? rotationsBeside(line, leg) : []) {
         found.push(['airplane', `Overlapping rotations: ${line?.registration} also flies ${name ?? 'another rotation'}`]);
@@ -108,11 +112,11 @@ export function problemsOf(board, leg) {
         if (kind === 'maintenance') found.push([kind, conflictText(leg, line?.periods.find(it => it.id === conflict?.period), conflict?.problem)]);
     }
     if (leg.isShared) found.push(['designator', `Duplicate flight number: ${flightOf(leg)} ex ${leg.from}`]);
-    const violations = found.map(([kind, text]) => ({ kind, sign: KINDS[kind].sign, text }));
+    const violations = found.map(([kind, text]) => ({ colour: KINDS[kind].colour, sign: KINDS[kind].sign, text }));
 
     const warnings = (breaches.get(leg.id) ?? []).map(([rule, message]) => `House rule ${rule}: ${message}`);
     if (isMismatch(leg, line?.type)) warnings.unshift(`${MISMATCH.title}: planned ${leg.type}, ${line?.registration} is ${line?.type}`);
-    return [...violations, ...warnings.map(text => ({ kind: 'type', sign: MISMATCH.sign, text }))];
+    return [...violations, ...warnings.map(text => ({ colour: 'warning', sign: MISMATCH.sign, text }))];
 }
 
 /**

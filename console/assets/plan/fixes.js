@@ -2,7 +2,7 @@
 // board, and a click applies it.
 
 import { ApiError } from '../board/fetch.js';
-import { KINDS } from '../board/marks.js';
+import { KINDS, WORST_FIRST } from '../board/marks.js';
 import { button, make } from '../board/page.js';
 import { staysOf } from '../board/words.js';
 import { pickedLegs } from './actions.js';
@@ -12,9 +12,10 @@ import { quoted } from './statements.js';
 
 /** @typedef {import('../board/board.js').Board} Board */
 /** @typedef {import('./hand.js').Change} Change */
-/** @typedef {{ kind: 'continuity'|'ground_time'|'maintenance', leg: string }} Subject */
+/** @typedef {{ kind: string, leg: string }} Subject */
 
-const FIXABLE = /** @type {const} */ (['continuity', 'ground_time', 'maintenance']);
+/** The kinds of violations that have fixes, starting with those of turns. */
+const FIXABLE = WORST_FIRST.filter(it => it.has_fixes).sort((a, b) => Number(b.is_turn) - Number(a.is_turn));
 
 /** The fixes of a future leg leave departed legs alone. */
 const FIXES = `SELECT description, fix FROM legs,
@@ -34,7 +35,7 @@ function subjectsOf(board) {
     const previous = staysOf(board, leg).before?.leg;
     const inbound = previous ? board.store.after(previous).filter(it => it.other === leg.id) : [];
     return [inbound, board.store.after(leg)].flatMap(found =>
-        FIXABLE.flatMap(kind =>
+        FIXABLE.flatMap(({ kind }) =>
             found
                 .filter(it => it.kind === kind)
                 .slice(0, 1)

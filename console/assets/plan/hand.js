@@ -2,7 +2,7 @@
 
 import { DAY, MINUTE, isoDay } from '../board/time.js';
 import { flightOf } from '../board/bar.js';
-import { isMismatch } from '../board/marks.js';
+import { isMismatch, worst } from '../board/marks.js';
 import { asShown, evaluate } from './draft.js';
 import { shiftName } from './moments.js';
 import { newId, newRotation, place } from './statements.js';
@@ -188,10 +188,8 @@ export class Hand {
         if (new Set(this.from.values()).size > 1 || this.distant.get(line.id) === null) return null;
         const { conflict, appeared } = evaluate(this.board, line, this.#placed(this.shift, line), undefined, this.distant.get(line.id) ?? []);
         if (conflict) return 'blocked';
-        for (const kind of /** @type {const} */ (['continuity', 'airplane', 'maintenance', 'ground_time'])) {
-            if (appeared.some(it => it.kind === kind)) return kind;
-        }
-        return this.legs.some(leg => isMismatch(leg, line.type)) ? 'type' : 'fits';
+        const kind = /** @type {Sign|null} */ (worst(appeared.map(it => it.kind)));
+        return kind ?? (this.legs.some(leg => isMismatch(leg, line.type)) ? 'type' : 'fits');
     }
 
     /** A short description of the move. */

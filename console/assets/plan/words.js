@@ -21,7 +21,7 @@ export const counted = (number, one, many = `${one}s`) => `${number.toLocaleStri
  * Returns the symbol for a kind of violation.
  * @param {string} kind
  */
-export const signOf = kind => KINDS[/** @type {keyof typeof KINDS} */ (kind)]?.sign ?? '';
+export const signOf = kind => KINDS[kind]?.sign ?? '';
 
 /**
  * Returns a text from the database as a sentence with the console's terms.
@@ -46,7 +46,7 @@ export function violationText({ kind, days, pattern: { leg: [flight, from, to], 
         airplane: next ? `its rotation overlaps that of ${next}` : 'its rotation has several aircraft',
         maintenance: 'conflict with maintenance of the aircraft',
     };
-    return `${signOf(kind)} ${flight} on ${dayName(Date.parse(days[0]) / 86400e3)}: ${rules[kind]}`;
+    return `${signOf(kind)} ${flight} on ${dayName(Date.parse(days[0]) / 86400e3)}: ${rules[kind] ?? `${KINDS[kind].name} at ${to}`}`;
 }
 
 /**

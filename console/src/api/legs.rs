@@ -30,6 +30,7 @@ use uuid::Uuid;
 use super::lines::TO_2000;
 use crate::error::Result;
 use crate::exchange::filter::{FilterTerm, unassigned_condition};
+use crate::format::ViolationKind;
 use crate::sessions::{AuthenticatedRequest, Plan, TextRow, fetch, fetch_optional, group_reads};
 
 const FORMAT: u32 = 1;
@@ -125,20 +126,26 @@ const DAYS: &str = "SELECT rotation_id, day - date '1970-01-01', legs, minutes
         FROM legs WHERE rotation_id IN (SELECT unnest($1::uuid[])) AND departure_time >= $2 AND departure_time < $3
         GROUP BY 1, 2) totals";
 
-/// Queries for the violations of rotations: their kind, both legs and the details that the board's marker shows.
-const VIOLATIONS: [&str; 3] = [
-    "SELECT 'ground_time', rotation_id, leg_id, next_leg_id, airport, \
-            extract(epoch FROM ground_time)::int8 / 60,
-            extract(epoch FROM required)::int8 / 60 FROM ground_time_violations \
-            WHERE rotation_id = ANY ($1::uuid[])",
-    "SELECT 'continuity', rotation_id, leg_id, next_leg_id, \
-         arrival_airport || ' ' || next_departure_airport, null, null
-     FROM continuity_violations WHERE rotation_id = ANY ($1::uuid[])",
-    "SELECT kind, rotation_id, leg_id, other_leg_id, CASE WHEN kind = 'airplane' \
-         THEN registration ELSE detail END, null, null
-     FROM schedule_violations WHERE kind IN ('airplane', 'maintenance') \
-         AND rotation_id = ANY ($1::uuid[])",
-];
+/// Returns the queries for the violations of rotations: their kind, both legs and the details that the board shows.
+fn violation_queries() -> [String; 3] {
+    const GROUND_TIMES: &str = "SELECT 'ground_time', rotation_id, leg_id, next_leg_id, airport,
+            extract(epoch FROM ground_time)::int8 / 60, extract(epoch FROM required)::int8 / 60
+        FROM ground_time_violations WHERE rotation_id = ANY ($1::uuid[])";
+    const MISMATCHES: &str = "SELECT 'continuity', rotation_id, leg_id, next_leg_id,
+            arrival_airport || ' ' || next_departure_airport, null, null
+        FROM continuity_violations WHERE rotation_id = ANY ($1::uuid[])";
+
+    let kinds = ViolationKind::sql_list(|it| {
+        !matches!(it.kind, "ground_time" | "continuity" | "designator")
+    });
+    let others = format!(
+        "SELECT kind, rotation_id, leg_id, other_leg_id,
+            CASE WHEN kind = 'airplane' THEN registration ELSE detail END, null, null
+        FROM schedule_violations WHERE kind IN ({kinds}) AND rotation_id = ANY ($1::uuid[])"
+    );
+    [GROUND_TIMES.to_owned(), MISMATCHES.to_owned(), others]
+}
+
 const DESIGNATORS: &str =
     "SELECT 'designator', null, leg_id, null, null, null, null FROM designator_violations
     WHERE day_of_origin BETWEEN $1::timestamptz::date - 1 AND $2::timestamptz::date + 1";
@@ -179,7 +186,7 @@ fn legs(
         let (mut rows, mut violations) = (Vec::new(), Vec::<TextRow>::new());
         if !body.rotations.is_empty() {
             rows = read(session, LEGS, &parameters).await?;
-            for sql in VIOLATIONS {
+            for sql in &violation_queries() {
                 violations.extend(fetch::<TextRow>(session, sql, &parameters[..1]).await?);
             }
         }

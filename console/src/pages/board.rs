@@ -6,9 +6,11 @@ use axum::Extension;
 use axum::response::Response;
 use maud::html;
 use rotabase_queries::error::SqlState;
+use serde_json::json;
 
 use super::common::{Reader, layout};
 use crate::api::live::Live;
+use crate::format::KINDS;
 
 pub(super) async fn page(
     Reader(request): Reader,
@@ -30,7 +32,9 @@ pub(super) async fn page(
     };
     let body = html! {
         @if is_empty { p.note { (layout::empty_schedule(&request).await) } }
-        main #board data-position=(live.positions()) { noscript { p.note { "The board requires JavaScript. The other pages work without it." } } }
+        main #board data-position=(live.positions()) data-kinds=(json!(*KINDS)) {
+            noscript { p.note { "The board requires JavaScript. The other pages work without it." } }
+        }
     };
     layout::page(&request, "/", "Board", more, body).await
 }

@@ -6,21 +6,12 @@ use rotabase_queries::types::wording::listed;
 use serde::Serialize;
 
 use super::counts::{Counts, LegCounts};
-use crate::format::{counted, grouped, shift};
+use crate::format::{KINDS, ViolationKind, counted, grouped, shift};
 
 /// The maximum number of aircraft that a description names.
 const NAMED_MAX: usize = 4;
 
 const UNCHANGED: &str = "Nothing changes";
-
-/// The kinds of violations, with their nouns in the singular and the plural.
-const VIOLATIONS: [(&str, &str, &str); 5] = [
-    ("ground_time", "short turn", "short turns"),
-    ("continuity", "station mismatch", "station mismatches"),
-    ("designator", "duplicate flight number", "duplicate flight numbers"),
-    ("airplane", "overlap of rotations", "overlaps of rotations"),
-    ("maintenance", "maintenance conflict", "maintenance conflicts"),
-];
 
 /// One line of a preview.
 #[derive(Debug, Serialize)]
@@ -198,8 +189,10 @@ fn of_objects(counts: &Counts, placements: &Placements, additions: &Additions) -
 
 /// Returns the number and the noun of each kind of violation that occurs.
 fn by_kind(counts: &BTreeMap<String, usize>) -> impl Iterator<Item = (String, &'static str)> {
-    VIOLATIONS.into_iter().filter_map(|(kind, one, many)| {
-        counts.get(kind).map(|&count| (grouped(count), if count == 1 { one } else { many }))
+    KINDS.iter().filter_map(|ViolationKind { kind, nouns: [one, many], .. }| {
+        counts
+            .get(*kind)
+            .map(|&count| (grouped(count), if count == 1 { one } else { many }.as_str()))
     })
 }
 

@@ -7,9 +7,9 @@ use maud::{Markup, html};
 
 use crate::changes::{ChangeRow, Difference, Extent, LEGS_MAX, flight, history, text};
 use crate::error::Result;
-use crate::format::{Address, counted, grouped, or_blank, time};
+use crate::format::{Address, ViolationKind, counted, grouped, or_blank, time};
 use crate::pages::common::fields::{FIELDS, RotationLabels, RowFormat, zone};
-use crate::pages::common::{KINDS, Reader, Times, layout, listing, sign};
+use crate::pages::common::{Reader, Times, layout, listing, sign};
 use crate::sessions::{AuthenticatedRequest, array};
 
 /// Two limits on the legs of a change. Up to the first, its details load automatically. Up to the second, they load on
@@ -181,7 +181,7 @@ async fn effects(request: &AuthenticatedRequest, id: &str) -> Result<Markup> {
         span.effects data-part {
             @if rows.is_empty() { span.quiet { "none" } }
             @for (kind, appeared, ended) in &rows {
-                @let name = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.2);
+                @let name = ViolationKind::find(kind).map_or(kind.as_str(), |it| it.label);
                 span.effect {
                     (sign(kind)) " " (name) " "
                     @if *appeared > 0 { span.badge.bad { (grouped(appeared)) " new" } " " }

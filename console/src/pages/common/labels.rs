@@ -3,16 +3,7 @@
 use maud::{Markup, html};
 
 use crate::changes::Pattern;
-use crate::format::time;
-
-/// The kinds of violations: the SQL name, the symbol on the board and the display name.
-pub(crate) const KINDS: [(&str, &str, &str); 5] = [
-    ("ground_time", "▲", "Ground time"),
-    ("continuity", "≠", "Station mismatch"),
-    ("designator", "=", "Duplicate flight"),
-    ("airplane", "‖", "Overlap"),
-    ("maintenance", "×", "Maintenance"),
-];
+use crate::format::{ViolationKind, time};
 
 impl Pattern {
     /// Renders the rule that is broken, as in `Ground time at DEL 1:45, minimum 2:00`.
@@ -32,7 +23,9 @@ impl Pattern {
                 ("continuity", Some([_, next_from, _]), _) => { "Station mismatch: arrives " b { (to) } ", next leg departs " b { (next_from) } }
                 ("designator", ..) => { "Duplicate flight number: " b { (flight) " ex " (from) } }
                 ("maintenance", ..) => { "Conflict with " b { "maintenance" } " of the aircraft" }
-                (_, other, _) => { b { @if other.is_none() { "Rotation has several aircraft" } @else { "Overlapping rotations" } } }
+                ("airplane", None, _) => { b { "Rotation has several aircraft" } }
+                ("airplane", ..) => { b { "Overlapping rotations" } }
+                (kind, ..) => { (ViolationKind::find(kind).map_or(kind, |it| it.label)) " at " b { (to) } }
             }
         }
     }
@@ -51,6 +44,9 @@ impl Pattern {
 
 /// Renders the symbol of a kind of violation.
 pub(crate) fn sign(kind: &str) -> Markup {
-    let sign = KINDS.iter().find(|it| it.0 == kind).map_or("", |it| it.1);
-    html! { span.sign.{ (kind) } aria-hidden="true" { (sign) } }
+    html! {
+        @if let Some(ViolationKind { sign, colour, .. }) = ViolationKind::find(kind) {
+            span.sign.{ (<&str>::from(*colour)) } aria-hidden="true" { (sign) }
+        }
+    }
 }

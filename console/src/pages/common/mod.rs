@@ -18,7 +18,7 @@ pub(crate) mod wording;
 
 pub(crate) use alarm::{LAG_MAX, is_lagging};
 pub(crate) use form::{KEY_FIELD, key_and_version, key_field};
-pub(crate) use labels::{KINDS, sign};
+pub(crate) use labels::sign;
 pub(crate) use layout::named;
 pub(crate) use listing::{ROWS, SortColumn};
 pub(crate) use preview::{Submitted, type_mismatches};

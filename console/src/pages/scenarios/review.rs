@@ -11,10 +11,8 @@ use super::groups::Heading;
 use super::{entries, groups};
 use crate::changes::BreachChanges;
 use crate::error::{HttpError, Result};
-use crate::format::{counted, grouped, time};
-use crate::pages::common::{
-    COUNT_UNASSIGNED, KINDS, Times, breaches, key_field, layout, listing, saved,
-};
+use crate::format::{KINDS, counted, grouped, time};
+use crate::pages::common::{COUNT_UNASSIGNED, Times, breaches, key_field, layout, listing, saved};
 use crate::sessions::{AuthenticatedRequest, array};
 
 /// The query parameters of the page.
@@ -117,7 +115,7 @@ pub(crate) async fn comparison(request: &AuthenticatedRequest) -> Result<Markup>
         ("unassigned", "Unassigned legs"),
     ];
     let columns: Vec<_> =
-        counts.into_iter().chain(KINDS.map(|(kind, _, title)| (kind, title))).collect();
+        counts.into_iter().chain(KINDS.iter().map(|it| (it.kind, it.label))).collect();
     let total = |of: &BTreeMap<String, i64>, name: &str| of.get(name).copied().unwrap_or(0);
     let shown = |name: &str, total: i64| {
         if name == "minutes" { time::duration(total.abs()) } else { grouped(total.unsigned_abs()) }

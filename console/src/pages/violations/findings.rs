@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::changes::{Pattern, given_name};
 use crate::error::{Result, SqlResult};
-use crate::format::{Address, or_blank};
+use crate::format::{Address, ViolationKind, or_blank};
 use crate::pages::common::{SortColumn, Times, listing};
 use crate::sessions::{AuthenticatedRequest, FromRow, Row};
 
@@ -112,9 +112,10 @@ impl Filter {
 
     /// Returns a FROM and WHERE clause for the violations that match `find` and `series`, with its two parameters.
     fn source(&self) -> (String, Vec<Option<String>>) {
+        let turns = ViolationKind::sql_list(|it| it.is_turn);
         let sql = format!(
             "FROM (SELECT v.*, r.name AS rotation_name,
-                    CASE WHEN kind IN ('ground_time', 'continuity') THEN destination ELSE origin END AS airport,
+                    CASE WHEN kind IN ({turns}) THEN destination ELSE origin END AS airport,
                     floor(date_part('epoch', departure_time - now()) / 86400)::int8 AS days
                 FROM ({VIOLATIONS}) v LEFT JOIN rotations r ON r.id = v.rotation_id) v
             WHERE ($1 = '' OR strpos(upper(concat_ws(' ', flight, next_flight, airport, registration, rotation_name)), upper($1)) > 0)

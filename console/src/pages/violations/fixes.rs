@@ -12,9 +12,6 @@ use crate::error::Result;
 use crate::pages::common::{Reader, key_field, layout};
 use crate::sessions::AuthenticatedRequest;
 
-/// The kinds of violations that have fixes.
-pub(super) const FIXABLE: [&str; 3] = ["ground_time", "continuity", "maintenance"];
-
 /// The query parameters that identify a violation.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]

@@ -8,8 +8,8 @@ use rotabase_queries::planning::check::FindingKind;
 use serde::Deserialize;
 
 use crate::error::{Result, SqlResult};
-use crate::format::{grouped, or_blank, time};
-use crate::pages::common::{KINDS, Reader, layout, listing};
+use crate::format::{KINDS, grouped, or_blank, time};
+use crate::pages::common::{Reader, layout, listing};
 use crate::sessions::{AuthenticatedRequest, FromRow, Row, array};
 
 pub(super) const PATH: &str = "/violations/further";
@@ -102,7 +102,8 @@ async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFind
             WHERE kind <> ALL ($1::text[]) {ORDER} {}) shown {ORDER}",
         listing::limit(page)
     );
-    let rows: Vec<Finding> = request.query(sql, vec![array(KINDS.map(|(kind, ..)| kind))]).await?;
+    let rows: Vec<Finding> =
+        request.query(sql, vec![array(KINDS.iter().map(|it| it.kind))]).await?;
 
     let table = html! {
         table.rows {

@@ -8,13 +8,12 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::findings::{COLUMNS, Filter, Group, Series, TIMES, Tally, count};
-use super::fixes::FIXABLE;
 use super::{findings, further, house_rules, series_fix, unchecked};
 use crate::changes::given_name;
 use crate::error::Result;
-use crate::format::{Address, counted, grouped, or_blank, time};
+use crate::format::{Address, KINDS, ViolationKind, counted, grouped, or_blank, time};
 use crate::pages::common::{
-    KINDS, Reader, Times, layout, listing, named, plan_season_button, saved, sign,
+    Reader, Times, layout, listing, named, plan_season_button, saved, sign,
 };
 use crate::sessions::{AuthenticatedRequest, Rights, array};
 
@@ -120,7 +119,7 @@ fn kinds(request: &AuthenticatedRequest, all: &[Tally], filter: &Filter) -> Mark
                 }
                 // Many schedules have no maintenance periods.
                 @let has_tab = |kind: &str| kind != "maintenance" || filter.kind == kind || count(all, filter, "kind", kind) > 0;
-                @for (kind, _, name) in KINDS.into_iter().filter(|it| has_tab(it.0)) {
+                @for (kind, name) in KINDS.iter().map(|it| (it.kind, it.label)).filter(|it| has_tab(it.0)) {
                     a href=(filter.address(request).with("kind", kind)) aria-current=[(filter.kind == kind).then_some("true")] {
                         (sign(kind)) " " (name) " " b { (grouped(count(all, filter, "kind", kind))) }
                     }
@@ -227,7 +226,7 @@ fn row(request: &AuthenticatedRequest, series: &Series, filter: &Filter, rights:
                 @if pattern.kind == "continuity" && rights.insert {
                     div { a href=(request.link_to_leg(&nearest.leg).with("do", "ferry")) { "Insert ferry flight" } }
                 }
-                @if rights.update && FIXABLE.contains(&pattern.kind.as_str()) {
+                @if rights.update && ViolationKind::find(&pattern.kind).is_some_and(|it| it.has_fixes) {
                     @if series.count > 1 {
                         @let by = if pattern.kind == "ground_time" { "delay" } else { "aircraft" };
                         div { a href=(filter.on(request.link(series_fix::PATH)).with("series", &series.key).with("by", by)) { b { "Fix the series…" } } }

@@ -1,0 +1,114 @@
+//! The kinds of violations, as all pages and the board name and mark them. The board gets the list as JSON.
+
+use std::sync::LazyLock;
+
+use serde::Serialize;
+
+/// All kinds, in the order in which pages list them.
+pub(crate) static KINDS: LazyLock<Vec<ViolationKind>> = LazyLock::new(|| {
+    vec![
+        ViolationKind {
+            title: "Below minimum ground time",
+            nouns: ["short turn", "short turns"].map(String::from),
+            is_turn: true,
+            has_fixes: true,
+            ..ViolationKind::new("ground_time", "Ground time", '▲', Colour::Orange)
+        },
+        ViolationKind {
+            nouns: ["station mismatch", "station mismatches"].map(String::from),
+            is_turn: true,
+            has_fixes: true,
+            ..ViolationKind::new("continuity", "Station mismatch", '≠', Colour::Red)
+        },
+        ViolationKind {
+            title: "Duplicate flight number",
+            name: "duplicate flight number".into(),
+            nouns: ["duplicate flight number", "duplicate flight numbers"].map(String::from),
+            ..ViolationKind::new("designator", "Duplicate flight", '=', Colour::Purple)
+        },
+        ViolationKind {
+            title: "Overlapping rotations",
+            nouns: ["overlap of rotations", "overlaps of rotations"].map(String::from),
+            ..ViolationKind::new("airplane", "Overlap", '‖', Colour::Red)
+        },
+        ViolationKind {
+            title: "Maintenance conflict",
+            name: "maintenance conflict".into(),
+            nouns: ["maintenance conflict", "maintenance conflicts"].map(String::from),
+            has_fixes: true,
+            ..ViolationKind::new("maintenance", "Maintenance", '×', Colour::Red)
+        },
+    ]
+});
+
+/// The wording and the mark of one kind of violation.
+#[derive(Debug, Serialize)]
+pub(crate) struct ViolationKind {
+    /// The value of `schedule_violations.kind`.
+    pub(crate) kind: &'static str,
+    /// The heading of a tab or a column.
+    pub(crate) label: &'static str,
+    /// The entry in the board's legend.
+    title: &'static str,
+    /// The name within a sentence.
+    name: String,
+    /// The singular and the plural that follow a number.
+    pub(crate) nouns: [String; 2],
+    pub(crate) sign: char,
+    pub(crate) colour: Colour,
+    /// Whether a violation lies between two consecutive legs, at the arrival airport of the first.
+    pub(crate) is_turn: bool,
+    /// Whether the console offers the results of `suggest_fixes`.
+    pub(crate) has_fixes: bool,
+}
+
+impl ViolationKind {
+    /// Returns a kind whose wording follows from its label.
+    fn new(kind: &'static str, label: &'static str, sign: char, colour: Colour) -> Self {
+        let name = label.to_lowercase();
+        let nouns = [format!("{name} violation"), format!("{name} violations")];
+        Self {
+            kind,
+            label,
+            title: label,
+            name,
+            nouns,
+            sign,
+            colour,
+            is_turn: false,
+            has_fixes: false,
+        }
+    }
+
+    pub(crate) fn find(kind: &str) -> Option<&'static Self> {
+        KINDS.iter().find(|it| it.kind == kind)
+    }
+
+    /// Returns the kinds that meet a condition, as a list for SQL's `IN`.
+    pub(crate) fn sql_list(is_wanted: impl Fn(&Self) -> bool) -> String {
+        let wanted = KINDS.iter().filter(|it| is_wanted(it));
+        wanted.map(|it| format!("'{}'", it.kind)).collect::<Vec<_>>().join(", ")
+    }
+}
+
+/// The colour of a mark, from the most to the least severe. `style.css` and `theme.js` have the shades for each theme.
+#[derive(Clone, Copy, Debug, Serialize)]
+#[serde(into = "&str")]
+pub(crate) enum Colour {
+    /// The rotation cannot be flown.
+    Red,
+    /// The rotation breaks a limit.
+    Orange,
+    /// The violation does not depend on the routing.
+    Purple,
+}
+
+impl From<Colour> for &'static str {
+    fn from(colour: Colour) -> Self {
+        match colour {
+            Colour::Red => "red",
+            Colour::Orange => "orange",
+            Colour::Purple => "purple",
+        }
+    }
+}
