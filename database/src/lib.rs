@@ -117,6 +117,7 @@ pub use uuid::Uuid;
 /// Export each new item of this kind here, and from no other public module.
 pub mod unstable {
     pub use rotabase_backup::Reread;
+    pub use rotabase_queries::projection::{TURN_RULES, TurnRule};
 
     pub use crate::api::backup::archive::check_whole_archive;
     pub use crate::api::backup::client::{ClientStatement, conninfo_at};

@@ -34,23 +34,21 @@ pub use rotabase_values::{self as types, error};
 
 /// The tables that are derived from the feed. Their storage layout is visible only to the crates of the read side.
 pub mod projection {
-    #[expect(deprecated, reason = "the type stays public")]
-    pub use rotabase_projection::LegEdit;
     pub use rotabase_projection::finding_scan::FindingScan;
     pub use rotabase_projection::readers::without_readers;
     pub use rotabase_projection::{
         AirplaneLegs, AirplaneMaintenance, AirplaneRow, AirplaneViolation, AirportMinimum,
-        AirportMinimums, AirportRow, AssignedRotation, CHANGES_MAX, Changes, ContinuityViolation,
-        Count, Days, DesignatorLegs, DesignatorViolation, Ends, Estimates, FoldCaches, Folded,
-        GroundTimeViolation, HiddenLeg, HistoryChange, IdempotencyKey, KeyUse, LegCommits,
-        LegIdChanges, LegOwner, LegRow, MaintenanceProblem, MaintenanceViolation,
-        NEW_VIOLATIONS_MAX, NewLegIds, OnFailure, OtherEnds, PACKED_BYTES_DEFAULT,
-        PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION, PastError, PastScope, Period,
-        ProjectionOptions, ProjectionStatus, Projections, Ready, Report, RequiredBy, Retention,
-        Reversal, RotationLeg, RotationRow, ScenarioRow, Since, Snapshot, Stepped, TimeZones,
-        TooManyWaiters, Touched, Verdict, ViolationListener, Violations, WaitGuard,
-        charging_growth, check_continuity, check_ground_time, child_part, delete_projections,
-        entry_missing_from_log, packed, part_of, past_directory, recompute, recompute_with, verify,
-        verify_rows,
+        AirportMinimums, AirportRow, AssignedRotation, CHANGES_MAX, Changes, Count, Days,
+        DesignatorLegs, DesignatorViolation, Ends, Estimates, FoldCaches, Folded, HiddenLeg,
+        HistoryChange, IdempotencyKey, KeyUse, LegCommits, LegIdChanges, LegOwner, LegRow,
+        MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
+        OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
+        PastError, PastScope, Period, ProjectionOptions, ProjectionStatus, Projections, Ready,
+        Report, RequiredBy, Retention, Reversal, RotationLeg, RotationRow, ScenarioRow, Since,
+        Snapshot, Stepped, TURN_RULES, TimeZones, TooManyWaiters, Touched, TurnRule, Verdict,
+        ViolationListener, WaitGuard, charging_growth, child_part, delete_projections,
+        entry_missing_from_log, packed, part_of, past_directory, verify, verify_rows,
     };
+    #[expect(deprecated, reason = "the types stay public")]
+    pub use rotabase_projection::{ContinuityViolation, GroundTimeViolation, LegEdit};
 }

@@ -29,7 +29,7 @@ type ReportColumn<Row> = (Column, fn(&Row) -> Datum);
 /// Returns the relation `schedule_findings`.
 pub(super) fn schedule_findings() -> Arc<dyn Relation> {
     let columns: Vec<ReportColumn<Series>> = vec![
-        (required("kind", Text, "Name of the rule."), |it| Datum::text(it.kind.name())),
+        (required("kind", Text, "Name of the rule."), |it| Datum::text(it.name())),
         (required("severity", Text, "Either violation or warning."), |it| {
             Datum::text(if it.kind.is_violation() { "violation" } else { "warning" })
         }),

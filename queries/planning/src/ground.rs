@@ -3,12 +3,11 @@
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
-use rotabase_projection::finding::Finding;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::row::{AirplaneRow, AirportRow};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::{
-    AirportMinimum, AirportMinimums, RotationLeg, Snapshot, check_continuity, check_ground_time,
+    AirportMinimum, AirportMinimums, RotationLeg, Snapshot, TurnViolation, check_turn,
 };
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
@@ -65,16 +64,9 @@ impl GroundMinimums {
         leg: &RotationLeg,
         next: &RotationLeg,
         airplane: Option<&AirplaneRow>,
-    ) -> impl Iterator<Item = Finding> {
-        let ground_time = std::iter::once_with(move || {
-            let airport = self.of_airport(leg.arrival_airport, leg.aircraft_type);
-            let airplane = airplane.map(|it| (it.registration, it.minimum_ground_time));
-            check_ground_time(leg, next, airport, airplane).map(Finding::GroundTime)
-        });
-        check_continuity(leg, next)
-            .map(Finding::Continuity)
-            .into_iter()
-            .chain(ground_time.flatten())
+    ) -> impl Iterator<Item = TurnViolation> {
+        let airport = move || self.of_airport(leg.arrival_airport, leg.aircraft_type);
+        check_turn(leg, next, airport, airplane.map(|it| (it.registration, it.minimum_ground_time)))
     }
 
     /// Returns whether `next` can follow `leg` without a violation.

@@ -14,9 +14,11 @@ use super::finding::Finding;
 use super::key::{Key, REGISTRATION_BYTES};
 use super::row::{Fields, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
+use super::short_turn::AirportMinimum;
 use super::snapshot::Snapshot;
+use super::turn_violation::{TurnViolation, check_turn};
 use super::verdict::Identity;
-use super::violation::{AirplaneViolation, AirportMinimum, check_continuity, check_ground_time};
+use super::violation::AirplaneViolation;
 
 /// The maximum number of rotation overlaps reported per airplane. An airplane assigned to a whole schedule by mistake
 /// would otherwise have millions.
@@ -201,16 +203,10 @@ impl StepCheck<'_> {
             return Ok(());
         };
 
-        if let Some(violation) = check_continuity(last, &next) {
-            let key = Key::continuity(rotation, last.departure, last.id, Some(registration));
-            rows.push((key, violation.encode()));
-        }
-
         let airport = (self.airport)(last)?;
-        let airplane = Some((registration, self.minimum));
-        if let Some(violation) = check_ground_time(last, &next, airport, airplane) {
-            let key = Key::step_ground_time(rotation, last.departure, last.id, registration);
-            rows.push((key, violation.encode()));
+        for violation in check_turn(last, &next, || airport, Some((registration, self.minimum))) {
+            let violation = TurnViolation { is_step: true, ..violation };
+            rows.push((violation.key(), violation.encode()));
         }
         Ok(())
     }

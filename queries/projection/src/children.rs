@@ -10,8 +10,8 @@ use super::encoded::{PeriodKey, RuleKey};
 use super::key::{Key, REGISTRATION_BYTES, table};
 use super::row::{AirportRow, Fields, corrupted, rotation_name};
 use super::rows::{Range, ReadRows, Result};
+use super::short_turn::AirportMinimum;
 use super::snapshot::Snapshot;
-use super::violation::AirportMinimum;
 
 /// Returns the key prefix of an aggregate's child rows and the counter of their table, if it can have any.
 pub(crate) fn prefix_of(owner: AggregateId) -> Option<(Key, Count)> {

@@ -9,9 +9,10 @@ use super::row::Fields;
 use super::rows::{ReadRows, Result};
 
 /// The number of [`Count`] variants.
-pub(crate) const COUNTS: usize = 14;
+pub(crate) const COUNTS: usize = Count::MAINTAINED.len();
 
-/// A relation, or a subset of one, whose row count is maintained.
+/// A relation, or a subset of one, whose row count is maintained. A count is stored under its discriminant, so a new
+/// variant goes last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 #[allow(missing_docs, reason = "the variants are named after the relations")]
@@ -35,7 +36,7 @@ pub enum Count {
 
 impl Count {
     /// All variants, in discriminant order.
-    pub const ALL: [Self; COUNTS] = [
+    pub(crate) const MAINTAINED: &[Self] = &[
         Self::Airports,
         Self::Airplanes,
         Self::Rotations,
@@ -57,7 +58,7 @@ impl Count {
         i64::from(leg.0.get_version_num() == 5)
     }
 
-    /// Returns the index in [`Count::ALL`].
+    /// Returns the index in [`Count::MAINTAINED`].
     #[expect(clippy::as_conversions, reason = "the discriminants are the indexes")]
     pub(crate) fn place(self) -> usize {
         self as usize

@@ -7,8 +7,11 @@ use std::ops::ControlFlow;
 
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{Leg, LegId, PeriodId, RotationId, UtcTime};
+use rotabase_engine::schedule::{
+    AirportCode, Leg, LegId, MinimumGroundTime, PeriodId, Registration, RotationId, UtcTime,
+};
 
+use super::count::Count;
 use super::history::read::records;
 use super::history::state::until;
 use super::history::{HistoryChange, Row, Subject};
@@ -16,7 +19,54 @@ use super::key::REGISTRATION_BYTES;
 use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
 use super::row::Fields;
 use super::rows::{Direction, ReadRows as _, Result};
+use super::short_turn::RequiredBy;
 use super::snapshot::Snapshot;
+
+/// A leg whose arrival airport differs from the next leg's departure airport.
+#[deprecated(note = "query the view `continuity_violations` in SQL")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ContinuityViolation {
+    /// The rotation that holds `leg`.
+    pub rotation: RotationId,
+    /// The airplane, if `next_leg` is the first leg of that airplane's next rotation.
+    pub registration: Option<Registration>,
+    /// The earlier leg.
+    pub leg: LegId,
+    /// The leg that follows `leg`.
+    pub next_leg: LegId,
+    /// The arrival airport of `leg`.
+    pub arrival_airport: AirportCode,
+    /// The departure airport of `next_leg`.
+    pub next_departure_airport: AirportCode,
+}
+
+/// A ground time between two legs that is below the minimum.
+#[deprecated(note = "query the view `ground_time_violations` in SQL")]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct GroundTimeViolation {
+    /// The rotation that holds `leg`.
+    pub rotation: RotationId,
+    /// The airplane, or `None` if the rotation is unassigned.
+    pub registration: Option<Registration>,
+    /// The earlier leg.
+    pub leg: LegId,
+    /// The leg that follows `leg`.
+    pub next_leg: LegId,
+    /// The arrival airport of `leg`.
+    pub airport: AirportCode,
+    /// The time from the arrival of `leg` to the departure of `next_leg`, in microseconds.
+    pub ground_time_microseconds: i64,
+    /// The larger of the airport's and the airplane's minimum, in the units in which it was entered.
+    pub required: MinimumGroundTime,
+    /// The source of `required`.
+    pub required_by: RequiredBy,
+}
+
+impl Count {
+    /// The first 14 variants, in discriminant order.
+    #[deprecated(note = "name the variants")]
+    pub const ALL: [Self; 14] = *Self::MAINTAINED.first_chunk().expect("counts are only appended");
+}
 
 impl MaintenanceViolation {
     /// Decodes a violation as projections of version 10 stored it.

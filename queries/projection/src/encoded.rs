@@ -6,18 +6,16 @@
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{
-    AircraftType, AirportCode, DayOfOrigin, FlightId, LegId, MinimumGroundTime, PeriodId,
-    Registration, RotationId, UtcTime,
+    AircraftType, AirportCode, DayOfOrigin, FlightId, LegId, PeriodId, Registration, RotationId,
+    UtcTime,
 };
 
 use super::history::Subject;
 use super::key::{DESIGNATOR_BYTES, FLIGHT_BYTES, Key, REGISTRATION_BYTES};
 use super::row::Fields;
 use super::rows::Result;
-use super::violation::RequiredBy;
 
 const AIRPORT_BYTES: usize = 3;
-const MINIMUM_BYTES: usize = 16;
 const TIME_BYTES: usize = 8;
 const UUID_BYTES: usize = 16;
 
@@ -232,7 +230,7 @@ impl DepartureKey<'_> {
     }
 }
 
-/// The key of a continuity or ground time violation.
+/// The key of a turn's violation.
 #[derive(Clone, Copy, Debug)]
 pub struct TurnKey<'a>(pub &'a [u8]);
 
@@ -254,32 +252,11 @@ impl TurnKey<'_> {
     }
 }
 
-/// The value of a continuity violation.
+/// The value of a turn's violation.
 #[derive(Clone, Copy, Debug)]
-pub struct ContinuityValue<'a>(pub &'a [u8]);
+pub struct TurnValue<'a>(pub &'a [u8]);
 
-impl ContinuityValue<'_> {
-    #[inline]
-    pub fn next_leg(self) -> Result<LegId> {
-        Fields(self.0).uuid().map(LegId)
-    }
-
-    #[inline]
-    pub fn arrival_airport(self) -> Result<AirportCode> {
-        Fields::at(self.0, UUID_BYTES).code(AIRPORT_BYTES)
-    }
-
-    #[inline]
-    pub fn next_departure_airport(self) -> Result<AirportCode> {
-        Fields::at(self.0, UUID_BYTES + AIRPORT_BYTES).code(AIRPORT_BYTES)
-    }
-}
-
-/// The value of a ground time violation.
-#[derive(Clone, Copy, Debug)]
-pub struct GroundTimeValue<'a>(pub &'a [u8]);
-
-impl GroundTimeValue<'_> {
+impl<'a> TurnValue<'a> {
     #[inline]
     pub fn next_leg(self) -> Result<LegId> {
         Fields(self.0).uuid().map(LegId)
@@ -290,19 +267,15 @@ impl GroundTimeValue<'_> {
         Fields::at(self.0, UUID_BYTES).code(AIRPORT_BYTES)
     }
 
+    /// Returns the last field of a rule that reads only the two legs.
     #[inline]
-    pub fn ground_time_microseconds(self) -> Result<i64> {
-        Fields::at(self.0, UUID_BYTES + AIRPORT_BYTES).int8()
+    pub fn next_departure_airport(self) -> Result<AirportCode> {
+        self.rest().code(AIRPORT_BYTES)
     }
 
     #[inline]
-    pub fn required(self) -> Result<MinimumGroundTime> {
-        Fields::at(self.0, UUID_BYTES + AIRPORT_BYTES + TIME_BYTES).minimum()
-    }
-
-    #[inline]
-    pub fn required_by(self) -> Result<RequiredBy> {
-        Fields::at(self.0, UUID_BYTES + AIRPORT_BYTES + TIME_BYTES + MINIMUM_BYTES).required_by()
+    pub(crate) fn rest(self) -> Fields<'a> {
+        Fields::at(self.0, UUID_BYTES + AIRPORT_BYTES)
     }
 }
 

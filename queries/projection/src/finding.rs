@@ -2,28 +2,67 @@
 
 use std::fmt::Write as _;
 
-use rotabase_engine::schedule::{
-    FlightDesignator, LegId, LegLabel, MinimumGroundTime, Registration, RotationId,
-};
+use rotabase_engine::schedule::{FlightDesignator, LegId, LegLabel, Registration, RotationId};
 use rotabase_values::Datum;
 use serde_json::Value;
 
+use super::count::Count;
 use super::fold::designators::Sharing;
 use super::key::{Key, REGISTRATION_BYTES, table};
 use super::lookup;
 use super::maintenance::{MaintenanceProblem, MaintenanceViolation};
-use super::row::{Fields, corrupted};
+use super::row::{Fields, LegState, corrupted};
 use super::rows::{self, Direction, Range, ReadRows};
-use super::violation::{
-    AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation, RequiredBy,
-    days_and_rest,
-};
+use super::turn_rules::{NamedLeg, TURN_RULES};
+use super::turn_violation::TurnViolation;
+use super::violation::{AirplaneViolation, DesignatorViolation};
+
+/// A kind of violation, and the place where it is stored.
+#[derive(Clone, Copy, Debug)]
+pub struct Kind {
+    /// The value of the column `kind`.
+    pub name: &'static str,
+    /// The table of its rows.
+    pub table: u8,
+    /// The counter of its violations.
+    pub count: Count,
+}
+
+impl Kind {
+    pub(crate) const DESIGNATOR: Self =
+        Self { name: "designator", table: table::DESIGNATOR, count: Count::DesignatorViolations };
+    pub(crate) const AIRPLANE: Self =
+        Self { name: "airplane", table: table::AIRPLANE, count: Count::AirplaneViolations };
+    const MAINTENANCE: Self = Self {
+        name: "maintenance",
+        table: table::MAINTENANCE,
+        count: Count::MaintenanceViolations,
+    };
+
+    /// Returns all kinds, in the order of a scan.
+    pub fn all() -> impl DoubleEndedIterator<Item = Self> {
+        Self::with_rows().chain([Self::MAINTENANCE])
+    }
+
+    /// Returns the kinds whose violations have a row each, which excludes maintenance.
+    pub(crate) fn with_rows() -> impl DoubleEndedIterator<Item = Self> {
+        Self::of_turns().chain([Self::DESIGNATOR, Self::AIRPLANE])
+    }
+
+    /// Returns the kinds whose keys start with a rotation. They also occur between an airplane's rotations.
+    pub(crate) fn by_rotation() -> impl Iterator<Item = Self> {
+        Self::of_turns().chain([Self::AIRPLANE])
+    }
+
+    pub(crate) fn of_turns() -> impl DoubleEndedIterator<Item = Self> {
+        TURN_RULES.iter().map(|it| Self { name: it.kind, table: it.table, count: it.count })
+    }
+}
 
 /// A violation of any kind.
 #[derive(Clone, Copy, Debug)]
 pub enum Finding {
-    Continuity(ContinuityViolation),
-    GroundTime(GroundTimeViolation),
+    Turn(TurnViolation),
     Designator(DesignatorViolation),
     Airplane(AirplaneViolation),
     Maintenance(MaintenanceViolation),
@@ -40,8 +79,8 @@ pub struct SharedDesignator {
 
 /// The schedule lookups needed to render a violation as a row.
 pub trait FindingContext {
-    /// Returns the label and the rotation of a leg that the violation refers to.
-    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)>;
+    /// Returns a leg that the violation refers to.
+    fn leg_state(&self, leg: LegId) -> rows::Result<LegState>;
 
     /// Returns the lowest registration among the airplanes assigned to a rotation.
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>>;
@@ -51,10 +90,10 @@ pub trait FindingContext {
 }
 
 impl<R: ReadRows> FindingContext for R {
-    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
+    fn leg_state(&self, leg: LegId) -> rows::Result<LegState> {
         let row = lookup::leg(self, leg)?
             .ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
-        Ok((row.leg.label(), row.rotation()))
+        Ok(LegState::of(row.rotation(), &row.leg))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {
@@ -79,19 +118,13 @@ impl Finding {
     pub const COLUMNS: [&str; 6] =
         ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
 
-    /// Returns the key range of the violations that have a row each, which excludes those of maintenance.
-    pub fn stored() -> Range {
-        Range { from: Key::table(table::CONTINUITY), to: Some(Key::table(table::MAINTENANCE)) }
-    }
-
     /// Returns the value of the column `kind`.
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Continuity(_) => "continuity",
-            Self::GroundTime(_) => "ground_time",
-            Self::Designator(_) => "designator",
-            Self::Airplane(_) => "airplane",
-            Self::Maintenance(_) => "maintenance",
+            Self::Turn(violation) => violation.rule.kind,
+            Self::Designator(_) => Kind::DESIGNATOR.name,
+            Self::Airplane(_) => Kind::AIRPLANE.name,
+            Self::Maintenance(_) => Kind::MAINTENANCE.name,
         }
     }
 
@@ -112,18 +145,12 @@ impl Finding {
         Ok(json)
     }
 
-    /// Decodes a row in the range [`Self::stored`].
+    /// Decodes a row of any kind except maintenance.
     pub fn decode(key: &[u8], value: &[u8]) -> rows::Result<Self> {
         match key.first() {
-            Some(&table::CONTINUITY) => {
-                ContinuityViolation::decode(key, value).map(Self::Continuity)
-            }
-            Some(&table::GROUND_TIME) => {
-                GroundTimeViolation::decode(key, value).map(Self::GroundTime)
-            }
             Some(&table::DESIGNATOR) => DesignatorViolation::decode(key).map(Self::Designator),
             Some(&table::AIRPLANE) => AirplaneViolation::decode(key, value).map(Self::Airplane),
-            Some(_) | None => Err(corrupted("invalid violation key")),
+            _ => TurnViolation::decode(key, value).map(Self::Turn),
         }
     }
 
@@ -142,9 +169,8 @@ impl Finding {
 
     pub fn rotation(&self, context: &impl FindingContext) -> rows::Result<Option<RotationId>> {
         match self {
-            Self::Continuity(violation) => Ok(Some(violation.rotation)),
-            Self::GroundTime(violation) => Ok(Some(violation.rotation)),
-            Self::Designator(violation) => Ok(context.placement(violation.leg)?.1),
+            Self::Turn(violation) => Ok(Some(violation.rotation)),
+            Self::Designator(violation) => Ok(context.leg_state(violation.leg)?.rotation),
             Self::Airplane(violation) => Ok(Some(violation.rotation)),
             Self::Maintenance(violation) => Ok(Some(violation.rotation)),
         }
@@ -154,8 +180,8 @@ impl Finding {
     /// registration assigned to its rotation. A ground time violation always returns the stored value.
     fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
         let stored = match self {
-            Self::Continuity(violation) => violation.registration,
-            Self::GroundTime(violation) => return Ok(violation.registration),
+            Self::Turn(it) if it.short_turn().is_some() => return Ok(it.registration),
+            Self::Turn(violation) => violation.registration,
             Self::Designator(_) => None,
             Self::Airplane(violation) => Some(violation.registration),
             Self::Maintenance(violation) => Some(violation.period.registration),
@@ -169,8 +195,7 @@ impl Finding {
     /// Returns the value of the column `leg_id`.
     pub fn leg(&self) -> LegId {
         match self {
-            Self::Continuity(violation) => violation.leg,
-            Self::GroundTime(violation) => violation.leg,
+            Self::Turn(violation) => violation.leg,
             Self::Designator(violation) => violation.leg,
             Self::Airplane(violation) => violation.leg,
             Self::Maintenance(violation) => violation.leg,
@@ -181,8 +206,7 @@ impl Finding {
     /// rotation. It is `None` for a rotation that is assigned to several airplanes.
     pub fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
         match self {
-            Self::Continuity(violation) => Ok(Some(violation.next_leg)),
-            Self::GroundTime(violation) => Ok(Some(violation.next_leg)),
+            Self::Turn(violation) => Ok(Some(violation.next_leg)),
             Self::Airplane(violation) => Ok(violation.other_leg),
             Self::Maintenance(_) => Ok(None),
             Self::Designator(violation) => {
@@ -195,33 +219,12 @@ impl Finding {
     /// Returns the value of the column `detail`.
     pub fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
         Ok(match self {
-            Self::Continuity(violation) => {
-                let leg = label(context, violation.leg)?;
-                let next = label(context, violation.next_leg)?;
-                let ContinuityViolation { arrival_airport, next_departure_airport, .. } = violation;
-                format!(
-                    "leg {leg} arrives at {arrival_airport}, but the next leg, {next}, departs from {next_departure_airport}"
-                )
-            }
-
-            Self::GroundTime(violation) => {
-                let leg = label(context, violation.leg)?;
-                let next = label(context, violation.next_leg)?;
-                let GroundTimeViolation { airport, registration, required, required_by, .. } =
-                    violation;
-                let (days, rest) = days_and_rest(violation.ground_time_microseconds);
-                let ground_time = MinimumGroundTime::new(0, days, rest).unwrap_or_default();
-                let by = match (required_by, registration) {
-                    (RequiredBy::Airplane, Some(registration)) => {
-                        format!("airplane {registration}")
-                    }
-                    (RequiredBy::AircraftType, _) => {
-                        format!("the rule of {airport} for this aircraft type")
-                    }
-                    (RequiredBy::Airport | RequiredBy::Airplane, _) => format!("airport {airport}"),
-                };
-                format!(
-                    "ground time at {airport} between {leg} and {next} is {ground_time}, but {by} requires {required}"
+            Self::Turn(violation) => {
+                let leg = context.leg_state(violation.leg)?;
+                let next = context.leg_state(violation.next_leg)?;
+                violation.describe(
+                    &NamedLeg { name: &leg.label(), state: leg },
+                    &NamedLeg { name: &next.label(), state: next },
                 )
             }
 
@@ -287,5 +290,27 @@ fn shared(
 
 /// Returns the label of a leg for the `detail` column.
 fn label(context: &impl FindingContext, id: LegId) -> rows::Result<LegLabel> {
-    Ok(context.placement(id)?.0)
+    Ok(context.leg_state(id)?.label())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    #[test]
+    fn each_kind_has_its_own_name_table_and_counter() {
+        let kinds = Kind::all().count();
+        assert_eq!(Kind::all().map(|it| it.name).collect::<BTreeSet<_>>().len(), kinds);
+        assert_eq!(Kind::all().map(|it| it.table).collect::<BTreeSet<_>>().len(), kinds);
+        assert_eq!(Kind::all().map(|it| it.count.place()).collect::<BTreeSet<_>>().len(), kinds);
+        assert!(TURN_RULES.is_sorted(), "list the rules in the order of their tables");
+
+        for Kind { name, table, count } in Kind::all() {
+            let is_free = (table::CONTINUITY..table::LEG_HISTORY).contains(&table);
+            assert!(is_free && table != table::STEPS, "{name} uses a table of other rows");
+            assert_eq!(Count::MAINTAINED.get(count.place()), Some(&count));
+        }
+    }
 }

@@ -8,7 +8,7 @@ use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::count::Count;
-use super::finding::Finding;
+use super::finding::{Finding, Kind};
 use super::finding_scan::Findings;
 use super::fold::designators::Sharing;
 use super::key::{Key, REGISTRATION_BYTES, table};
@@ -37,11 +37,7 @@ impl FindingLookup {
     /// of its legs.
     pub fn of_rotation(&mut self, rows: &impl ReadRows, rotation: RotationId) -> Result<Findings> {
         let mut stored = Vec::new();
-        for (table, count) in [
-            (table::CONTINUITY, Count::ContinuityViolations),
-            (table::GROUND_TIME, Count::GroundTimeViolations),
-            (table::AIRPLANE, Count::AirplaneViolations),
-        ] {
+        for Kind { table, count, .. } in Kind::by_rotation() {
             stored.extend(read_while(rows, count, Key::table(table).uuid(rotation.0), |_| true)?);
         }
 
@@ -57,10 +53,11 @@ impl FindingLookup {
         let Some(rotation) = row.rotation() else { return Ok(Box::new(designator.into_iter())) };
 
         let leg = RotationLeg::of(rotation, &row.leg);
-        let turn = |table| Key::turn(table, rotation, leg.departure, id);
         let read = |count, prefix| read_while(rows, count, prefix, |it| it.leg() == id);
-        let mut stored = read(Count::ContinuityViolations, turn(table::CONTINUITY))?;
-        stored.extend(read(Count::GroundTimeViolations, turn(table::GROUND_TIME))?);
+        let mut stored = Vec::new();
+        for kind in Kind::of_turns() {
+            stored.extend(read(kind.count, Key::turn(kind.table, rotation, leg.departure, id))?);
+        }
         stored.extend(designator);
 
         // All conflicts of a rotation belong to its first leg.

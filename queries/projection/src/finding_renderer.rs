@@ -2,25 +2,24 @@
 
 use std::cell::{Cell, RefCell};
 
-use rotabase_engine::schedule::{FlightDesignator, LegId, LegLabel, Registration, RotationId};
+use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId};
 use rotabase_engine::threshold::Threshold;
 use rotabase_values::Datum;
 use rustc_hash::FxHashMap;
 
 use super::finding::{Finding, FindingContext, SharedDesignator};
+use super::row::LegState;
 use super::rows::{ReadRows, Result};
 
 /// The number of rotations at which a renderer forgets their airplanes.
 const REMEMBERED_ROTATIONS_MAX: Threshold = Threshold::new(1 << 13, 2);
-
-type Placement = (LegLabel, Option<RotationId>);
 
 /// The columns of a scan, and the lookups that its rows repeat. All calls must pass the rows of the same snapshot.
 #[derive(Debug, Default)]
 pub struct FindingRenderer {
     columns: Vec<usize>,
     airplanes: RefCell<FxHashMap<RotationId, Option<Registration>>>,
-    last_leg: Cell<Option<(LegId, Placement)>>,
+    last_leg: Cell<Option<(LegId, LegState)>>,
     last_designator: Cell<Option<(FlightDesignator, Option<SharedDesignator>)>>,
 }
 
@@ -85,8 +84,8 @@ struct RememberingContext<'a, R> {
 }
 
 impl<R: ReadRows> FindingContext for RememberingContext<'_, R> {
-    fn placement(&self, leg: LegId) -> Result<Placement> {
-        last_or_read(&self.known.last_leg, leg, || self.rows.placement(leg))
+    fn leg_state(&self, leg: LegId) -> Result<LegState> {
+        last_or_read(&self.known.last_leg, leg, || self.rows.leg_state(leg))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> Result<Option<Registration>> {

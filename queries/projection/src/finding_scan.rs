@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::finding::Finding;
+use super::finding::{Finding, Kind};
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -27,7 +27,12 @@ impl fmt::Debug for FindingScan {
 impl FindingScan {
     /// Starts a scan of all violations.
     pub fn all() -> Self {
-        Self::of_tables(table::CONTINUITY..=table::MAINTENANCE)
+        Self::of_tables(Kind::all().map(|kind| kind.table))
+    }
+
+    /// Starts a scan of the violations of turns and of designators.
+    pub fn of_turns_and_designators() -> Self {
+        Self::of_tables(Kind::of_turns().chain([Kind::DESIGNATOR]).map(|kind| kind.table))
     }
 
     /// Starts a scan of these tables, in this order.

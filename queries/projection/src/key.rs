@@ -40,7 +40,7 @@
 //! | `32` designator violations | designator, leg | — |
 //! | `33` airplane violations | rotation, registration, and for an overlap the first leg of the other rotation | first leg |
 //! | `34` maintenance violations | registration, period | start, end and airport of the period, number of violations; for a single one: rotation, leg, departure, wrong airport or zeros |
-//! | `38` steps of airplanes | registration | length-prefixed keys of the rows in `30`, `31` and `33` for violations between the airplane's rotations |
+//! | `38` steps of airplanes | registration | length-prefixed keys of the violations between the airplane's rotations |
 //! | `40` to `44` history of legs, airports, airplanes, rotations, filings | id, timestamp, shard, event position | empty; for leg events in a rotation's history, the number of consecutive events, `u32` |
 //! | `45` former designators | designator, leg whose claim with that designator has ended | — |
 //! | `46` past assignments | rotation, key in `42` of an event that assigns or unassigns it | whether the event unassigns |
@@ -392,42 +392,9 @@ impl Key {
         Self::table(table::DEPARTURES).code(airport.as_str(), 3)
     }
 
-    /// Returns the prefix of the continuity or ground time violations between a leg and its successors.
+    /// Returns the prefix of one rule's violations between a leg and its successors.
     pub(crate) fn turn(table: u8, rotation: RotationId, departure: UtcTime, leg: LegId) -> Self {
         Self::table(table).uuid(rotation.0).int8(departure.0).uuid(leg.0)
-    }
-
-    /// Returns the key of a continuity violation. `registration` is set for a violation between two rotations of that
-    /// airplane.
-    pub(crate) fn continuity(
-        rotation: RotationId,
-        departure: UtcTime,
-        leg: LegId,
-        registration: Option<Registration>,
-    ) -> Self {
-        let key = Self::turn(table::CONTINUITY, rotation, departure, leg);
-        key.code(registration.as_ref().map_or("", Registration::as_str), REGISTRATION_BYTES)
-    }
-
-    pub(crate) fn ground_time(
-        rotation: RotationId,
-        departure: UtcTime,
-        leg: LegId,
-        registration: Option<Registration>,
-    ) -> Self {
-        let key = Self::turn(table::GROUND_TIME, rotation, departure, leg);
-        key.code(registration.as_ref().map_or("", Registration::as_str), REGISTRATION_BYTES)
-    }
-
-    /// Returns the key of a ground time violation between two rotations. It differs from [`Self::ground_time`] because
-    /// both rows can exist briefly when a leg is appended to the rotation.
-    pub(crate) fn step_ground_time(
-        rotation: RotationId,
-        departure: UtcTime,
-        leg: LegId,
-        registration: Registration,
-    ) -> Self {
-        Self::ground_time(rotation, departure, leg, Some(registration)).bytes(&[1])
     }
 
     pub(crate) fn airplane_violation(
@@ -470,11 +437,6 @@ impl Key {
     pub(crate) fn past_assignments(rotation: RotationId) -> Self {
         Self::table(table::PAST_ASSIGNMENTS).uuid(rotation.0)
     }
-}
-
-/// Returns whether a ground time violation's key denotes a violation between two rotations.
-pub(crate) fn is_step(key: &[u8]) -> bool {
-    key.len() > 41 + REGISTRATION_BYTES
 }
 
 /// Encodes a number as [`Key::int4`] does.

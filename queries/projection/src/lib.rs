@@ -68,6 +68,7 @@ mod resumed_transactions;
 mod row_cache;
 mod scenario_rows;
 mod scenarios;
+mod short_turn;
 pub(crate) mod snapshot_caches;
 mod sorted_changes;
 pub mod statistics;
@@ -77,8 +78,11 @@ mod tests;
 #[cfg(test)]
 mod tests_transactions;
 mod time_zones;
+mod turn_rules;
+mod turn_violation;
 mod uncommitted;
 mod verify;
+mod violation;
 mod waiters;
 mod write_buffer;
 mod write_numbers;
@@ -128,8 +132,6 @@ pub mod trial;
 #[doc(hidden)]
 pub mod verdict;
 #[doc(hidden)]
-pub mod violation;
-#[doc(hidden)]
 pub mod waiting_entries;
 
 pub use assignment::{AssignedRotation, Ends, OtherEnds};
@@ -139,8 +141,8 @@ pub use children::AirportMinimums;
 pub use commits::Commits;
 pub use count::{Count, Estimates};
 pub use days::Days;
-#[expect(deprecated, reason = "the type stays public")]
-pub use deprecated::LegEdit;
+#[expect(deprecated, reason = "the types stay public")]
+pub use deprecated::{ContinuityViolation, GroundTimeViolation, LegEdit};
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};
@@ -157,17 +159,16 @@ pub use projections::{
     OnFailure, ProjectionOptions, ProjectionStatus, Projections, Stepped, delete_projections,
     past_directory,
 };
-pub use recompute::{Violations, recompute, recompute_with};
-pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, RotationLeg, RotationRow};
+pub use row::{AirplaneRow, AirportRow, LegOwner, LegRow, LegState, RotationLeg, RotationRow};
 pub use scenarios::{EntryVersion, ScenarioRow};
+pub use short_turn::{AirportMinimum, RequiredBy, ShortTurn, days_and_rest};
 pub use snapshot::Snapshot;
 pub use store::PROJECTION_VERSION;
 pub use time_zones::TimeZones;
+pub use turn_rules::{NamedLeg, TURN_RULES, TurnRule};
+pub use turn_violation::{TurnAirplane, TurnViolation, check_turn};
 pub use uncommitted::{LegCommits, Reversal};
 pub use verdict::Verdict;
 pub use verify::{Report, verify, verify_rows};
-pub use violation::{
-    AirplaneViolation, AirportMinimum, ContinuityViolation, DesignatorViolation,
-    GroundTimeViolation, RequiredBy, check_continuity, check_ground_time,
-};
+pub use violation::{AirplaneViolation, DesignatorViolation};
 pub use waiters::{Ready, TooManyWaiters, WaitGuard};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::ControlFlow;
 
-use super::finding::Finding;
+use super::finding::{Finding, Kind};
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -60,7 +60,7 @@ impl NewViolations {
     ) -> Result<()> {
         self.batches += 1;
         let complete = tables.iter().filter(|it| {
-            (table::CONTINUITY..table::MAINTENANCE).contains(&it.table())
+            Kind::with_rows().any(|kind| kind.table == it.table())
                 && !(has_spilled && SPILLED_TABLES.contains(&it.table()))
         });
         for (key, value) in complete.flat_map(SortedChanges::iter) {
@@ -126,14 +126,14 @@ impl NewViolations {
 fn row_in(snapshot: &Snapshot, finding: &Finding) -> Result<Option<Finding>> {
     let Some(row) = snapshot.leg(finding.leg())? else { return Ok(None) };
     let is_same = |other: &Finding| Identity::of(other) == Identity::of(finding);
-    let turn = |table, rotation| Key::turn(table, rotation, row.leg.block.departure(), row.leg.id);
     let prefixes = match (finding, row.rotation()) {
         (Finding::Designator(it), _) => {
             vec![Key::designator_violations(&it.designator).uuid(it.leg.0)]
         }
         (Finding::Maintenance(_), _) | (_, None) => Vec::new(),
-        (Finding::Continuity(_), Some(rotation)) => vec![turn(table::CONTINUITY, rotation)],
-        (Finding::GroundTime(_), Some(rotation)) => vec![turn(table::GROUND_TIME, rotation)],
+        (Finding::Turn(it), Some(rotation)) => {
+            vec![Key::turn(it.rule.table, rotation, row.leg.block.departure(), row.leg.id)]
+        }
         (Finding::Airplane(violation), Some(rotation)) => {
             let airplanes = snapshot.airplanes_of_rotation(rotation)?.into_iter();
             let other = violation.other_leg;

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{
-    AirportCode, FlightDesignator, GroundTimeRule, LegId, MinimumGroundTime, Registration,
-    RotationId, UtcTime,
+    AirportCode, FlightDesignator, LegId, MinimumGroundTime, Registration, RotationId,
 };
 
 use super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, assignments_of};
@@ -18,34 +17,16 @@ use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
 use super::maintenance_rows::{AirplaneMaintenance, ViolatedPeriod};
 use super::row::{AirplaneRow, AirportRow, Fields, LegRow, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
-use super::violation::{
-    AirplaneViolation, ContinuityViolation, DesignatorViolation, GroundTimeViolation,
-    check_continuity, check_ground_time,
-};
+use super::turn_rules::{Check, TURN_RULES, TurnRule};
+use super::turn_violation::TurnViolation;
+use super::violation::{AirplaneViolation, DesignatorViolation};
 
-/// All violations of a schedule, sorted like the views: by rotation and time, or by designator.
+/// All violations of a schedule except those of maintenance, in the order of their keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Violations {
-    /// Legs whose arrival airport differs from the next leg's departure airport.
-    pub continuity: Vec<ContinuityViolation>,
-    /// Legs whose ground time before the next leg is below the minimum.
-    pub ground_time: Vec<GroundTimeViolation>,
-    /// Legs that share a designator.
-    pub designator: Vec<DesignatorViolation>,
-    /// Rotations that overlap on one airplane, or that are assigned to several airplanes.
-    pub airplane: Vec<AirplaneViolation>,
-    /// Legs that overlap a maintenance period or leave the airplane elsewhere, sorted by airplane and period.
-    pub maintenance: Vec<MaintenanceViolation>,
-}
-
-/// The sort key of a violation between two legs: the first leg's rotation, departure and id, then the airplane.
-type PairKey = (RotationId, UtcTime, LegId, Option<Registration>);
-
-/// The violations between consecutive legs found so far.
-#[derive(Debug, Default)]
-struct PairViolations {
-    continuity: BTreeMap<PairKey, ContinuityViolation>,
-    ground_time: BTreeMap<PairKey, GroundTimeViolation>,
+pub(crate) struct Violations {
+    pub(crate) turns: Vec<TurnViolation>,
+    pub(crate) designator: Vec<DesignatorViolation>,
+    pub(crate) airplane: Vec<AirplaneViolation>,
 }
 
 /// The minimum ground times of all airports and airplanes.
@@ -54,40 +35,48 @@ struct Minimums {
     airplanes: BTreeMap<Registration, MinimumGroundTime>,
 }
 
-/// Computes all violations of a schedule without ground time rules and maintenance periods.
-pub fn recompute(
-    airports: &[AirportRow],
-    airplanes: &[AirplaneRow],
-    assigned: &[(Registration, RotationId)],
-    legs: &[LegRow],
-) -> Violations {
-    recompute_with(airports, airplanes, assigned, legs, (&[], &[]))
-}
+impl Minimums {
+    fn read(rows: &impl ReadRows) -> Result<Self> {
+        let rule = |key: &[u8], value: &[u8]| -> Result<(AirportCode, _)> {
+            Ok((Fields(&key[1..]).code(3)?, decode_rule(key, value)?))
+        };
+        let rules = all(rows, table::RULES, rule)?;
+        let airports = all(rows, table::AIRPORTS, AirportRow::decode)?.into_iter().map(|airport| {
+            let own = rules.iter().filter(|(code, _)| *code == airport.code);
+            let rules =
+                own.map(|(_, rule)| (rule.aircraft_type, rule.minimum_ground_time)).collect();
+            (airport.code, AirportMinimums { own: airport.minimum_ground_time, rules })
+        });
 
-/// Computes all violations from the airports, airplanes, rotation assignments (`assigned`), legs, ground time rules and
-/// maintenance periods.
-pub fn recompute_with(
-    airports: &[AirportRow],
-    airplanes: &[AirplaneRow],
-    assigned: &[(Registration, RotationId)],
-    legs: &[LegRow],
-    (rules, periods): (&[(AirportCode, GroundTimeRule)], &[Period]),
-) -> Violations {
-    let airports = airports.iter().map(|airport| {
-        let own = rules.iter().filter(|(code, _)| *code == airport.code);
-        let rules = own.map(|(_, rule)| (rule.aircraft_type, rule.minimum_ground_time)).collect();
-        (airport.code, AirportMinimums { own: airport.minimum_ground_time, rules })
-    });
-    let airplanes = airplanes.iter().map(|it| (it.registration, it.minimum_ground_time));
-    let minimums = Minimums { airports: airports.collect(), airplanes: airplanes.collect() };
-
-    let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
-    for (registration, rotation) in assigned {
-        assigned_to.entry(*rotation).or_default().insert(*registration);
+        let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?.into_iter();
+        let airplanes = airplanes.map(|it| (it.registration, it.minimum_ground_time));
+        Ok(Self { airports: airports.collect(), airplanes: airplanes.collect() })
     }
 
+    fn check(
+        &self,
+        rule: &'static TurnRule,
+        leg: &RotationLeg,
+        next: &RotationLeg,
+        registration: Option<Registration>,
+    ) -> Option<TurnViolation> {
+        let airport = self.airports.get(&leg.arrival_airport);
+        let airport = airport.map_or(None.into(), |it| it.after(leg.aircraft_type));
+        rule.check(leg, next, || airport, registration.map(|it| (it, self.airplanes[&it])))
+    }
+}
+
+/// Computes the violations from the stored airports, airplanes, assignments, legs and ground time rules.
+pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
+    let minimums = Minimums::read(rows)?;
+    let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
+    for it in all(rows, table::ASSIGNMENTS, AssignedRotation::decode)? {
+        assigned_to.entry(it.rotation).or_default().insert(it.registration);
+    }
+
+    let legs = all(rows, table::LEGS, LegRow::decode)?;
     let mut rotations: BTreeMap<RotationId, Vec<RotationLeg>> = BTreeMap::new();
-    for row in legs {
+    for row in &legs {
         if let Some(rotation) = row.rotation() {
             rotations.entry(rotation).or_default().push(RotationLeg::of(rotation, &row.leg));
         }
@@ -96,17 +85,16 @@ pub fn recompute_with(
         legs.sort_by_key(|leg| (leg.departure, leg.id));
     }
 
-    let mut found = PairViolations::default();
-    let mut violations = Violations::default();
+    let mut found = Violations { designator: check_designators(&legs), ..Violations::default() };
     for (rotation, legs) in &rotations {
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
-            found.check_continuity(leg, next, None);
-            match assigned_to.get(rotation) {
-                None => found.check_ground(leg, next, None, &minimums),
-                Some(airplanes) => {
-                    for it in airplanes {
-                        found.check_ground(leg, next, Some(*it), &minimums);
+            for rule in TURN_RULES {
+                let check = |airplane| minimums.check(rule, leg, next, airplane);
+                match (rule.check, assigned_to.get(rotation)) {
+                    (Check::GroundTime, Some(airplanes)) => {
+                        found.turns.extend(airplanes.iter().filter_map(|it| check(Some(*it))));
                     }
+                    _ => found.turns.extend(check(None)),
                 }
             }
         }
@@ -119,24 +107,12 @@ pub fn recompute_with(
             Some((*legs.first()?, *legs.last()?, is_taken))
         };
         let own = rotations.iter().filter_map(own).collect();
-        check_airplane(*registration, own, &minimums, &mut found, &mut violations.airplane);
+        check_airplane(*registration, own, &minimums, &mut found);
     }
 
-    for periods in periods.chunk_by(|a, b| a.registration == b.registration) {
-        let own = assigned.iter().filter(|(it, _)| *it == periods[0].registration);
-        let legs: Vec<&RotationLeg> =
-            own.filter_map(|(_, id)| rotations.get(id)).flatten().collect();
-        violations
-            .maintenance
-            .extend(periods.iter().flat_map(|period| check_period(period, &legs)));
-    }
-
-    violations.maintenance.sort_by_key(|it| (it.period.registration, it.period.id, it.leg));
-    violations.airplane.sort();
-    violations.continuity = found.continuity.into_values().collect();
-    violations.ground_time = found.ground_time.into_values().collect();
-    violations.designator = check_designators(legs);
-    violations
+    found.turns.sort_by_key(|it| (it.rule, it.rotation, it.departure, it.leg, it.registration));
+    found.airplane.sort();
+    Ok(found)
 }
 
 /// Returns a violation for each leg that shares its designator, ordered by designator and leg.
@@ -156,45 +132,14 @@ fn check_designators(legs: &[LegRow]) -> Vec<DesignatorViolation> {
     violations
 }
 
-impl PairViolations {
-    /// Checks continuity between two legs. `registration` is set if they are in consecutive rotations of that airplane.
-    fn check_continuity(
-        &mut self,
-        leg: &RotationLeg,
-        next: &RotationLeg,
-        registration: Option<Registration>,
-    ) {
-        let place = (leg.rotation, leg.departure, leg.id, registration);
-        let violation = check_continuity(leg, next);
-        let violation = violation.map(|it| ContinuityViolation { registration, ..it });
-        self.continuity.extend(violation.map(|it| (place, it)));
-    }
-
-    fn check_ground(
-        &mut self,
-        leg: &RotationLeg,
-        next: &RotationLeg,
-        registration: Option<Registration>,
-        minimums: &Minimums,
-    ) {
-        let airport = minimums.airports.get(&leg.arrival_airport);
-        let airport = airport.map_or(None.into(), |it| it.after(leg.aircraft_type));
-        let airplane = registration.map(|it| (it, minimums.airplanes[&it]));
-        let place = (leg.rotation, leg.departure, leg.id, registration);
-        let violation = check_ground_time(leg, next, airport, airplane);
-        self.ground_time.extend(violation.map(|it| (place, it)));
-    }
-}
-
 /// Checks an airplane's rotations: every pair for overlap, up to [`OVERLAPS_REPORTED_MAX`] overlaps, and consecutive
-/// ones that do not overlap for continuity and ground time. Each item of `own` holds a rotation's first leg, its last
+/// ones that do not overlap against the rules about turns. Each item of `own` holds a rotation's first leg, its last
 /// leg, and whether it is also assigned to a lower registration.
 fn check_airplane(
     registration: Registration,
     mut own: Vec<(RotationLeg, RotationLeg, bool)>,
     minimums: &Minimums,
-    found: &mut PairViolations,
-    violations: &mut Vec<AirplaneViolation>,
+    found: &mut Violations,
 ) {
     own.sort_by_key(|(first, ..)| (first.departure, first.rotation));
     let violation = |first: &RotationLeg, other_leg: Option<LegId>| AirplaneViolation {
@@ -205,7 +150,7 @@ fn check_airplane(
     };
 
     let taken = own.iter().filter(|(.., is_taken)| *is_taken);
-    violations.extend(taken.map(|(first, ..)| violation(first, None)));
+    found.airplane.extend(taken.map(|(first, ..)| violation(first, None)));
 
     let pairs = own
         .iter()
@@ -213,12 +158,15 @@ fn check_airplane(
         .flat_map(|(at, one)| own[at + 1..].iter().map(move |other| (one, other)));
     let overlapping = pairs.filter(|((_, last, _), (next, ..))| next.departure < last.arrival);
     let overlapping = overlapping.take(OVERLAPS_REPORTED_MAX.get());
-    violations.extend(overlapping.map(|((first, ..), (next, ..))| violation(first, Some(next.id))));
+    found
+        .airplane
+        .extend(overlapping.map(|((first, ..), (next, ..))| violation(first, Some(next.id))));
 
     for ((_, last, _), (next, ..)) in own.iter().zip(own.iter().skip(1)) {
         if next.departure >= last.arrival {
-            found.check_continuity(last, next, Some(registration));
-            found.check_ground(last, next, Some(registration), minimums);
+            let check = |rule| minimums.check(rule, last, next, Some(registration));
+            let violations = TURN_RULES.iter().filter_map(check);
+            found.turns.extend(violations.map(|it| TurnViolation { is_step: true, ..it }));
         }
     }
 }
@@ -244,19 +192,6 @@ fn check_period(period: &Period, legs: &[&RotationLeg]) -> Vec<MaintenanceViolat
         .map(|(leg, airport)| violation(leg, MaintenanceProblem::Location(airport)))
         .into_iter()
         .collect()
-}
-
-/// Computes the violations from the stored rows, except those of maintenance.
-pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
-    let airports = all(rows, table::AIRPORTS, AirportRow::decode)?;
-    let airplanes = all(rows, table::AIRPLANES, AirplaneRow::decode)?;
-    let assigned = all(rows, table::ASSIGNMENTS, AssignedRotation::decode)?;
-    let assigned: Vec<_> = assigned.into_iter().map(|it| (it.registration, it.rotation)).collect();
-    let legs = all(rows, table::LEGS, LegRow::decode)?;
-    let rule =
-        |key: &[u8], value: &[u8]| Ok((Fields(&key[1..]).code(3)?, decode_rule(key, value)?));
-    let rules = all(rows, table::RULES, rule)?;
-    Ok(recompute_with(&airports, &airplanes, &assigned, &legs, (&rules, &[])))
 }
 
 /// Returns whether the stored maintenance violations and their counts equal the recomputed ones. It compares one period
@@ -291,12 +226,14 @@ pub(crate) fn maintenance_agrees(rows: &impl ReadRows) -> Result<bool> {
 
 /// Reads the incrementally maintained violations, except those of maintenance.
 pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
+    let mut turns = Vec::new();
+    for rule in TURN_RULES {
+        turns.extend(all(rows, rule.table, TurnViolation::decode)?);
+    }
     Ok(Violations {
-        continuity: all(rows, table::CONTINUITY, ContinuityViolation::decode)?,
-        ground_time: all(rows, table::GROUND_TIME, GroundTimeViolation::decode)?,
+        turns,
         designator: all(rows, table::DESIGNATOR, |key, _| DesignatorViolation::decode(key))?,
         airplane: all(rows, table::AIRPLANE, AirplaneViolation::decode)?,
-        maintenance: Vec::new(),
     })
 }
 

@@ -8,8 +8,8 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::LogIndex;
 use rotabase_engine::schedule::{
     AggregateId, AircraftType, AirportCode, BlockTime, Carrier, DayOfOrigin, Event,
-    FlightDesignator, FlightId, FlightNumber, Leg, LegId, MinimumGroundTime, Registration,
-    RotationId, ServiceType, Suffix, TimeZoneName, UtcTime,
+    FlightDesignator, FlightId, FlightNumber, Leg, LegId, LegLabel, MinimumGroundTime,
+    Registration, RotationId, ServiceType, Suffix, TimeZoneName, UtcTime,
 };
 use uuid::Uuid;
 
@@ -166,6 +166,54 @@ impl RotationLeg {
             departure_airport: value.code(3)?,
             arrival_airport: value.code(3)?,
             aircraft_type: value.optional_code(4)?,
+        })
+    }
+}
+
+/// The fields of a leg that violations depend on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LegState {
+    /// The rotation, or `None` for an open leg.
+    pub rotation: Option<RotationId>,
+    /// The designator, which contains the departure airport.
+    pub designator: FlightDesignator,
+    /// The departure time.
+    pub departure: UtcTime,
+    /// The arrival time.
+    pub arrival: UtcTime,
+    /// The arrival airport.
+    pub arrival_airport: AirportCode,
+    /// The planned aircraft type.
+    pub aircraft_type: Option<AircraftType>,
+}
+
+impl LegState {
+    /// Returns the state of `leg` in `rotation`.
+    pub fn of(rotation: Option<RotationId>, leg: &Leg) -> Self {
+        let Leg { designator, arrival_airport, block, aircraft_type, .. } = *leg;
+        let departure = block.departure();
+        let arrival = block.arrival();
+        Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type }
+    }
+
+    pub(crate) fn label(&self) -> LegLabel {
+        LegLabel::new(self.designator, self.arrival_airport)
+    }
+
+    /// The leg as a member of its rotation; `None` for an open leg.
+    pub(crate) fn in_rotation(self, id: LegId) -> Option<RotationLeg> {
+        let Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type } =
+            self;
+        let rotation = rotation?;
+        let departure_airport = designator.departure_airport;
+        Some(RotationLeg {
+            rotation,
+            id,
+            departure,
+            arrival,
+            departure_airport,
+            arrival_airport,
+            aircraft_type,
         })
     }
 }

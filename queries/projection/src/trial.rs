@@ -5,12 +5,13 @@ use std::collections::BTreeSet;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event};
 
-use super::finding::Finding;
+use super::finding::{Finding, Kind};
 use super::fold::caches::FoldCaches;
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
 use super::overlay::Overlay;
 use super::rows::{Range, ReadRows as _, Result};
+use super::short_turn::ShortTurn;
 use super::snapshot::Snapshot;
 use super::uncommitted::fold_uncommitted;
 use super::verdict::Identity;
@@ -68,14 +69,17 @@ impl Snapshot {
         }
         let mut added = Vec::new();
         let mut ended = BTreeSet::new();
-        for (key, value) in changes.range(&Finding::stored()) {
+        let tables: Vec<_> =
+            Kind::with_rows().map(|it| Range::prefix(Key::table(it.table))).collect();
+        for (key, value) in tables.iter().flat_map(|table| changes.range(table)) {
             let was = self.get(key, |value| Finding::decode(key, value))?;
             ended.extend(was.as_ref().map(Identity::of));
             added.extend(value.map(|value| Finding::decode(key, value)).transpose()?);
         }
         let remaining: BTreeSet<Identity> = added.iter().map(Identity::of).collect();
         added.retain(|finding| {
-            matches!(finding, Finding::GroundTime(it) if it.ground_time_microseconds < 0)
+            let overlaps = |it: ShortTurn| it.ground_time_microseconds < 0;
+            matches!(finding, Finding::Turn(it) if it.short_turn().is_some_and(overlaps))
                 || !ended.contains(&Identity::of(finding))
         });
         Ok(Trial { added, ended: &ended - &remaining })

@@ -8,10 +8,10 @@ use rotabase_engine::schedule::{FlightDesignator, Registration};
 
 use super::assignment::{AssignedRotation, Ends, encode_keys};
 use super::count::Count;
-use super::finding::Finding;
+use super::finding::{Finding, Kind};
 use super::fold::designators::Sharing;
 use super::history;
-use super::key::{Key, is_step, table};
+use super::key::{Key, table};
 use super::leg_ids::HiddenLeg;
 use super::lookup::rotation_legs;
 use super::recompute::{all, maintained, maintenance_agrees, recomputed};
@@ -198,25 +198,19 @@ fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Resu
 /// Recomputes each airplane's list of the violations between its rotations.
 fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
     let mut steps: BTreeMap<Registration, BTreeSet<Key>> = BTreeMap::new();
-    let mut note = |key: &[u8], registration: Option<Registration>| {
-        if let Some(registration) = registration {
-            steps.entry(registration).or_default().insert(Key::from(key));
-        }
-    };
-    for table in [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE] {
-        source.visit(
-            &Range::prefix(Key::table(table)),
-            Direction::Forward,
-            &mut |key, value| {
-                match Finding::decode(key, value)? {
-                    Finding::Continuity(it) => note(key, it.registration),
-                    Finding::GroundTime(it) if is_step(key) => note(key, it.registration),
-                    Finding::Airplane(it) => note(key, Some(it.registration)),
-                    _ => {}
-                }
-                Ok(ControlFlow::Continue(()))
-            },
-        )?;
+    for kind in Kind::by_rotation() {
+        let all = Range::prefix(Key::table(kind.table));
+        source.visit(&all, Direction::Forward, &mut |key, value| {
+            let airplane = match Finding::decode(key, value)? {
+                Finding::Turn(it) => it.step_of(),
+                Finding::Airplane(it) => Some(it.registration),
+                Finding::Designator(_) | Finding::Maintenance(_) => None,
+            };
+            if let Some(registration) = airplane {
+                steps.entry(registration).or_default().insert(Key::from(key));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
     }
     for (registration, keys) in steps {
         expected.insert(Key::steps_of(registration), encode_keys(keys.iter()));
@@ -230,15 +224,12 @@ fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
         (Count::Airplanes, table::AIRPLANES),
         (Count::Rotations, table::ROTATIONS),
         (Count::Legs, table::LEGS),
-        (Count::ContinuityViolations, table::CONTINUITY),
-        (Count::GroundTimeViolations, table::GROUND_TIME),
-        (Count::DesignatorViolations, table::DESIGNATOR),
         (Count::AirplaneRotations, table::ASSIGNMENTS),
-        (Count::AirplaneViolations, table::AIRPLANE),
         (Count::MaintenancePeriods, table::PERIODS),
         (Count::GroundTimeRules, table::RULES),
     ];
-    for (count, table) in counted {
+    let violations = Kind::with_rows().map(|kind| (kind.count, kind.table));
+    for (count, table) in counted.into_iter().chain(violations) {
         let mut rows = 0;
         source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |_, _| {
             rows += 1;

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use rotabase_engine::schedule::{LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::count::{Count, Estimates};
+use rotabase_projection::count::Estimates;
 use rotabase_projection::encoded::RotationLegKey;
-use rotabase_projection::finding::Finding;
+use rotabase_projection::finding::{Finding, Kind};
 use rotabase_projection::finding_lookup::FindingLookup;
 use rotabase_projection::finding_renderer::FindingRenderer;
 use rotabase_projection::finding_scan::{FindingScan, Findings};
@@ -24,27 +24,10 @@ use crate::relation::{
     AccessPath, Bound, ClosedScan, Column, Index, Relation, RelationSchema, RowScan,
 };
 
-const COUNTED: [Count; 5] = [
-    Count::MaintenanceViolations,
-    Count::ContinuityViolations,
-    Count::GroundTimeViolations,
-    Count::DesignatorViolations,
-    Count::AirplaneViolations,
-];
-
 /// The positions of the indexes. Among equally good ones, the optimiser chooses the first.
 const ROTATION_INDEX: usize = 0;
 const LEG_INDEX: usize = 1;
 const KIND_INDEX: usize = 2;
-
-/// The storage table of each kind of violation.
-const KINDS: [(&str, u8); 5] = [
-    ("maintenance", table::MAINTENANCE),
-    ("airplane", table::AIRPLANE),
-    ("designator", table::DESIGNATOR),
-    ("ground_time", table::GROUND_TIME),
-    ("continuity", table::CONTINUITY),
-];
 
 /// The relation `schedule_violations`.
 #[derive(Debug)]
@@ -102,14 +85,14 @@ impl Relation for ScheduleViolationsRelation {
 
     fn count(&self, context: &ExecContext) -> Result<Option<u64>> {
         let mut rows = 0;
-        for count in COUNTED {
-            rows += context.snapshot.count(count)?;
+        for kind in Kind::all() {
+            rows += context.snapshot.count(kind.count)?;
         }
         Ok(Some(rows))
     }
 
     fn estimate(&self) -> u64 {
-        COUNTED.into_iter().map(|count| self.estimates.get(count)).sum()
+        Kind::all().map(|kind| self.estimates.get(kind.count)).sum()
     }
 
     fn has_past(&self) -> bool {
@@ -130,7 +113,7 @@ impl ClosedScan for Reader {
             return Ok(Box::new(FullScan { reader: self, left: FindingScan::all() }));
         };
         if *index == KIND_INDEX {
-            let mut kinds = KINDS.to_vec();
+            let mut kinds = Kind::all().map(|kind| (kind.name, kind.table)).collect::<Vec<_>>();
             kinds.retain(|(kind, _)| is_within(kind, prefix, lower, upper));
             kinds.sort_shared();
             if *backward {

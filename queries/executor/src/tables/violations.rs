@@ -4,10 +4,9 @@
 use std::sync::Arc;
 
 use rotabase_projection::count::Count;
-use rotabase_projection::encoded::{ContinuityValue, DesignatorKey, GroundTimeValue, TurnKey};
+use rotabase_projection::encoded::{DesignatorKey, TurnKey, TurnValue};
 use rotabase_projection::key::table;
 use rotabase_projection::rows::Result;
-use rotabase_projection::violation::RequiredBy;
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Date, Int4, Interval, Text, Uuid};
 
@@ -53,12 +52,12 @@ impl Table for ContinuityViolations {
 
     fn value(column: usize, key: &[u8], value: &[u8], versions: &mut Versions) -> Result<Datum> {
         let key = TurnKey(key);
-        let value = ContinuityValue(value);
+        let value = TurnValue(value);
         Ok(match column {
             0 => Datum::Uuid(key.rotation()?.0),
             1 => Datum::Uuid(key.leg()?.0),
             2 => Datum::Uuid(value.next_leg()?.0),
-            3 => Datum::text(value.arrival_airport()?.as_str()),
+            3 => Datum::text(value.airport()?.as_str()),
             4 => Datum::text(value.next_departure_airport()?.as_str()),
             5 => match key.registration()? {
                 Some(of_step) => Datum::text(of_step.as_str()),
@@ -100,20 +99,16 @@ impl Table for GroundTimeViolations {
 
     fn value(column: usize, key: &[u8], value: &[u8], _: &mut Versions) -> Result<Datum> {
         let key = TurnKey(key);
-        let value = GroundTimeValue(value);
+        let value = TurnValue(value);
         Ok(match column {
             0 => Datum::Uuid(key.rotation()?.0),
             1 => key.registration()?.map_or(Datum::Null, |it| Datum::text(it.as_str())),
             2 => Datum::Uuid(key.leg()?.0),
             3 => Datum::Uuid(value.next_leg()?.0),
             4 => Datum::text(value.airport()?.as_str()),
-            5 => Datum::Interval(difference(value.ground_time_microseconds()?)),
-            6 => interval(value.required()?),
-            7 => Datum::text(match value.required_by()? {
-                RequiredBy::Airport => "airport",
-                RequiredBy::Airplane => "airplane",
-                RequiredBy::AircraftType => "aircraft_type",
-            }),
+            5 => Datum::Interval(difference(value.short_turn()?.ground_time_microseconds)),
+            6 => interval(value.short_turn()?.required),
+            7 => Datum::text(value.short_turn()?.required_by.name()),
             _ => return Err(no_column(column)),
         })
     }

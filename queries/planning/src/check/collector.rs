@@ -85,6 +85,7 @@ impl<'s> Collector<'s> {
                 flown_by: BTreeSet::new(),
                 lines: BTreeSet::new(),
                 first_leg: *leg,
+                rule: None,
             };
             Draft { series, first_other: other.copied(), has_other_times: false }
         });

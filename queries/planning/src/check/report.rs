@@ -6,6 +6,7 @@ use std::sync::Arc;
 use rotabase_engine::schedule::{
     AircraftType, AirportCode, Carrier, DayOfOrigin, Leg, LegId, UtcTime,
 };
+use rotabase_projection::TurnRule;
 
 /// The findings of a schedule, and a summary of its aircraft types.
 #[derive(Debug)]
@@ -25,7 +26,7 @@ pub struct ScheduleReport {
     pub busiest_day: Option<UtcTime>,
 }
 
-/// The kinds of findings. Violations precede warnings.
+/// The kinds of findings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum FindingKind {
@@ -71,6 +72,8 @@ pub enum FindingKind {
     ImpossibleStop,
     /// Flights continue on another airplane, although [`Fleet::airplanes_needed`] keeps each on one.
     AirplaneChange,
+    /// Two consecutive legs break a rule without a variant here. [`Series::name`] and [`Series::title`] identify it.
+    TurnRule,
 }
 
 impl FindingKind {
@@ -97,11 +100,12 @@ impl FindingKind {
         Self::RepeatedDeparture,
         Self::ImpossibleStop,
         Self::AirplaneChange,
+        Self::TurnRule,
     ];
 
     /// Returns whether the schedule breaks a rule, as opposed to being suspicious.
     pub fn is_violation(self) -> bool {
-        self <= Self::Maintenance
+        self <= Self::Maintenance || self == Self::TurnRule
     }
 
     /// Returns the name for programs. A kind of `schedule_violations` has the name that it has there.
@@ -137,6 +141,7 @@ impl FindingKind {
             Self::RepeatedDeparture => ("repeated_departure", "Repeated departure"),
             Self::ImpossibleStop => ("impossible_stop", "Impossible through stop"),
             Self::AirplaneChange => ("airplane_change", "Change of airplane"),
+            Self::TurnRule => ("turn_rule", "Turn rule"),
         }
     }
 }
@@ -159,6 +164,20 @@ pub struct Series {
     pub lines: BTreeSet<SourceLine>,
     /// The leg of the first occurrence.
     pub first_leg: Leg,
+    /// The broken rule, if the kind is [`FindingKind::TurnRule`].
+    pub(super) rule: Option<&'static TurnRule>,
+}
+
+impl Series {
+    /// Returns the name of the finding's kind or rule for programs.
+    pub fn name(&self) -> &'static str {
+        self.rule.map_or(self.kind.name(), |rule| rule.kind)
+    }
+
+    /// Returns the title of the finding's kind or rule for planners.
+    pub fn title(&self) -> &'static str {
+        self.rule.map_or(self.kind.title(), |rule| rule.label)
+    }
 }
 
 /// A line of a text file, or a row of a workbook.

@@ -6,13 +6,16 @@ use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::finding::Finding;
 use rotabase_projection::finding_scan::FindingScan;
-use rotabase_projection::{MaintenanceProblem, MaintenanceViolation, Snapshot};
+use rotabase_projection::{
+    LegState, MaintenanceProblem, MaintenanceViolation, NamedLeg, ShortTurn, Snapshot, TurnRule,
+    TurnViolation,
+};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::{Result, SqlError};
 use rustc_hash::FxHashSet;
 
 use super::collector::{Collector, flown_by};
-use super::report::FindingKind;
+use super::report::{FindingKind, Series};
 use super::wording::route;
 
 /// The number of violations read between two checks for cancellation.
@@ -30,12 +33,14 @@ pub(super) struct Gaps {
 impl Gaps {
     fn explain(&self, violation: &Finding) -> bool {
         match violation {
-            Finding::Continuity(it) => self.rechecked.contains(&it.leg),
+            Finding::Turn(it) => {
+                *it.rule == TurnRule::CONTINUITY && self.rechecked.contains(&it.leg)
+            }
             Finding::Maintenance(it) => {
                 matches!(it.problem, MaintenanceProblem::Location(_))
                     && self.overlapping.contains(&it.leg)
             }
-            Finding::GroundTime(_) | Finding::Designator(_) | Finding::Airplane(_) => false,
+            Finding::Designator(_) | Finding::Airplane(_) => false,
         }
     }
 }
@@ -105,11 +110,7 @@ fn report(
     };
     let leg = &read(violation.leg())?;
     let (series, registration) = match violation {
-        Finding::Continuity(it) => (found.add_break(leg, &read(it.next_leg)?), it.registration),
-        Finding::GroundTime(it) => {
-            let (next, minimum) = (read(it.next_leg)?, it.required.microseconds());
-            (found.add_short_turn(FindingKind::GroundTime, (leg, &next), minimum), it.registration)
-        }
+        Finding::Turn(it) => (report_turn(it, leg, &read(it.next_leg)?, found), it.registration),
         Finding::Designator(it) => {
             let airplane = violation.rotation(snapshot)?.map(|it| flown_by(snapshot, it, None));
             duplicates
@@ -139,6 +140,29 @@ fn report(
         series.flown_by.extend(flown_by(snapshot, rotation, registration)?);
     }
     Ok(())
+}
+
+/// Reports a turn. Other checks also find breaks and short turns, so these two share their kinds and messages.
+fn report_turn<'c>(
+    violation: &TurnViolation,
+    leg: &Leg,
+    next: &Leg,
+    found: &'c mut Collector<'_>,
+) -> &'c mut Series {
+    if *violation.rule == TurnRule::CONTINUITY {
+        return found.add_break(leg, next);
+    }
+    if let Some(ShortTurn { required, .. }) = violation.short_turn() {
+        return found.add_short_turn(FindingKind::GroundTime, (leg, next), required.microseconds());
+    }
+
+    let message = violation.describe(
+        &NamedLeg { name: &route(leg), state: LegState::of(None, leg) },
+        &NamedLeg { name: &route(next), state: LegState::of(None, next) },
+    );
+    let series = found.add(FindingKind::TurnRule, message, leg, Some(next));
+    series.rule = Some(violation.rule);
+    series
 }
 
 fn maintenance(violation: &MaintenanceViolation, leg: &Leg) -> String {

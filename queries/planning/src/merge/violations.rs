@@ -3,26 +3,22 @@
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::env::Timestamp;
-use rotabase_engine::schedule::{
-    AggregateId, AirportCode, ChildRow, GroundTimeRule, Leg, LegId, Registration, RotationId,
-};
+use rotabase_engine::schedule::{AirportCode, Leg, Registration, RotationId};
+use rotabase_engine::sort::SharedSort as _;
+use rotabase_projection::verdict::Identity;
 use rotabase_projection::{
-    AirplaneMaintenance, AirplaneRow, AirportRow, LegOwner, LegRow, OtherEnds, Period, RotationLeg,
-    Snapshot, recompute_with,
+    AirplaneMaintenance, AirplaneRow, AirportMinimums, OtherEnds, Period, RotationLeg, Snapshot,
+    check_turn,
 };
 use rotabase_values::error::Result;
 use rustc_hash::FxHashMap;
 
 use super::counts::ImportCounts;
 
-/// An airport's row, if it is registered, and its rules.
-type Airport = (Option<AirportRow>, Vec<(AirportCode, GroundTimeRule)>);
-
 /// The rotations that an import has replanned so far.
 pub(super) struct ViolationCounter<'a> {
     snapshot: &'a Snapshot,
-    airports: FxHashMap<AirportCode, Airport>,
+    airports: FxHashMap<AirportCode, AirportMinimums>,
     /// The new first and last legs of assigned rotations.
     ends: OtherEnds,
     /// The new legs of the rotations of each airplane that has maintenance periods.
@@ -83,43 +79,29 @@ impl<'a> ViolationCounter<'a> {
         Ok(())
     }
 
-    /// Computes the violations that a rotation would have with `legs`. Each is a flag (`true` for continuity, `false`
-    /// for ground time) and the two legs.
+    /// Computes the violations that the turns of a rotation would have with `legs`.
     fn within(
         &mut self,
         rotation: RotationId,
         legs: &[Leg],
         airplanes: &[AirplaneRow],
-    ) -> Result<BTreeSet<(bool, LegId, LegId)>> {
-        let (mut airports, mut rules) = (Vec::new(), Vec::new());
-        for code in legs.iter().map(|leg| leg.arrival_airport).collect::<BTreeSet<_>>() {
-            let (row, own_rules) = match self.airports.entry(code) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(unknown) => unknown.insert(read_airport(self.snapshot, code)?),
-            };
-            airports.extend(*row);
-            rules.extend_from_slice(own_rules);
-        }
-        let row = |leg: &Leg| LegRow {
-            leg: *leg,
-            owner: LegOwner::Rotation(rotation),
-            claimed: Timestamp::default(),
-            rivals: 0,
-        };
-        let legs: Vec<LegRow> = legs.iter().map(row).collect();
-        let assigned: Vec<_> = airplanes.iter().map(|it| (it.registration, rotation)).collect();
-        let found = recompute_with(&airports, airplanes, &assigned, &legs, (&rules, &[]));
-        let continuity = found.continuity.iter().map(|it| (true, it.leg, it.next_leg));
-        let ground_time = found.ground_time.iter().map(|it| (false, it.leg, it.next_leg));
-        Ok(continuity.chain(ground_time).collect())
-    }
-}
+    ) -> Result<BTreeSet<Identity>> {
+        let mut legs: Vec<_> = legs.iter().map(|leg| RotationLeg::of(rotation, leg)).collect();
+        legs.sort_shared_by_key(|leg| (leg.departure, leg.id));
+        let airplanes = airplanes.iter().map(|it| (it.registration, it.minimum_ground_time));
+        let slowest = airplanes.max_by_key(|(_, minimum)| minimum.microseconds());
 
-fn read_airport(snapshot: &Snapshot, code: AirportCode) -> Result<Airport> {
-    let children = snapshot.children(AggregateId::Airport(code))?;
-    let rules = children.rows().filter_map(|row| match row {
-        ChildRow::Rule(rule) => Some((code, *rule)),
-        ChildRow::Period(_) => None,
-    });
-    Ok((snapshot.airport(code)?, rules.collect()))
+        let mut found = BTreeSet::new();
+        for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
+            let minimums = match self.airports.entry(leg.arrival_airport) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(it) => {
+                    it.insert(self.snapshot.airport_minimums(leg.arrival_airport)?)
+                }
+            };
+            let violations = check_turn(leg, next, || minimums.after(leg.aircraft_type), slowest);
+            found.extend(violations.map(Identity::from));
+        }
+        Ok(found)
+    }
 }

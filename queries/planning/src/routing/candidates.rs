@@ -74,7 +74,7 @@ impl<'a> CheckedLine<'a> {
         let mut found = Vec::new();
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
             let turn = self.minimums.check_turn(leg, next, self.line.airplane.as_ref());
-            found.extend(turn.map(|it| Identity::of(&it)));
+            found.extend(turn.map(Identity::from));
         }
         if !self.line.periods.is_empty() {
             let legs = AirplaneLegs::new(legs);
@@ -201,7 +201,7 @@ impl<'a> Goal<'a> {
         let is_target = |at: &usize| {
             let mut turn =
                 own.minimums.check_turn(&legs[at - 1], &legs[*at], own.line.airplane.as_ref());
-            turn.any(|it| targets.contains(&Identity::of(&it)))
+            turn.any(|it| targets.contains(&it.into()))
         };
         Self { targets, turns: (1..legs.len()).filter(is_target).collect(), limits, steps: 0 }
     }

@@ -292,8 +292,7 @@ fn violations(
         for finding in lookup.of_rotation(snapshot, *rotation)? {
             cancel.check()?;
             let counts = match &finding {
-                Finding::Continuity(it) => is_own(it.registration) && turning.contains(&it.leg),
-                Finding::GroundTime(it) => is_own(it.registration) && turning.contains(&it.leg),
+                Finding::Turn(it) => is_own(it.registration) && turning.contains(&it.leg),
                 Finding::Airplane(it) => is_own(Some(it.registration)) && line.has_conflict,
                 Finding::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
                     let is_within = from < it.period.ends() && it.period.starts() < to;

@@ -9,7 +9,7 @@ use rotabase_executor::tables::findings_of;
 use rotabase_projection::finding::Finding;
 use rotabase_projection::key::table;
 use rotabase_projection::verdict::{Identity, Limits};
-use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, Snapshot};
+use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, ShortTurn, Snapshot};
 use rotabase_solver::OPEN_LEG_COST;
 use rotabase_values::datetime::{HOUR, MINUTE};
 use rotabase_values::error::{Result, SqlError, SqlState, error};
@@ -74,8 +74,7 @@ pub(super) fn suggest(
     let is_wanted = |it: &Finding| it.kind() == wanted.kind && it.leg() == wanted.leg;
     let findings: Vec<Finding> = findings_of(snapshot, rotation)?.filter(is_wanted).collect();
     let registration = match findings.first().ok_or_else(|| no_violation(wanted))? {
-        Finding::Continuity(it) => it.registration,
-        Finding::GroundTime(it) => it.registration,
+        Finding::Turn(it) => it.registration,
         Finding::Maintenance(it) => Some(it.period.registration),
         Finding::Designator(_) | Finding::Airplane(_) => return Ok(Vec::new()),
     };
@@ -191,10 +190,13 @@ impl Search<'_> {
     /// Returns the delay that lengthens the short turn after `row`, or that moves it behind the periods that it overlaps.
     fn delay(&self, row: &LegRow, findings: &[Finding]) -> Result<Option<Suggestion>> {
         let delays = findings.iter().filter_map(|finding| match finding {
-            Finding::GroundTime(it) => Some((
-                it.required.microseconds().saturating_sub(it.ground_time_microseconds),
-                it.next_leg,
-            )),
+            Finding::Turn(it) => {
+                let ShortTurn { required, ground_time_microseconds, .. } = it.short_turn()?;
+                Some((
+                    required.microseconds().saturating_sub(ground_time_microseconds),
+                    it.next_leg,
+                ))
+            }
             Finding::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
                 Some((it.period.ends().0.saturating_sub(row.leg.block.departure().0), it.leg))
             }

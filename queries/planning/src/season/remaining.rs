@@ -10,7 +10,6 @@ use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::assignment::violations_between;
 use rotabase_projection::finding::Finding;
 use rotabase_projection::finding_scan::FindingScan;
-use rotabase_projection::key::table;
 use rotabase_projection::{
     AirplaneLegs, AirplaneRow, AssignedRotation, Ends, MaintenanceProblem, Period, RotationLeg,
     Snapshot,
@@ -65,7 +64,7 @@ impl Planned<'_> {
         remaining.grounded_legs.sort_shared_by_key(|(it, leg)| (leg.block.departure(), *it));
 
         remaining.violations = remaining.of_routes;
-        let mut scan = FindingScan::of_tables(table::CONTINUITY..table::AIRPLANE);
+        let mut scan = FindingScan::of_turns_and_designators();
         while let findings = scan.read(self.snapshot, SCAN_ROWS)?
             && !findings.is_empty()
         {
@@ -130,7 +129,7 @@ impl Planned<'_> {
             legs.iter().zip(legs.iter().skip(1)).filter(|(leg, next)| self.meets(leg, next));
         let found =
             turns.flat_map(|(leg, next)| self.minimums.check_turn(leg, next, Some(airplane)));
-        found.filter(|it| is_first_airplane || matches!(it, Finding::GroundTime(_))).count()
+        found.filter(|it| is_first_airplane || it.short_turn().is_some()).count()
     }
 
     /// Counts the violations between an airplane's rotations, and the rotations that it shares.

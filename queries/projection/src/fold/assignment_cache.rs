@@ -11,6 +11,7 @@ use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, StepCheck, ViolationRows};
+use super::super::finding::Kind;
 use super::super::key::{Key, table};
 use super::super::rows::{Range, Result};
 
@@ -22,9 +23,6 @@ const ROW_BYTES: usize = 320;
 
 /// The maximum total number of cached assignments and violations: 40 MB.
 const CACHED_ROWS_MAX: Threshold = Threshold::new(1 << 17, 2);
-
-/// The tables with violations between rotations. Each key starts with the earlier rotation.
-const VIOLATION_TABLES: [u8; 3] = [table::CONTINUITY, table::GROUND_TIME, table::AIRPLANE];
 
 /// The sort key of a rotation with legs: its first departure and its id.
 type Position = (UtcTime, RotationId);
@@ -134,9 +132,11 @@ impl AirplaneSteps {
             if self.keys_under(Key::table(table::AIRPLANE)).count() + new
                 < OVERLAPS_REPORTED_MAX.get()
             {
-                let prefixes =
-                    |id: &RotationId| VIOLATION_TABLES.map(|it| Key::table(it).uuid(id.0));
-                let before = affected.iter().flat_map(prefixes).flat_map(|it| self.keys_under(it));
+                let prefixes = |id: RotationId| {
+                    Kind::by_rotation().map(move |it| Key::table(it.table).uuid(id.0))
+                };
+                let before =
+                    affected.into_iter().flat_map(prefixes).flat_map(|it| self.keys_under(it));
                 let before = before.cloned().collect();
                 return Ok(self.replace(before, found));
             }

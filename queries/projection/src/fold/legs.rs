@@ -6,7 +6,7 @@ use rotabase_engine::schedule::{Leg, LegId};
 
 use super::super::count::Count;
 use super::super::key::Key;
-use super::super::row::{LegOwner, LegRow};
+use super::super::row::{LegOwner, LegRow, RotationLeg};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 
@@ -138,11 +138,9 @@ impl<R: WriteRows> Fold<R> {
             self.rows.delete(departure_key(&before.leg));
             self.rows.put(departure_key(&after.leg), &[]);
         }
-        let same_place = before.rotation() == after.rotation()
-            && before.leg.block == after.leg.block
-            && before.leg.arrival_airport == after.leg.arrival_airport
-            && before.leg.aircraft_type == after.leg.aircraft_type;
-        if same_place {
+
+        let member = |row: &LegRow| row.rotation().map(|it| RotationLeg::of(it, &row.leg));
+        if member(before) == member(after) {
             return Ok(());
         }
         if let Some(rotation) = before.rotation().filter(|it| Some(*it) == after.rotation()) {

@@ -14,10 +14,12 @@ use rotabase_engine::threshold::Threshold;
 
 use super::super::children::AirportMinimums;
 use super::super::count::Count;
-use super::super::key::{Key, is_step, table};
+use super::super::key::{Key, table};
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Range, Result, WriteRows};
-use super::super::violation::{ContinuityViolation, GroundTimeViolation, check_ground_time};
+use super::super::short_turn::ShortTurn;
+use super::super::turn_rules::TurnRule;
+use super::super::turn_violation::{TurnValues, TurnViolation};
 use super::order::ROTATION_LEGS_MAX;
 use super::{CHUNK_ROWS_MAX, Fold};
 
@@ -119,19 +121,15 @@ impl<R: WriteRows> Fold<R> {
     fn recheck_discontinuities(&mut self, change: &MinimumChange) -> Result<()> {
         let mut range = Range::prefix(Key::table(table::CONTINUITY));
         while !range.is_empty() {
-            // After the table prefix, a violation's key starts with rotation, departure and leg. These fields also form
-            // the leg's key in `ROTATION_LEGS`.
-            let legs = self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), |key, value| {
-                let violation = ContinuityViolation::decode(key, value)?;
-                let leg = Key::table(table::ROTATION_LEGS).bytes(&key[1..41]);
-                let is_here = violation.arrival_airport == change.airport;
-                Ok(is_here.then_some((leg, violation.registration)))
-            })?;
-            for (key, registration) in legs.into_iter().flatten() {
-                if let Some(registration) = registration {
+            let violations =
+                self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), TurnViolation::decode)?;
+            for violation in violations.into_iter().filter(|it| it.airport == change.airport) {
+                if let Some(registration) = violation.step_of() {
                     self.mark_airplane_due(registration);
                     continue;
                 }
+
+                let key = Key::rotation_leg(violation.rotation, violation.departure, violation.leg);
                 let leg = self.rows.get(&key, |value| RotationLeg::decode(&key, value))?;
                 let Some(leg) = leg else { continue };
                 if let Some(next) = self.neighbours(&leg)?.1 {
@@ -146,15 +144,10 @@ impl<R: WriteRows> Fold<R> {
     fn recheck_violations(&mut self, change: &MinimumChange) -> Result<()> {
         let mut range = Range::prefix(Key::table(table::GROUND_TIME));
         while !range.is_empty() {
-            let violations = self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), |key, value| {
-                let violation = GroundTimeViolation::decode(key, value)?;
-                Ok((violation.airport == change.airport).then(|| (Key::from(key), violation)))
-            })?;
-
-            for (key, was) in violations.into_iter().flatten() {
-                if let Some(registration) = was.registration
-                    && is_step(&key)
-                {
+            let violations =
+                self.rows.chunk(&mut range, CHUNK_ROWS_MAX.get(), TurnViolation::decode)?;
+            for was in violations.into_iter().filter(|it| it.airport == change.airport) {
+                if let Some(registration) = was.step_of() {
                     self.mark_airplane_due(registration);
                     continue;
                 }
@@ -167,14 +160,13 @@ impl<R: WriteRows> Fold<R> {
                     self.leg(was.leg)?.and_then(|row| row.leg.aircraft_type)
                 };
 
-                match was.rechecked(change.after.after(aircraft_type), airplane) {
-                    Some(is) if is == was => {}
-                    Some(is) => self.rows.put(key, &is.encode()),
-                    None => {
-                        self.rows.delete(key);
-                        self.count(Count::GroundTimeViolations, -1);
-                    }
-                }
+                let airport = change.after.after(aircraft_type);
+                let recheck = |it: ShortTurn| {
+                    ShortTurn::check(it.ground_time_microseconds, airport, airplane)
+                };
+                let short = was.short_turn().and_then(recheck);
+                let is = short.map(|it| TurnViolation { values: TurnValues::Short(it), ..was });
+                self.replace_violation(Some(was), is)?;
             }
         }
         Ok(())
@@ -255,10 +247,15 @@ impl<R: WriteRows> Fold<R> {
             return Ok(());
         }
         for airplane in self.checked_airplanes(leg.rotation)? {
-            let was =
-                check_ground_time(leg, next, change.before.after(leg.aircraft_type), airplane);
-            let is = check_ground_time(leg, next, change.after.after(leg.aircraft_type), airplane);
-            self.set_ground_time(leg, airplane.map(|it| it.0), was, is)?;
+            let check = |minimums: &AirportMinimums| {
+                TurnRule::GROUND_TIME.check(
+                    leg,
+                    next,
+                    || minimums.after(leg.aircraft_type),
+                    airplane,
+                )
+            };
+            self.replace_violation(check(&change.before), check(&change.after))?;
         }
         Ok(())
     }

@@ -53,7 +53,7 @@ use super::key::Key;
 use super::row::{AirportRow, LegOwner, RotationLeg, RotationRow, corrupted};
 use super::rows::{Result, WriteRows};
 use super::scenarios;
-use super::violation::AirportMinimum;
+use super::short_turn::AirportMinimum;
 
 /// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
 /// [`LegOrderCache`] has its own limits.
@@ -222,7 +222,7 @@ impl<R: WriteRows> Fold<R> {
     pub(crate) fn settle(&mut self) -> Result<()> {
         self.settle_airplanes()?;
         self.settle_maintenance()?;
-        Count::ALL.into_iter().try_for_each(|count| self.write_count(count))
+        Count::MAINTAINED.iter().try_for_each(|count| self.write_count(*count))
     }
 
     /// Adds the deferred change of a row count to the stored count.

@@ -1,5 +1,4 @@
-//! Maintains the order of legs within each rotation, and the continuity and ground time violations between consecutive
-//! legs.
+//! Maintains the order of legs within each rotation, and the violations of the turns between them.
 
 use rotabase_engine::schedule::{Leg, MinimumGroundTime, Registration, RotationId};
 use rotabase_engine::threshold::Threshold;
@@ -10,7 +9,8 @@ use super::super::key::{Key, table};
 use super::super::neighbours::{Neighbours, neighbours_of};
 use super::super::row::{Fields, RotationLeg};
 use super::super::rows::{Direction, Range, Result, WriteRows};
-use super::super::violation::{GroundTimeViolation, check_continuity, check_ground_time};
+use super::super::turn_rules::{TURN_RULES, TurnRule};
+use super::super::turn_violation::{TurnAirplane, TurnViolation};
 use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
 
@@ -142,21 +142,19 @@ impl<R: WriteRows> Fold<R> {
                 let Some(leg) = last.replace(next) else { continue };
 
                 let airport = self.minimum_after(&leg)?;
-                let check = |minimum: Option<MinimumGroundTime>| {
-                    minimum.and_then(|minimum| {
-                        check_ground_time(&leg, &next, airport, Some((registration, minimum)))
-                    })
-                };
-                self.set_ground_time(&leg, Some(registration), check(before), check(after))?;
+                let check =
+                    |airplane| TurnRule::GROUND_TIME.check(&leg, &next, || airport, airplane);
+                let with = |minimum| check(Some((registration, minimum)));
+                self.replace_violation(before.and_then(with), after.and_then(with))?;
 
                 // An unassigned rotation has violations without a registration. Its first airplane removes them, and
                 // the loss of its last airplane restores them.
                 if !others && before.is_some() != after.is_some() {
-                    let without_airplane = check_ground_time(&leg, &next, airport, None);
+                    let without_airplane = check(None);
                     if after.is_some() {
-                        self.set_ground_time(&leg, None, without_airplane, None)?;
+                        self.replace_violation(without_airplane, None)?;
                     } else {
-                        self.set_ground_time(&leg, None, None, without_airplane)?;
+                        self.replace_violation(None, without_airplane)?;
                     }
                 }
             }
@@ -169,46 +167,39 @@ impl<R: WriteRows> Fold<R> {
     /// Adds or removes the violations between two legs that become, or stop being, consecutive.
     fn pair(&mut self, leg: &RotationLeg, next: &RotationLeg, change: PairChange) -> Result<()> {
         let airplanes = self.checked_airplanes(leg.rotation)?;
-        if let Some(violation) = check_continuity(leg, next) {
-            let key = Key::continuity(leg.rotation, leg.departure, leg.id, None);
-            match change {
-                PairChange::Begins => self.rows.put(key, &violation.encode()),
-                PairChange::Ends => self.rows.delete(key),
-            }
-            self.count(
-                Count::ContinuityViolations,
-                if change == PairChange::Begins { 1 } else { -1 },
-            );
-        }
         let airport = self.minimum_after(leg)?;
-        for airplane in airplanes.iter().copied() {
-            let violation = check_ground_time(leg, next, airport, airplane);
-            let (was, is) = match change {
-                PairChange::Begins => (None, violation),
-                PairChange::Ends => (violation, None),
-            };
-            self.set_ground_time(leg, airplane.map(|it| it.0), was, is)?;
+        for rule in TURN_RULES {
+            for airplane in rule.airplanes(&airplanes) {
+                let Some(violation) = rule.check(leg, next, || airport, *airplane) else {
+                    continue;
+                };
+                match change {
+                    PairChange::Begins => self.replace_violation(None, Some(violation))?,
+                    PairChange::Ends => self.replace_violation(Some(violation), None)?,
+                }
+            }
         }
         Ok(())
     }
 
-    /// Replaces the violation `was` of the ground time after `leg` with `is`.
-    pub(super) fn set_ground_time(
+    /// Replaces the violation `was` with `is`. If both exist, they must have the same key.
+    #[inline]
+    pub(super) fn replace_violation(
         &mut self,
-        leg: &RotationLeg,
-        registration: Option<Registration>,
-        was: Option<GroundTimeViolation>,
-        is: Option<GroundTimeViolation>,
+        was: Option<TurnViolation>,
+        is: Option<TurnViolation>,
     ) -> Result<()> {
-        if was == is {
-            return Ok(());
+        match (&was, &is) {
+            (_, Some(violation)) if was != is => {
+                self.rows.put(violation.key(), &violation.encode());
+                self.count(violation.rule.count, i64::from(was.is_none()));
+            }
+            (Some(violation), None) => {
+                self.rows.delete(violation.key());
+                self.count(violation.rule.count, -1);
+            }
+            _ => return Ok(()),
         }
-        let key = Key::ground_time(leg.rotation, leg.departure, leg.id, registration);
-        match &is {
-            Some(violation) => self.rows.put(key, &violation.encode()),
-            None => self.rows.delete(key),
-        }
-        self.count(Count::GroundTimeViolations, i64::from(is.is_some()) - i64::from(was.is_some()));
         self.rows.limit_memory()
     }
 
@@ -329,4 +320,4 @@ impl<R: WriteRows> Fold<R> {
 }
 
 /// The airplanes to check ground times against. `None` checks only the airport's minimum.
-pub(super) type SmallChecks = smallvec::SmallVec<[Option<(Registration, MinimumGroundTime)>; 1]>;
+pub(super) type SmallChecks = smallvec::SmallVec<[TurnAirplane; 1]>;

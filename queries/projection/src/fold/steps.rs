@@ -13,7 +13,8 @@ use super::super::assignment::{
     AssignedRotation, Ends, StepCheck, assignments_of, decode_keys, encode_keys,
 };
 use super::super::count::Count;
-use super::super::key::{Key, table};
+use super::super::finding::Kind;
+use super::super::key::Key;
 use super::super::row::{RotationLeg, corrupted};
 use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
@@ -199,10 +200,6 @@ impl<R: WriteRows> Fold<R> {
 
 /// Returns the row count that a violation's key contributes to.
 fn counted(key: &Key) -> Result<Count> {
-    match key.first() {
-        Some(&table::CONTINUITY) => Ok(Count::ContinuityViolations),
-        Some(&table::GROUND_TIME) => Ok(Count::GroundTimeViolations),
-        Some(&table::AIRPLANE) => Ok(Count::AirplaneViolations),
-        _ => Err(corrupted("unexpected violation type for consecutive legs")),
-    }
+    let kind = Kind::by_rotation().find(|kind| key.first() == Some(&kind.table));
+    Ok(kind.ok_or_else(|| corrupted("unexpected violation type for consecutive legs"))?.count)
 }

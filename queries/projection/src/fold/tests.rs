@@ -7,8 +7,10 @@ use rotabase_model::{Action, Happened, Model, actions, rotation};
 use rotabase_test_size::sized;
 
 use super::super::overlay::Overlay;
-use super::super::recompute::{maintained, maintenance_agrees, recomputed};
+use super::super::recompute::{Violations, maintained, maintenance_agrees, recomputed};
 use super::super::rows::{MemoryRows, WriteRows};
+use super::super::turn_rules::TurnRule;
+use super::super::turn_violation::TurnViolation;
 use super::super::verify::check;
 use super::Fold;
 
@@ -51,6 +53,10 @@ fn interleaved<'a>(
         }
     }
     order
+}
+
+fn turns(found: &Violations, rule: &TurnRule) -> Vec<TurnViolation> {
+    found.turns.iter().filter(|it| it.rule == rule).copied().collect()
 }
 
 proptest! {
@@ -168,18 +174,26 @@ fn violations_of_every_kind_appear_and_are_resolved() {
     let found = violations(&[]);
     // Designator: legs 1 and 2 both depart from JFK on the same day. Continuity: leg 1 arrives at MUC, but leg 2
     // departs from JFK. Ground time: 5 minutes at JFK, where 10 are required.
-    let counts = |found: &super::super::Violations| {
-        (found.continuity.len(), found.ground_time.len(), found.designator.len())
+    let counts = |found: &Violations| {
+        (
+            turns(found, &TurnRule::CONTINUITY).len(),
+            turns(found, &TurnRule::GROUND_TIME).len(),
+            found.designator.len(),
+        )
     };
     assert_eq!(counts(&found), (1, 1, 2));
-    assert_eq!(found.ground_time[0].registration, None);
+    assert_eq!(turns(&found, &TurnRule::GROUND_TIME)[0].registration, None);
 
     // With two airplanes, each has its own violations, and no violation lacks an airplane.
     let airplanes =
         [A::RegisterAirplane(0, 0), A::RegisterAirplane(1, 3), A::Assign(0, 0), A::Assign(1, 0)];
     let found = violations(&airplanes);
-    assert_eq!(found.ground_time.len(), 3);
-    assert!(found.ground_time.iter().all(|violation| violation.registration.is_some()));
+    assert_eq!(turns(&found, &TurnRule::GROUND_TIME).len(), 3);
+    assert!(
+        turns(&found, &TurnRule::GROUND_TIME)
+            .iter()
+            .all(|violation| violation.registration.is_some())
+    );
 
     // A ground time equal to the minimum is not a violation.
     assert_eq!(counts(&violations(&[A::ChangeAirport(1, 1)])), (1, 0, 2));
@@ -204,7 +218,11 @@ fn violations_between_rotations_appear_and_are_resolved() {
     let violations = |more: &[Action]| {
         let actions: Vec<_> = planned.iter().flatten().chain(more).copied().collect();
         let found = maintained(&folded(&Model::of(&actions).happened)).unwrap();
-        (found.continuity.len(), found.ground_time.len(), found.airplane.len())
+        (
+            turns(&found, &TurnRule::CONTINUITY).len(),
+            turns(&found, &TurnRule::GROUND_TIME).len(),
+            found.airplane.len(),
+        )
     };
     // No leg connects JFK to MUC. Both ground times meet the minimum of five minutes.
     assert_eq!(violations(&[]), (1, 0, 0));
@@ -265,7 +283,7 @@ fn a_scan_for_a_changed_minimum_caches_all_rotations() {
         apply(&mut fold, &model.happened[0]);
         fold.settle().unwrap();
         let found = maintained(&fold.rows).unwrap();
-        assert_eq!(found.ground_time.len(), violations);
+        assert_eq!(turns(&found, &TurnRule::GROUND_TIME).len(), violations);
         assert_eq!(found, recomputed(&fold.rows).unwrap());
         assert!(minimum == 1 || fold.orders.is_complete());
     }

@@ -7,7 +7,7 @@ use rotabase_values::error::Result;
 
 use super::super::history::Subject;
 use super::super::row::RotationLeg;
-use super::super::violation::AirportMinimum;
+use super::super::short_turn::AirportMinimum;
 use super::histories::{Histories, HistoryEvent};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};

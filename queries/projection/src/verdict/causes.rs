@@ -15,7 +15,7 @@ use super::super::finding::Finding;
 use super::super::history::HistoryChange;
 use super::super::row::RotationLeg;
 use super::super::snapshot::Snapshot;
-use super::super::violation::{check_continuity, check_ground_time};
+use super::super::turn_rules::{Check, TurnRule};
 use super::fleet::Assigned;
 use super::histories::Histories;
 use super::identity::Identity;
@@ -93,10 +93,8 @@ fn exists(inputs: &Inputs, violation: Identity, probe: &mut Probe) -> bool {
             inputs.legs.read(&leg, probe).is_some_and(|it| it.designator == designator)
                 && inputs.shared.read(&designator, probe)
         }
-        Identity::Continuity(leg, next) => Connection::of(inputs, leg, next, probe)
-            .is_some_and(|it| check_continuity(&it.leg, &it.next).is_some()),
-        Identity::GroundTime(leg, next) => Connection::of(inputs, leg, next, probe)
-            .is_some_and(|it| it.has_short_ground_time(inputs, probe)),
+        Identity::Turn(rule, leg, next) => Connection::of(inputs, leg, next, probe)
+            .is_some_and(|it| it.breaks(rule, inputs, probe)),
         Identity::Maintenance(leg, registration, period) => {
             let airplane = inputs.fleet.airplane(registration);
             let Some(period) = probe.read(airplane.periods.get(&period)) else { return false };
@@ -157,15 +155,19 @@ impl Connection {
         is_step.then_some(Self { leg, next, step_airplanes: Some(airplanes) })
     }
 
-    /// Whether the ground time is below the minimum of the airport or of an airplane.
-    fn has_short_ground_time(self, inputs: &Inputs, probe: &mut Probe) -> bool {
+    /// Returns whether the legs break a rule, with any of their airplanes. Reads only the inputs of that rule.
+    fn breaks(self, rule: &'static TurnRule, inputs: &Inputs, probe: &mut Probe) -> bool {
         let Self { leg, next, step_airplanes } = self;
+        if let Check::Legs { is_broken, .. } = rule.check {
+            return is_broken(&leg, &next);
+        }
+
         let airport = inputs.airports.minimum(&leg, probe);
-        let is_short = |airplane| check_ground_time(&leg, &next, airport, airplane).is_some();
-        is_short(None)
+        let is_broken = |airplane| rule.check(&leg, &next, || airport, airplane).is_some();
+        is_broken(None)
             || step_airplanes
                 .unwrap_or_else(|| inputs.fleet.assigned(leg.rotation, probe))
                 .into_iter()
-                .any(|airplane| is_short(Some(airplane)))
+                .any(|airplane| is_broken(Some(airplane)))
     }
 }

@@ -1,12 +1,12 @@
 //! The violations that a change introduced and ended, and their rows.
 
-use rotabase_engine::schedule::{FlightDesignator, LegId, LegLabel, Registration, RotationId};
+use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
 use super::super::finding::{Finding, FindingContext, SharedDesignator};
 use super::super::history::HistoryChange;
-use super::super::row::corrupted;
+use super::super::row::{LegState, corrupted};
 use super::super::rows;
 use super::super::snapshot::Snapshot;
 use super::change_view::{ChangeView, LEG_BYTES, LegSides};
@@ -88,12 +88,10 @@ impl Effects {
     ) -> Result<Vec<T>> {
         let side = effect.side();
         let histories = &self.change_view.histories;
-        // The kinds are in the order of their tables: continuity, ground time, designator, airplane, maintenance.
+        // The kinds are in the order of a scan: turns, designator, airplane, maintenance.
         let turns = &self.turns[side];
         let (pairs, airplanes) =
-            turns.split_at(turns.partition_point(|it| {
-                matches!(it, Finding::Continuity(_) | Finding::GroundTime(_))
-            }));
+            turns.split_at(turns.partition_point(|it| matches!(it, Finding::Turn(_))));
         let all = pairs.iter().copied().chain(self.designators.findings(side));
         let findings: Vec<Finding> =
             all.chain(airplanes.iter().copied()).skip(start).take(count).collect();
@@ -119,10 +117,9 @@ pub struct SideContext<'a> {
 }
 
 impl FindingContext for SideContext<'_> {
-    fn placement(&self, leg: LegId) -> rows::Result<(LegLabel, Option<RotationId>)> {
+    fn leg_state(&self, leg: LegId) -> rows::Result<LegState> {
         let state = self.ids.binary_search(&leg).ok().and_then(|at| self.states[at][self.side]);
-        let state = state.ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
-        Ok((LegLabel::new(state.designator, state.arrival_airport), state.rotation))
+        state.ok_or_else(|| corrupted("a violation refers to a missing leg"))
     }
 
     fn first_airplane(&self, rotation: RotationId) -> rows::Result<Option<Registration>> {

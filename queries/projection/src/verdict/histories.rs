@@ -4,8 +4,7 @@ use rotabase_engine::domain::Domain as _;
 use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{
-    AggregateId, AircraftType, AirportCode, Event, FlightDesignator, Leg, LegId, Registration,
-    RotationId, Schedule, UtcTime,
+    AggregateId, Event, FlightDesignator, Leg, LegId, Registration, Schedule,
 };
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
@@ -15,7 +14,7 @@ use super::super::history::airplanes::AirplaneEvent;
 use super::super::history::state::{LegClaims, claim, newest, until};
 use super::super::history::{EventPlace, Row, Subject};
 use super::super::key::{DESIGNATOR_BYTES, Key};
-use super::super::row::{Fields, RotationLeg, corrupted, undecoded};
+use super::super::row::{Fields, LegState, corrupted, undecoded};
 use super::super::rows::{self, Direction, Range, ReadRows};
 use super::super::snapshot::Snapshot;
 use super::limits::Limits;
@@ -29,43 +28,6 @@ const EVENT_BYTES: usize = size_of::<(Subject, EventPlace, usize, HistoryEvent, 
 
 /// A batch of events may use the memory limit divided by this number.
 const BATCH_SHARE: usize = 16;
-
-/// The fields of a leg that violations depend on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct LegState {
-    pub(super) rotation: Option<RotationId>,
-    pub(super) designator: FlightDesignator,
-    pub(super) departure: UtcTime,
-    pub(super) arrival: UtcTime,
-    pub(super) arrival_airport: AirportCode,
-    pub(super) aircraft_type: Option<AircraftType>,
-}
-
-impl LegState {
-    pub(super) fn of(rotation: Option<RotationId>, leg: &Leg) -> Self {
-        let Leg { designator, arrival_airport, block, aircraft_type, .. } = *leg;
-        let departure = block.departure();
-        let arrival = block.arrival();
-        Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type }
-    }
-
-    /// The leg as a member of its rotation; `None` for an open leg.
-    pub(super) fn in_rotation(self, id: LegId) -> Option<RotationLeg> {
-        let Self { rotation, designator, departure, arrival, arrival_airport, aircraft_type } =
-            self;
-        let rotation = rotation?;
-        let departure_airport = designator.departure_airport;
-        Some(RotationLeg {
-            rotation,
-            id,
-            departure,
-            arrival,
-            departure_airport,
-            arrival_airport,
-            aircraft_type,
-        })
-    }
-}
 
 /// An event without its metadata.
 #[derive(Debug)]

@@ -3,13 +3,14 @@
 use rotabase_engine::schedule::{FlightDesignator, LegId, PeriodId, Registration};
 
 use super::super::finding::Finding;
+use super::super::turn_rules::TurnRule;
+use super::super::turn_violation::TurnViolation;
 
 /// Identifies a violation by its kind, legs and maintenance period. A change of ground time, rotation or airplane does
 /// not make it a different violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Identity {
-    Continuity(LegId, LegId),
-    GroundTime(LegId, LegId),
+    Turn(&'static TurnRule, LegId, LegId),
     Designator(FlightDesignator, LegId),
     Airplane(LegId, Option<LegId>),
     Maintenance(LegId, Registration, PeriodId),
@@ -18,8 +19,7 @@ pub enum Identity {
 impl Identity {
     pub fn of(finding: &Finding) -> Self {
         match finding {
-            Finding::Continuity(it) => Self::Continuity(it.leg, it.next_leg),
-            Finding::GroundTime(it) => Self::GroundTime(it.leg, it.next_leg),
+            Finding::Turn(it) => Self::from(*it),
             Finding::Designator(it) => Self::Designator(it.designator, it.leg),
             Finding::Airplane(it) => Self::Airplane(it.leg, it.other_leg),
             Finding::Maintenance(it) => {
@@ -31,10 +31,16 @@ impl Identity {
     /// The one or two legs of the violation.
     pub(super) fn legs(self) -> impl Iterator<Item = LegId> {
         let (leg, other) = match self {
-            Self::Continuity(leg, next) | Self::GroundTime(leg, next) => (leg, Some(next)),
+            Self::Turn(_, leg, next) => (leg, Some(next)),
             Self::Designator(_, leg) | Self::Maintenance(leg, ..) => (leg, None),
             Self::Airplane(leg, other) => (leg, other),
         };
         std::iter::once(leg).chain(other)
+    }
+}
+
+impl From<TurnViolation> for Identity {
+    fn from(violation: TurnViolation) -> Self {
+        Self::Turn(violation.rule, violation.leg, violation.next_leg)
     }
 }

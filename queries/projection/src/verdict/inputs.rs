@@ -11,10 +11,10 @@ use rotabase_values::error::Result;
 use super::super::days::Days;
 use super::super::history::{Subject, extents};
 use super::super::maintenance::Period;
-use super::super::row::RotationLeg;
+use super::super::row::{LegState, RotationLeg};
 use super::airports::Airports;
 use super::fleet::Fleet;
-use super::histories::{Histories, LegState};
+use super::histories::Histories;
 use super::identity::Identity;
 use super::limits::{PeakReservation, map_entry_bytes};
 use super::periods::RotationLegs;
@@ -115,7 +115,7 @@ impl Inputs {
             histories.limits.check()?;
             let states = |leg: LegId| inputs.legs.versions(&leg).filter_map(|(_, state)| state);
             match *violation {
-                Identity::Continuity(leg, _) | Identity::GroundTime(leg, _) => {
+                Identity::Turn(_, leg, _) => {
                     rotations.extend(states(leg).filter_map(|it| it.rotation));
                     airports.extend(states(leg).map(|it| it.arrival_airport));
                 }
@@ -249,8 +249,7 @@ impl Inputs {
     ) -> Result<BTreeSet<(Registration, Days)>> {
         let mut airplanes = BTreeSet::new();
         for violation in violations {
-            let (Identity::Continuity(leg, next) | Identity::GroundTime(leg, next)) = *violation
-            else {
+            let Identity::Turn(_, leg, next) = *violation else {
                 continue;
             };
             for (moment, _) in self.legs.versions(&leg).chain(self.legs.versions(&next)) {

@@ -1,4 +1,4 @@
-//! The effect of a change on continuity, ground time, airplane and maintenance violations.
+//! The effect of a change on the violations of turns, airplanes and maintenance periods.
 //!
 //! A *turn* is a pair of consecutive legs in a rotation. A *step* is the connection from one rotation of an airplane to
 //! its next. Every rotation and airplane that the change can affect is checked before and after the change, and the
@@ -19,11 +19,11 @@ use super::super::history::{Subject, extents};
 use super::super::key::{Key, table};
 use super::super::maintenance::Period;
 use super::super::maintenance_rows::AirplaneMaintenance;
-use super::super::row::{Fields, RotationLeg};
+use super::super::row::RotationLeg;
 use super::super::rows::{Range, ReadRows};
-use super::super::violation::{
-    AirplaneViolation, ContinuityViolation, check_continuity, check_ground_time,
-};
+use super::super::turn_rules::TURN_RULES;
+use super::super::turn_violation::TurnViolation;
+use super::super::violation::AirplaneViolation;
 use super::airports::Airports;
 use super::change_view::{ChangeView, ends_of};
 use super::fleet::Fleet;
@@ -92,15 +92,15 @@ struct TimedFinding {
 }
 
 impl TimedFinding {
-    fn order(&self) -> (u8, Option<RotationId>, UtcTime) {
-        let (kind, rotation) = match self.finding {
-            Finding::Continuity(it) => (table::CONTINUITY, Some(it.rotation)),
-            Finding::GroundTime(it) => (table::GROUND_TIME, Some(it.rotation)),
-            Finding::Designator(_) => (table::DESIGNATOR, None),
-            Finding::Airplane(it) => (table::AIRPLANE, Some(it.rotation)),
-            Finding::Maintenance(it) => (table::MAINTENANCE, Some(it.rotation)),
+    /// Returns the sort key. The rules about turns precede the other kinds, whatever their tables.
+    fn order(&self) -> (u8, u8, Option<RotationId>, UtcTime) {
+        let (group, table, rotation) = match self.finding {
+            Finding::Turn(it) => (0, it.rule.table, Some(it.rotation)),
+            Finding::Designator(_) => (1, table::DESIGNATOR, None),
+            Finding::Airplane(it) => (1, table::AIRPLANE, Some(it.rotation)),
+            Finding::Maintenance(it) => (1, table::MAINTENANCE, Some(it.rotation)),
         };
-        (kind, rotation, self.departure)
+        (group, table, rotation, self.departure)
     }
 }
 
@@ -213,17 +213,15 @@ impl Comparison<'_> {
                 self.add_unique(side, Finding::Airplane(shared), first)?;
             }
 
+            let airplanes: Vec<_> = assigned.iter().copied().map(Some).chain([None]).collect();
             for (leg, next) in legs[side].iter().zip(legs[side].iter().skip(1)) {
                 change_view.histories.limits.check()?;
-                if let Some(violation) = check_continuity(leg, next) {
-                    self.add_unique(side, Finding::Continuity(violation), leg)?;
-                }
-
                 let airport = self.airports.minimum(leg, &mut change_view.probe(side));
-                let check = |airplane| check_ground_time(leg, next, airport, airplane);
-                let violation = assigned.iter().find_map(|airplane| check(Some(*airplane)));
-                if let Some(violation) = violation.or_else(|| check(None)) {
-                    self.add_unique(side, Finding::GroundTime(violation), leg)?;
+                for rule in TURN_RULES {
+                    let check = |airplane: &_| rule.check(leg, next, || airport, *airplane);
+                    if let Some(violation) = rule.airplanes(&airplanes).iter().find_map(check) {
+                        self.add_unique(side, Finding::Turn(violation), leg)?;
+                    }
                 }
             }
         }
@@ -426,18 +424,19 @@ impl Comparison<'_> {
         for (key, value) in check_rotations(registration, minimum, assigned, &mut airport)? {
             let finding = Finding::decode(&key, &value)?;
             let departure = match finding {
-                Finding::Continuity(_) | Finding::GroundTime(_) => {
+                Finding::Turn(it) => {
                     // The successor of a rotation that starts earlier may be outside `days`.
-                    let mut fields = Fields(&key[1..]);
-                    let ends = self.assigned_ends(registration, RotationId(fields.uuid()?), side);
+                    let ends = self.assigned_ends(registration, it.rotation, side);
                     if ends.is_some_and(|ends| ends.days().first < days.first) {
                         continue;
                     }
-                    fields.int8()?
+                    it.departure
                 }
-                Finding::Designator(_) | Finding::Airplane(_) | Finding::Maintenance(_) => 0,
+                Finding::Designator(_) | Finding::Airplane(_) | Finding::Maintenance(_) => {
+                    UtcTime(0)
+                }
             };
-            self.add(side, TimedFinding { finding, departure: UtcTime(departure) })?;
+            self.add(side, TimedFinding { finding, departure })?;
         }
         Ok(())
     }
@@ -463,8 +462,8 @@ fn add_rotations_at(
     }
 
     let continuity = Range::prefix(Key::table(table::CONTINUITY));
-    histories.scan(continuity, ContinuityViolation::decode, |violation| {
-        if airports.contains(&violation.arrival_airport) {
+    histories.scan(continuity, TurnViolation::decode, |violation| {
+        if airports.contains(&violation.airport) {
             rotations.insert(violation.rotation)?;
         }
         Ok(())

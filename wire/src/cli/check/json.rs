@@ -91,7 +91,7 @@ fn warning_json(series: &Series) -> Value {
 
 fn finding_json(series: &Series) -> Value {
     json!({
-        "kind": series.kind.name(),
+        "kind": series.name(),
         "severity": if series.kind.is_violation() { "violation" } else { "warning" },
         "message": series.message,
         "days": series.days.iter().map(ToString::to_string).collect::<Value>(),

@@ -9,7 +9,7 @@ use super::findings::Findings;
 use super::house_rules::{BreachSeries, CheckedRule};
 use super::messages::{indented, notices, quoted, warnings};
 use super::{Check, CheckArguments};
-use crate::session::check::{FindingKind, Fleet, Series, SourceLine, UnbalancedAirport};
+use crate::session::check::{Fleet, Series, SourceLine, UnbalancedAirport};
 
 /// The number of findings that fit on the first screen. Every kind gets a share.
 const FINDINGS_MAX: usize = 16;
@@ -171,9 +171,9 @@ impl Style {
 
     /// Returns the lines of the violations and of the warnings.
     fn findings(self, findings: &[Series]) -> (Vec<String>, Vec<String>) {
-        let mut totals: BTreeMap<FindingKind, usize> = BTreeMap::new();
+        let mut totals: BTreeMap<&str, usize> = BTreeMap::new();
         for series in findings {
-            *totals.entry(series.kind).or_default() += 1;
+            *totals.entry(series.name()).or_default() += 1;
         }
         let fits = |share: &usize| {
             totals.values().map(|total| total.min(share)).sum::<usize>() <= FINDINGS_MAX
@@ -181,15 +181,15 @@ impl Style {
         let share = self.limit((1..=FINDINGS_MAX).rfind(fits).unwrap_or(1));
 
         let (mut violations, mut warnings) = (Vec::new(), Vec::new());
-        let mut seen: BTreeMap<FindingKind, usize> = BTreeMap::new();
+        let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
         for series in findings {
             let lines = if series.kind.is_violation() { &mut violations } else { &mut warnings };
-            let rank = *seen.entry(series.kind).and_modify(|it| *it += 1).or_insert(1);
+            let rank = *seen.entry(series.name()).and_modify(|it| *it += 1).or_insert(1);
             if rank <= share {
                 lines.push(self.finding(series));
             }
             if rank == share {
-                lines.extend(omitted(totals[&series.kind], share, "of this kind"));
+                lines.extend(omitted(totals[series.name()], share, "of this kind"));
             }
         }
         (violations, warnings)
@@ -202,7 +202,7 @@ impl Style {
     }
 
     pub(super) fn finding(self, series: &Series) -> String {
-        format!("{}: {}", series.kind.title(), self.series(series))
+        format!("{}: {}", series.title(), self.series(series))
     }
 
     /// Formats a series, as in `RB100 FRA-MUC (D-RBAA; 7 days, 2026-11-02 to 2026-11-08; line 3)`.

@@ -19,10 +19,10 @@ pub(super) use relation::TableRelation;
 use rotabase_engine::db::StoreError;
 use rotabase_projection::column::ColumnKind;
 use rotabase_projection::count::Count;
+use rotabase_projection::days_and_rest;
 use rotabase_projection::key::Key;
 use rotabase_projection::row::corrupted;
 use rotabase_projection::rows;
-use rotabase_projection::violation::days_and_rest;
 use rotabase_values::{Datum, Interval};
 pub(super) use versions::Versions;
 
