@@ -10,8 +10,8 @@ use rotabase_engine::schedule::{
     AggregateId, BlockTime, Event, MaintenancePeriod, PeriodId, UtcTime,
 };
 use rotabase_model::{MINUTE, MemoryFeed, leg_id, minimum, plain_leg, registration, rotation};
-use rotabase_projection::finding_lookup::FindingLookup;
-use rotabase_projection::finding_renderer::FindingRenderer;
+use rotabase_projection::finding_lookup::ViolationLookup;
+use rotabase_projection::finding_renderer::ViolationRenderer;
 use rotabase_projection::rows::{self, Direction, Range, ReadRows, Visitor};
 use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::Result;
@@ -19,7 +19,7 @@ use rotabase_queries::exec::explain::{ExplainOptions, explain};
 use rotabase_queries::exec::{Cursor, ExecContext};
 use rotabase_queries::optimize::optimize;
 use rotabase_queries::plan::Plan;
-use rotabase_queries::projection::{FindingScan, ProjectionOptions, Projections, Snapshot};
+use rotabase_queries::projection::{ProjectionOptions, Projections, Snapshot, ViolationScan};
 use rotabase_queries::relation::{AccessPath, Relation, RelationSchema, RowScan};
 use rotabase_queries::tables;
 
@@ -135,8 +135,8 @@ fn optimised(catalog: &Catalog, query: &str) -> Arc<Plan> {
 fn a_listing_seeks_for_each_rotation_but_not_for_each_row() {
     for legs in [6, 60] {
         let rows = CountedRows::new(schedule(2, legs));
-        let all = FindingScan::all().read(&rows.snapshot, usize::MAX).unwrap();
-        let renderer = FindingRenderer::new(&[0, 1, 2, 3, 4, 5]);
+        let all = ViolationScan::all().read(&rows.snapshot, usize::MAX).unwrap();
+        let renderer = ViolationRenderer::new(&[0, 1, 2, 3, 4, 5]);
         renderer.write_scanned(&rows, &all, &mut Vec::new()).unwrap();
         assert_eq!(rows.seeks.get(), 2);
     }
@@ -145,13 +145,13 @@ fn a_listing_seeks_for_each_rotation_but_not_for_each_row() {
 #[test]
 fn batches_that_split_a_designator_have_the_same_rows() {
     let snapshot = schedule(2, 11);
-    let all = FindingScan::all().read(&snapshot, usize::MAX).unwrap();
+    let all = ViolationScan::all().read(&snapshot, usize::MAX).unwrap();
     let columns = [0, 1, 2, 3, 4, 5];
     let rows = all.iter().map(|it| columns.map(|column| it.value(column, &snapshot).unwrap()));
     let expected: Vec<_> = rows.flatten().collect();
 
     for size in 1..12 {
-        let (renderer, mut found) = (FindingRenderer::new(&columns), Vec::new());
+        let (renderer, mut found) = (ViolationRenderer::new(&columns), Vec::new());
         for batch in all.chunks(size) {
             renderer.write_scanned(&snapshot, batch, &mut found).unwrap();
         }
@@ -163,7 +163,7 @@ fn batches_that_split_a_designator_have_the_same_rows() {
 fn a_lookup_of_a_leg_reads_no_violations_of_other_legs() {
     for legs in [6, 60] {
         let rows = CountedRows::new(schedule(1, legs));
-        let found = FindingLookup::default().of_leg(&rows, leg_id(1)).unwrap();
+        let found = ViolationLookup::default().of_leg(&rows, leg_id(1)).unwrap();
         let kinds: Vec<_> = found.map(|it| it.kind()).collect();
         assert_eq!(kinds, ["continuity", "designator", "maintenance"]);
         assert_eq!(rows.rows.get(), 3, "the turn, the airplane and its period");
@@ -182,7 +182,7 @@ fn a_lookup_of_a_leg_reads_no_violations_of_other_legs() {
 #[test]
 fn lookups_of_all_rotations_read_the_missed_checks_once() {
     for days in [20, 80] {
-        let (rows, mut lookup) = (CountedRows::new(schedule(days, 3)), FindingLookup::default());
+        let (rows, mut lookup) = (CountedRows::new(schedule(days, 3)), ViolationLookup::default());
         for day in 0..days {
             let found = lookup.of_rotation(&rows, rotation(day)).unwrap();
             assert_eq!(found.filter(|it| it.kind() == "maintenance").count(), 2);

@@ -10,7 +10,7 @@ use rotabase_engine::schedule::{Leg, LegId, MinimumGroundTime, Registration, Rot
 use rotabase_engine::threshold::Threshold;
 
 use super::days::Days;
-use super::finding::Finding;
+use super::finding::Violation;
 use super::key::{Key, REGISTRATION_BYTES};
 use super::row::{Fields, RotationLeg};
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -156,12 +156,12 @@ pub fn violations_between(
     registration: Registration,
     minimum: MinimumGroundTime,
     assigned: Vec<AssignedRotation>,
-) -> Result<Vec<Finding>> {
+) -> Result<Vec<Violation>> {
     let mut airport = |leg: &RotationLeg| {
         Ok(snapshot.airport_minimums(leg.arrival_airport)?.after(leg.aircraft_type))
     };
     let rows = check_rotations(registration, minimum, assigned, &mut airport)?;
-    rows.iter().map(|(key, value)| Finding::decode(key, value)).collect()
+    rows.iter().map(|(key, value)| Violation::decode(key, value)).collect()
 }
 
 /// The airplane and the minimum ground times against which consecutive rotations are checked.

@@ -61,7 +61,7 @@ impl Kind {
 
 /// A violation of any kind.
 #[derive(Clone, Copy, Debug)]
-pub enum Finding {
+pub enum Violation {
     Turn(TurnViolation),
     Designator(DesignatorViolation),
     Airplane(AirplaneViolation),
@@ -78,7 +78,7 @@ pub struct SharedDesignator {
 }
 
 /// The schedule lookups needed to render a violation as a row.
-pub trait FindingContext {
+pub trait ViolationContext {
     /// Returns a leg that the violation refers to.
     fn leg_state(&self, leg: LegId) -> rows::Result<LegState>;
 
@@ -89,7 +89,7 @@ pub trait FindingContext {
     fn shared(&self, designator: &FlightDesignator) -> rows::Result<Option<SharedDesignator>>;
 }
 
-impl<R: ReadRows> FindingContext for R {
+impl<R: ReadRows> ViolationContext for R {
     fn leg_state(&self, leg: LegId) -> rows::Result<LegState> {
         let row = lookup::leg(self, leg)?
             .ok_or_else(|| corrupted("a violation refers to a missing leg"))?;
@@ -113,7 +113,7 @@ impl<R: ReadRows> FindingContext for R {
     }
 }
 
-impl Finding {
+impl Violation {
     /// The column names of `schedule_violations`.
     pub const COLUMNS: [&str; 6] =
         ["kind", "rotation_id", "leg_id", "other_leg_id", "detail", "registration"];
@@ -129,7 +129,7 @@ impl Finding {
     }
 
     /// Returns the violation's row as a JSON object keyed by column name.
-    pub(crate) fn json(&self, context: &impl FindingContext) -> rows::Result<String> {
+    pub(crate) fn json(&self, context: &impl ViolationContext) -> rows::Result<String> {
         let mut json = String::from("{");
         for (at, column) in Self::COLUMNS.iter().enumerate() {
             let value = match self.value(at, context)? {
@@ -155,7 +155,7 @@ impl Finding {
     }
 
     /// Returns the value of the column with this index in [`Self::COLUMNS`].
-    pub fn value(&self, column: usize, context: &impl FindingContext) -> rows::Result<Datum> {
+    pub fn value(&self, column: usize, context: &impl ViolationContext) -> rows::Result<Datum> {
         Ok(match column {
             0 => Datum::text(self.kind()),
             1 => self.rotation(context)?.map_or(Datum::Null, |rotation| Datum::Uuid(rotation.0)),
@@ -167,7 +167,7 @@ impl Finding {
         })
     }
 
-    pub fn rotation(&self, context: &impl FindingContext) -> rows::Result<Option<RotationId>> {
+    pub fn rotation(&self, context: &impl ViolationContext) -> rows::Result<Option<RotationId>> {
         match self {
             Self::Turn(violation) => Ok(Some(violation.rotation)),
             Self::Designator(violation) => Ok(context.leg_state(violation.leg)?.rotation),
@@ -178,7 +178,7 @@ impl Finding {
 
     /// Returns the airplane that the violation concerns. If none is stored with the violation, returns the lowest
     /// registration assigned to its rotation. A ground time violation always returns the stored value.
-    fn registration(&self, context: &impl FindingContext) -> rows::Result<Option<Registration>> {
+    fn registration(&self, context: &impl ViolationContext) -> rows::Result<Option<Registration>> {
         let stored = match self {
             Self::Turn(it) if it.short_turn().is_some() => return Ok(it.registration),
             Self::Turn(violation) => violation.registration,
@@ -204,7 +204,7 @@ impl Finding {
 
     /// Returns `other_leg_id`: the next leg, another leg with the same designator, or the first leg of the overlapping
     /// rotation. It is `None` for a rotation that is assigned to several airplanes.
-    pub fn other_leg(&self, context: &impl FindingContext) -> rows::Result<Option<LegId>> {
+    pub fn other_leg(&self, context: &impl ViolationContext) -> rows::Result<Option<LegId>> {
         match self {
             Self::Turn(violation) => Ok(Some(violation.next_leg)),
             Self::Airplane(violation) => Ok(violation.other_leg),
@@ -217,7 +217,7 @@ impl Finding {
     }
 
     /// Returns the value of the column `detail`.
-    pub fn detail(&self, context: &impl FindingContext) -> rows::Result<String> {
+    pub fn detail(&self, context: &impl ViolationContext) -> rows::Result<String> {
         Ok(match self {
             Self::Turn(violation) => {
                 let leg = context.leg_state(violation.leg)?;
@@ -280,7 +280,7 @@ fn maintenance_detail(violation: &MaintenanceViolation, leg: LegLabel) -> String
 }
 
 fn shared(
-    context: &impl FindingContext,
+    context: &impl ViolationContext,
     designator: &FlightDesignator,
 ) -> rows::Result<SharedDesignator> {
     context
@@ -289,7 +289,7 @@ fn shared(
 }
 
 /// Returns the label of a leg for the `detail` column.
-fn label(context: &impl FindingContext, id: LegId) -> rows::Result<LegLabel> {
+fn label(context: &impl ViolationContext, id: LegId) -> rows::Result<LegLabel> {
     Ok(context.leg_state(id)?.label())
 }
 

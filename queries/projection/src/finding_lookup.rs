@@ -8,8 +8,8 @@ use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
 use super::count::Count;
-use super::finding::{Finding, Kind};
-use super::finding_scan::Findings;
+use super::finding::{Kind, Violation};
+use super::finding_scan::Violations;
 use super::fold::designators::Sharing;
 use super::key::{Key, REGISTRATION_BYTES, table};
 use super::lookup::{leg, rotation_legs};
@@ -27,29 +27,33 @@ const REMEMBERED_ROWS_MAX: Threshold = Threshold::new(1 << 15, 2);
 
 /// Lookups that read each airplane's violated periods only once. All calls must pass the rows of the same snapshot.
 #[derive(Debug, Default)]
-pub struct FindingLookup {
+pub struct ViolationLookup {
     periods: FxHashMap<Registration, ViolatedPeriods>,
     remembered_rows: usize,
 }
 
-impl FindingLookup {
+impl ViolationLookup {
     /// Returns the violations of a rotation: those stored under its id, and the maintenance and designator violations
     /// of its legs.
-    pub fn of_rotation(&mut self, rows: &impl ReadRows, rotation: RotationId) -> Result<Findings> {
+    pub fn of_rotation(
+        &mut self,
+        rows: &impl ReadRows,
+        rotation: RotationId,
+    ) -> Result<Violations> {
         let mut stored = Vec::new();
         for Kind { table, count, .. } in Kind::by_rotation() {
             stored.extend(read_while(rows, count, Key::table(table).uuid(rotation.0), |_| true)?);
         }
 
         let maintenance = self.maintenance(rows, rotation, |it| it.of_rotation(rows, rotation))?;
-        let designators = designator_findings(rows, rotation)?;
+        let designators = designator_violations(rows, rotation)?;
         Ok(Box::new(stored.into_iter().chain(maintenance).chain(designators)))
     }
 
-    /// Returns the violations whose [`Finding::leg`] is `id`, in the order of a full scan.
-    pub fn of_leg(&mut self, rows: &impl ReadRows, id: LegId) -> Result<Findings> {
+    /// Returns the violations whose [`Violation::leg`] is `id`, in the order of a full scan.
+    pub fn of_leg(&mut self, rows: &impl ReadRows, id: LegId) -> Result<Violations> {
         let Some(row) = leg(rows, id)? else { return Ok(Box::new(std::iter::empty())) };
-        let designator = designator_finding(rows, &row.leg)?;
+        let designator = designator_violation(rows, &row.leg)?;
         let Some(rotation) = row.rotation() else { return Ok(Box::new(designator.into_iter())) };
 
         let leg = RotationLeg::of(rotation, &row.leg);
@@ -74,7 +78,7 @@ impl FindingLookup {
         rows: &impl ReadRows,
         rotation: RotationId,
         select: impl Fn(&ViolatedPeriods) -> Result<AirplaneMaintenance>,
-    ) -> Result<Findings> {
+    ) -> Result<Violations> {
         let mut selected = Vec::new();
         if Count::MaintenanceViolations.read(rows)? > 0 {
             let mut airplanes = Range::prefix(Key::airplanes_of(rotation));
@@ -85,7 +89,7 @@ impl FindingLookup {
         }
 
         let violations = selected.into_iter().flat_map(AirplaneMaintenance::into_violations);
-        Ok(Box::new(violations.map(Finding::Maintenance)))
+        Ok(Box::new(violations.map(Violation::Maintenance)))
     }
 
     fn periods_of(
@@ -110,31 +114,31 @@ fn read_while(
     rows: &impl ReadRows,
     count: Count,
     prefix: Key,
-    is_wanted: impl Fn(&Finding) -> bool,
-) -> Result<Vec<Finding>> {
-    let mut findings = Vec::new();
+    is_wanted: impl Fn(&Violation) -> bool,
+) -> Result<Vec<Violation>> {
+    let mut violations = Vec::new();
     // The counter is a cached row, whereas even an empty range costs a seek in every file.
     if count.read(rows)? == 0 {
-        return Ok(findings);
+        return Ok(violations);
     }
 
     rows.visit(&Range::prefix(prefix), Direction::Forward, &mut |key, value| {
-        let finding = Finding::decode(key, value)?;
-        if !is_wanted(&finding) {
+        let violation = Violation::decode(key, value)?;
+        if !is_wanted(&violation) {
             return Ok(ControlFlow::Break(()));
         }
-        findings.push(finding);
+        violations.push(violation);
         Ok(ControlFlow::Continue(()))
     })?;
-    Ok(findings)
+    Ok(violations)
 }
 
 /// Returns the designator violations of a rotation's legs.
-fn designator_findings(rows: &impl ReadRows, rotation: RotationId) -> Result<Vec<Finding>> {
-    let mut findings = Vec::new();
+fn designator_violations(rows: &impl ReadRows, rotation: RotationId) -> Result<Vec<Violation>> {
+    let mut violations = Vec::new();
     let shared = Count::DesignatorViolations.read(rows)?;
     if shared == 0 {
-        return Ok(findings);
+        return Ok(violations);
     }
 
     let legs = rotation_legs(rows, rotation)?;
@@ -142,24 +146,24 @@ fn designator_findings(rows: &impl ReadRows, rotation: RotationId) -> Result<Vec
         let legs: BTreeSet<LegId> = legs.iter().map(|leg| leg.id).collect();
         let all = Range::prefix(Key::table(table::DESIGNATOR));
         rows.visit(&all, Direction::Forward, &mut |key, value| {
-            let finding = Finding::decode(key, value)?;
-            if legs.contains(&finding.leg()) {
-                findings.push(finding);
+            let violation = Violation::decode(key, value)?;
+            if legs.contains(&violation.leg()) {
+                violations.push(violation);
             }
             Ok(ControlFlow::Continue(()))
         })?;
-        return Ok(findings);
+        return Ok(violations);
     }
 
     for RotationLeg { id, .. } in legs {
         let row = leg(rows, id)?.ok_or_else(|| corrupted("an index refers to a missing leg"))?;
-        findings.extend(designator_finding(rows, &row.leg)?);
+        violations.extend(designator_violation(rows, &row.leg)?);
     }
-    Ok(findings)
+    Ok(violations)
 }
 
-fn designator_finding(rows: &impl ReadRows, leg: &Leg) -> Result<Option<Finding>> {
+fn designator_violation(rows: &impl ReadRows, leg: &Leg) -> Result<Option<Violation>> {
     let violation = DesignatorViolation { designator: leg.designator, leg: leg.id };
     let sharing = rows.get(&Key::designator(&leg.designator), Sharing::decode)?;
-    Ok(matches!(sharing, Some(Sharing::Many(_))).then_some(Finding::Designator(violation)))
+    Ok(matches!(sharing, Some(Sharing::Many(_))).then_some(Violation::Designator(violation)))
 }

@@ -7,7 +7,7 @@ use rotabase_engine::threshold::Threshold;
 use rotabase_values::Datum;
 use rustc_hash::FxHashMap;
 
-use super::finding::{Finding, FindingContext, SharedDesignator};
+use super::finding::{SharedDesignator, Violation, ViolationContext};
 use super::row::LegState;
 use super::rows::{ReadRows, Result};
 
@@ -16,15 +16,15 @@ const REMEMBERED_ROTATIONS_MAX: Threshold = Threshold::new(1 << 13, 2);
 
 /// The columns of a scan, and the lookups that its rows repeat. All calls must pass the rows of the same snapshot.
 #[derive(Debug, Default)]
-pub struct FindingRenderer {
+pub struct ViolationRenderer {
     columns: Vec<usize>,
     airplanes: RefCell<FxHashMap<RotationId, Option<Registration>>>,
     last_leg: Cell<Option<(LegId, LegState)>>,
     last_designator: Cell<Option<(FlightDesignator, Option<SharedDesignator>)>>,
 }
 
-impl FindingRenderer {
-    /// Creates a renderer for these positions in [`Finding::COLUMNS`].
+impl ViolationRenderer {
+    /// Creates a renderer for these positions in [`Violation::COLUMNS`].
     pub fn new(columns: &[usize]) -> Self {
         Self { columns: columns.to_vec(), ..Self::default() }
     }
@@ -33,22 +33,22 @@ impl FindingRenderer {
     pub fn write(
         &self,
         rows: &impl ReadRows,
-        finding: &Finding,
+        violation: &Violation,
         out: &mut Vec<Datum>,
     ) -> Result<()> {
         let context = RememberingContext { rows, known: self };
         for column in &self.columns {
-            out.push(finding.value(*column, &context)?);
+            out.push(violation.value(*column, &context)?);
         }
         Ok(())
     }
 
-    /// Appends the rows of an unfiltered batch of a [`FindingScan`](super::finding_scan::FindingScan), in which the
+    /// Appends the rows of an unfiltered batch of a [`ViolationScan`](super::finding_scan::ViolationScan), in which the
     /// legs of a designator are adjacent and ordered by id.
     pub fn write_scanned(
         &self,
         rows: &impl ReadRows,
-        batch: &[Finding],
+        batch: &[Violation],
         out: &mut Vec<Datum>,
     ) -> Result<()> {
         out.reserve(batch.len() * self.columns.len());
@@ -56,22 +56,22 @@ impl FindingRenderer {
         for group in batch.chunk_by(share_designator) {
             // A group at either end may have further legs in another batch.
             let is_complete = start > 0 && start + group.len() < batch.len();
-            if is_complete && let [Finding::Designator(first), second, ..] = group {
+            if is_complete && let [Violation::Designator(first), second, ..] = group {
                 let legs = u64::try_from(group.len()).expect("usize fits in u64");
                 let shared = SharedDesignator { legs, first_two: [first.leg, second.leg()] };
                 self.last_designator.set(Some((first.designator, Some(shared))));
             }
 
-            group.iter().try_for_each(|finding| self.write(rows, finding, out))?;
+            group.iter().try_for_each(|violation| self.write(rows, violation, out))?;
             start += group.len();
         }
         Ok(())
     }
 }
 
-fn share_designator(one: &Finding, other: &Finding) -> bool {
+fn share_designator(one: &Violation, other: &Violation) -> bool {
     match (one, other) {
-        (Finding::Designator(one), Finding::Designator(other)) => {
+        (Violation::Designator(one), Violation::Designator(other)) => {
             one.designator == other.designator
         }
         _ => false,
@@ -80,10 +80,10 @@ fn share_designator(one: &Finding, other: &Finding) -> bool {
 
 struct RememberingContext<'a, R> {
     rows: &'a R,
-    known: &'a FindingRenderer,
+    known: &'a ViolationRenderer,
 }
 
-impl<R: ReadRows> FindingContext for RememberingContext<'_, R> {
+impl<R: ReadRows> ViolationContext for RememberingContext<'_, R> {
     fn leg_state(&self, leg: LegId) -> Result<LegState> {
         last_or_read(&self.known.last_leg, leg, || self.rows.leg_state(leg))
     }

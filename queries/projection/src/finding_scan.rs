@@ -2,29 +2,29 @@
 
 use std::fmt;
 
-use super::finding::{Finding, Kind};
+use super::finding::{Kind, Violation};
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
 use super::rows::{Direction, Range, ReadRows, Result};
 
 /// Violations that are computed as they are consumed.
-pub type Findings = Box<dyn Iterator<Item = Finding> + Send>;
+pub type Violations = Box<dyn Iterator<Item = Violation> + Send>;
 
 /// A scan of the violations of some kinds, one kind at a time.
-pub struct FindingScan {
+pub struct ViolationScan {
     /// A stack of the tables that remain to be read, each with its unread range.
     left: Vec<(u8, Range)>,
     /// The unread maintenance violations of the current airplane.
-    of_airplane: Findings,
+    of_airplane: Violations,
 }
 
-impl fmt::Debug for FindingScan {
+impl fmt::Debug for ViolationScan {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("FindingScan").field("left", &self.left).finish_non_exhaustive()
+        f.debug_struct("ViolationScan").field("left", &self.left).finish_non_exhaustive()
     }
 }
 
-impl FindingScan {
+impl ViolationScan {
     /// Starts a scan of all violations.
     pub fn all() -> Self {
         Self::of_tables(Kind::all().map(|kind| kind.table))
@@ -42,7 +42,7 @@ impl FindingScan {
     }
 
     /// Returns the next `count` violations, or fewer at the end of the scan.
-    pub fn read(&mut self, rows: &impl ReadRows, count: usize) -> Result<Vec<Finding>> {
+    pub fn read(&mut self, rows: &impl ReadRows, count: usize) -> Result<Vec<Violation>> {
         let mut found = Vec::new();
         loop {
             found.extend(self.of_airplane.by_ref().take(count - found.len()));
@@ -52,11 +52,11 @@ impl FindingScan {
             if range.is_empty() {
                 self.left.pop();
             } else if *table != table::MAINTENANCE {
-                found.extend(rows.chunk(range, count - found.len(), Finding::decode)?);
+                found.extend(rows.chunk(range, count - found.len(), Violation::decode)?);
             } else if let Some(next) =
                 AirplaneMaintenance::read_next(rows, range, Direction::Forward)?
             {
-                self.of_airplane = Box::new(next.into_violations().map(Finding::Maintenance));
+                self.of_airplane = Box::new(next.into_violations().map(Violation::Maintenance));
             } else {
                 self.left.pop();
             }

@@ -29,7 +29,7 @@ use smallvec::SmallVec;
 
 use super::archive_wait::ArchiveWait;
 use super::batch::{Batched, Spill};
-use super::finding::Finding;
+use super::finding::Violation;
 use super::fold::Fold;
 use super::history::{HistoryWriter, Retention};
 use super::key::Key;
@@ -352,7 +352,7 @@ impl Follower {
     }
 
     /// Takes the new violations collected since the last call.
-    pub(super) fn take_new_violations(&mut self) -> Result<Vec<Finding>> {
+    pub(super) fn take_new_violations(&mut self) -> Result<Vec<Violation>> {
         self.appeared.take().map_or(Ok(Vec::new()), |new| new.finish(&self.snapshot()))
     }
 

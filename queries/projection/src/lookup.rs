@@ -12,7 +12,7 @@ use rotabase_engine::threshold::Threshold;
 
 use super::assignment::{AssignedRotation, assignments_of};
 use super::count::Count;
-use super::finding::FindingContext as _;
+use super::finding::ViolationContext as _;
 use super::fold::designators::Sharing;
 use super::history::Subject;
 use super::key::{

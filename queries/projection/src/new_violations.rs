@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::ControlFlow;
 
-use super::finding::{Finding, Kind};
+use super::finding::{Kind, Violation};
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
 use super::rows::{Direction, Range, ReadRows, Result};
@@ -37,7 +37,7 @@ const SPILLED_TABLES: [u8; 2] = [table::GROUND_TIME, table::AIRPLANE];
 pub(super) struct NewViolations {
     before: Snapshot,
     /// The first row of each new violation.
-    found: Vec<Finding>,
+    found: Vec<Violation>,
     identities: BTreeSet<Identity>,
     found_max: usize,
     /// The keys of the changed rows of maintenance violations.
@@ -91,31 +91,33 @@ impl NewViolations {
             return Ok(ControlFlow::Break(()));
         }
 
-        let finding = Finding::decode(key, value)?;
-        let identity = Identity::of(&finding);
-        let is_same = |value: &[u8]| Ok(Identity::of(&Finding::decode(key, value)?) == identity);
+        let violation = Violation::decode(key, value)?;
+        let identity = Identity::of(&violation);
+        let is_same = |value: &[u8]| Ok(Identity::of(&Violation::decode(key, value)?) == identity);
         if !self.identities.contains(&identity)
             && self.before.get(key, is_same)? != Some(true)
-            && row_in(&self.before, &finding)?.is_none()
+            && row_in(&self.before, &violation)?.is_none()
         {
             self.identities.insert(identity);
-            self.found.push(finding);
+            self.found.push(violation);
         }
         Ok(ControlFlow::Continue(()))
     }
 
     /// Returns the new violations of `after`, which contains all batches.
-    pub(super) fn finish(self, after: &Snapshot) -> Result<Vec<Finding>> {
+    pub(super) fn finish(self, after: &Snapshot) -> Result<Vec<Violation>> {
         let Self { before, mut found, found_max, periods, batches, .. } = self;
         if batches > 1 {
-            let remaining = found.iter().filter_map(|finding| row_in(after, finding).transpose());
+            let remaining =
+                found.iter().filter_map(|violation| row_in(after, violation).transpose());
             found = remaining.collect::<Result<_>>()?;
         }
 
         let periods: Vec<Key> = periods.into_iter().collect();
         for airplane in AirplaneMaintenance::read_changed(&before, after, &periods) {
             let (was, is) = airplane?;
-            found.extend(is.without(&was).take(found_max - found.len()).map(Finding::Maintenance));
+            found
+                .extend(is.without(&was).take(found_max - found.len()).map(Violation::Maintenance));
         }
         Ok(found)
     }
@@ -123,18 +125,18 @@ impl NewViolations {
 
 /// Returns a snapshot's first row of a violation, whichever rotation, times and airplanes its leg has there.
 /// Maintenance violations have no rows of their own.
-fn row_in(snapshot: &Snapshot, finding: &Finding) -> Result<Option<Finding>> {
-    let Some(row) = snapshot.leg(finding.leg())? else { return Ok(None) };
-    let is_same = |other: &Finding| Identity::of(other) == Identity::of(finding);
-    let prefixes = match (finding, row.rotation()) {
-        (Finding::Designator(it), _) => {
+fn row_in(snapshot: &Snapshot, violation: &Violation) -> Result<Option<Violation>> {
+    let Some(row) = snapshot.leg(violation.leg())? else { return Ok(None) };
+    let is_same = |other: &Violation| Identity::of(other) == Identity::of(violation);
+    let prefixes = match (violation, row.rotation()) {
+        (Violation::Designator(it), _) => {
             vec![Key::designator_violations(&it.designator).uuid(it.leg.0)]
         }
-        (Finding::Maintenance(_), _) | (_, None) => Vec::new(),
-        (Finding::Turn(it), Some(rotation)) => {
+        (Violation::Maintenance(_), _) | (_, None) => Vec::new(),
+        (Violation::Turn(it), Some(rotation)) => {
             vec![Key::turn(it.rule.table, rotation, row.leg.block.departure(), row.leg.id)]
         }
-        (Finding::Airplane(violation), Some(rotation)) => {
+        (Violation::Airplane(violation), Some(rotation)) => {
             let airplanes = snapshot.airplanes_of_rotation(rotation)?.into_iter();
             let other = violation.other_leg;
             airplanes.map(|it| Key::airplane_violation(rotation, it.registration, other)).collect()
@@ -144,7 +146,7 @@ fn row_in(snapshot: &Snapshot, finding: &Finding) -> Result<Option<Finding>> {
     let mut found = None;
     for prefix in prefixes {
         snapshot.visit(&Range::prefix(prefix), Direction::Forward, &mut |key, value| {
-            found = Some(Finding::decode(key, value)?).filter(is_same);
+            found = Some(Violation::decode(key, value)?).filter(is_same);
             Ok(if found.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
         })?;
         if found.is_some() {
@@ -157,7 +159,7 @@ fn row_in(snapshot: &Snapshot, finding: &Finding) -> Result<Option<Finding>> {
 /// Notifies a listener of new violations, using `snapshot` to render them.
 pub(super) fn notify_listener(
     listener: &dyn ViolationListener,
-    found: &[Finding],
+    found: &[Violation],
     snapshot: &Snapshot,
 ) {
     let shown = &found[..found.len().min(NEW_VIOLATIONS_MAX)];
@@ -176,14 +178,14 @@ mod tests {
     use rotabase_engine::feed::Feed as _;
     use rotabase_model::{MemoryFeed, Model, actions};
 
-    use super::super::finding_scan::FindingScan;
+    use super::super::finding_scan::ViolationScan;
     use super::super::follower::Follower;
     use super::super::store::Store;
     use super::super::verify::check;
     use super::*;
 
     fn identities(rows: &impl ReadRows) -> BTreeSet<Identity> {
-        FindingScan::all().read(rows, usize::MAX).unwrap().iter().map(Identity::of).collect()
+        ViolationScan::all().read(rows, usize::MAX).unwrap().iter().map(Identity::of).collect()
     }
 
     proptest! {

@@ -23,7 +23,7 @@ use super::violation::{AirplaneViolation, DesignatorViolation};
 
 /// All violations of a schedule except those of maintenance, in the order of their keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Violations {
+pub(crate) struct AllViolations {
     pub(crate) turns: Vec<TurnViolation>,
     pub(crate) designator: Vec<DesignatorViolation>,
     pub(crate) airplane: Vec<AirplaneViolation>,
@@ -67,7 +67,7 @@ impl Minimums {
 }
 
 /// Computes the violations from the stored airports, airplanes, assignments, legs and ground time rules.
-pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
+pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<AllViolations> {
     let minimums = Minimums::read(rows)?;
     let mut assigned_to: BTreeMap<RotationId, BTreeSet<Registration>> = BTreeMap::new();
     for it in all(rows, table::ASSIGNMENTS, AssignedRotation::decode)? {
@@ -85,7 +85,8 @@ pub(crate) fn recomputed(rows: &impl ReadRows) -> Result<Violations> {
         legs.sort_by_key(|leg| (leg.departure, leg.id));
     }
 
-    let mut found = Violations { designator: check_designators(&legs), ..Violations::default() };
+    let mut found =
+        AllViolations { designator: check_designators(&legs), ..AllViolations::default() };
     for (rotation, legs) in &rotations {
         for (leg, next) in legs.iter().zip(legs.iter().skip(1)) {
             for rule in TURN_RULES {
@@ -139,7 +140,7 @@ fn check_airplane(
     registration: Registration,
     mut own: Vec<(RotationLeg, RotationLeg, bool)>,
     minimums: &Minimums,
-    found: &mut Violations,
+    found: &mut AllViolations,
 ) {
     own.sort_by_key(|(first, ..)| (first.departure, first.rotation));
     let violation = |first: &RotationLeg, other_leg: Option<LegId>| AirplaneViolation {
@@ -225,12 +226,12 @@ pub(crate) fn maintenance_agrees(rows: &impl ReadRows) -> Result<bool> {
 }
 
 /// Reads the incrementally maintained violations, except those of maintenance.
-pub(crate) fn maintained(rows: &impl ReadRows) -> Result<Violations> {
+pub(crate) fn maintained(rows: &impl ReadRows) -> Result<AllViolations> {
     let mut turns = Vec::new();
     for rule in TURN_RULES {
         turns.extend(all(rows, rule.table, TurnViolation::decode)?);
     }
-    Ok(Violations {
+    Ok(AllViolations {
         turns,
         designator: all(rows, table::DESIGNATOR, |key, _| DesignatorViolation::decode(key))?,
         airplane: all(rows, table::AIRPLANE, AirplaneViolation::decode)?,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use rotabase_engine::position::Version;
 use rotabase_engine::schedule::{AggregateId, Event};
 
-use super::finding::{Finding, Kind};
+use super::finding::{Kind, Violation};
 use super::fold::caches::FoldCaches;
 use super::key::{Key, table};
 use super::maintenance_rows::AirplaneMaintenance;
@@ -20,7 +20,7 @@ use super::verdict::Identity;
 #[derive(Debug)]
 pub struct Trial {
     /// The new violations. Legs that begin to overlap count even if their ground time was too short before.
-    pub added: Vec<Finding>,
+    pub added: Vec<Violation>,
     /// The violations that no longer exist.
     pub ended: BTreeSet<Identity>,
 }
@@ -31,8 +31,8 @@ impl Snapshot {
         let mut added = Vec::new();
         let mut ended = Vec::new();
         let mut trial = self.trial_with(events, &mut |before, after| {
-            added.extend(after.without(before).map(Finding::Maintenance));
-            ended.extend(before.without(after).map(|it| Identity::of(&Finding::Maintenance(it))));
+            added.extend(after.without(before).map(Violation::Maintenance));
+            ended.extend(before.without(after).map(|it| Identity::of(&Violation::Maintenance(it))));
         })?;
         trial.added.extend(added);
         trial.ended.extend(ended);
@@ -72,15 +72,15 @@ impl Snapshot {
         let tables: Vec<_> =
             Kind::with_rows().map(|it| Range::prefix(Key::table(it.table))).collect();
         for (key, value) in tables.iter().flat_map(|table| changes.range(table)) {
-            let was = self.get(key, |value| Finding::decode(key, value))?;
+            let was = self.get(key, |value| Violation::decode(key, value))?;
             ended.extend(was.as_ref().map(Identity::of));
-            added.extend(value.map(|value| Finding::decode(key, value)).transpose()?);
+            added.extend(value.map(|value| Violation::decode(key, value)).transpose()?);
         }
         let remaining: BTreeSet<Identity> = added.iter().map(Identity::of).collect();
-        added.retain(|finding| {
+        added.retain(|violation| {
             let overlaps = |it: ShortTurn| it.ground_time_microseconds < 0;
-            matches!(finding, Finding::Turn(it) if it.short_turn().is_some_and(overlaps))
-                || !ended.contains(&Identity::of(finding))
+            matches!(violation, Violation::Turn(it) if it.short_turn().is_some_and(overlaps))
+                || !ended.contains(&Identity::of(violation))
         });
         Ok(Trial { added, ended: &ended - &remaining })
     }

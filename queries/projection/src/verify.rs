@@ -8,7 +8,7 @@ use rotabase_engine::schedule::{FlightDesignator, Registration};
 
 use super::assignment::{AssignedRotation, Ends, encode_keys};
 use super::count::Count;
-use super::finding::{Finding, Kind};
+use super::finding::{Kind, Violation};
 use super::fold::designators::Sharing;
 use super::history;
 use super::key::{Key, table};
@@ -201,10 +201,10 @@ fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()>
     for kind in Kind::by_rotation() {
         let all = Range::prefix(Key::table(kind.table));
         source.visit(&all, Direction::Forward, &mut |key, value| {
-            let airplane = match Finding::decode(key, value)? {
-                Finding::Turn(it) => it.step_of(),
-                Finding::Airplane(it) => Some(it.registration),
-                Finding::Designator(_) | Finding::Maintenance(_) => None,
+            let airplane = match Violation::decode(key, value)? {
+                Violation::Turn(it) => it.step_of(),
+                Violation::Airplane(it) => Some(it.registration),
+                Violation::Designator(_) | Violation::Maintenance(_) => None,
             };
             if let Some(registration) = airplane {
                 steps.entry(registration).or_default().insert(Key::from(key));

@@ -11,8 +11,8 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Leg, LegId, RotationId, leg_of_event};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::encoded::ChangeKey;
-use rotabase_projection::finding::{Finding, FindingContext};
-use rotabase_projection::finding_scan::FindingScan;
+use rotabase_projection::finding::{Violation, ViolationContext};
+use rotabase_projection::finding_scan::ViolationScan;
 use rotabase_projection::history::read::{records, states};
 use rotabase_projection::history::state::{HistoricalState, newest, until};
 use rotabase_projection::history::{Record, Row, Subject, between};
@@ -28,7 +28,7 @@ use rotabase_values::functions::{FunctionTable, SetFunction};
 
 use super::history::leg_jsonb;
 use super::overruled_edits;
-use super::schedule_violations::findings_of;
+use super::schedule_violations::violations_of;
 use crate::exec::{Cancel, ExecContext, Reservation};
 use crate::relation::{AccessPath, Column, Index, Relation, RelationSchema, RowScan};
 
@@ -204,8 +204,11 @@ fn batches(mut next: impl FnMut() -> Result<Option<RowIterator>> + Send + 'stati
 }
 
 /// Returns a violation's values for the columns of `schedule_violations`.
-fn violation(finding: &Finding, context: &impl FindingContext) -> rows::Result<Vec<Datum>> {
-    (0..Finding::COLUMNS.len()).map(|column| finding.value(column, context)).collect()
+fn violation_row(
+    violation: &Violation,
+    context: &impl ViolationContext,
+) -> rows::Result<Vec<Datum>> {
+    (0..Violation::COLUMNS.len()).map(|column| violation.value(column, context)).collect()
 }
 
 fn effects(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIterator> {
@@ -220,9 +223,9 @@ fn effects(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIte
     let mut starts = starts.into_iter().flatten();
     Ok(batches(move || {
         let Some((effect, start)) = starts.next() else { return Ok(None) };
-        let rows = effects.describe(effect, (start, size), |finding, context| {
+        let rows = effects.describe(effect, (start, size), |violation, context| {
             let mut row = vec![Datum::text(effect.name())];
-            row.extend(violation(finding, context)?);
+            row.extend(violation_row(violation, context)?);
             Ok(row)
         })?;
         Ok(Some(Box::new(rows.into_iter().map(Ok))))
@@ -234,17 +237,17 @@ fn causes_of(context: &ExecContext, rotation: &[Datum], limits: Limits) -> Resul
     let size = Causes::batch_size(&limits);
     match rotation.first() {
         Some(Datum::Uuid(id)) => {
-            let mut findings = findings_of(&snapshot, RotationId(*id))?;
+            let mut violations = violations_of(&snapshot, RotationId(*id))?;
             Ok(batches(move || {
-                with_causes(&snapshot, findings.by_ref().take(size).collect(), &limits)
+                with_causes(&snapshot, violations.by_ref().take(size).collect(), &limits)
             }))
         }
         Some(_) => Ok(Box::new(std::iter::empty())),
         None => {
-            let mut left = FindingScan::all();
+            let mut left = ViolationScan::all();
             Ok(batches(move || {
-                let findings = left.read(&snapshot, size)?;
-                with_causes(&snapshot, by_rotation(&snapshot, findings, &limits)?, &limits)
+                let violations = left.read(&snapshot, size)?;
+                with_causes(&snapshot, by_rotation(&snapshot, violations, &limits)?, &limits)
             }))
         }
     }
@@ -253,31 +256,31 @@ fn causes_of(context: &ExecContext, rotation: &[Datum], limits: Limits) -> Resul
 /// Orders one batch of violations by rotation, with those of open legs last.
 fn by_rotation(
     snapshot: &Snapshot,
-    findings: Vec<Finding>,
+    violations: Vec<Violation>,
     limits: &Limits,
-) -> Result<Vec<Finding>> {
-    let mut keyed = Vec::with_capacity(findings.len());
-    for finding in findings {
+) -> Result<Vec<Violation>> {
+    let mut keyed = Vec::with_capacity(violations.len());
+    for violation in violations {
         limits.check()?;
-        keyed.push((finding.rotation(snapshot)?, finding));
+        keyed.push((violation.rotation(snapshot)?, violation));
     }
     keyed.sort_shared_by_key(|(rotation, _)| (rotation.is_none(), *rotation));
-    Ok(keyed.into_iter().map(|(_, finding)| finding).collect())
+    Ok(keyed.into_iter().map(|(_, violation)| violation).collect())
 }
 
 /// The rows of a batch of violations with their causes; `None` for an empty batch.
 fn with_causes(
     snapshot: &Snapshot,
-    findings: Vec<Finding>,
+    violations: Vec<Violation>,
     limits: &Limits,
 ) -> Result<Option<RowIterator>> {
-    if findings.is_empty() {
+    if violations.is_empty() {
         return Ok(None);
     }
-    let (causes, snapshot) = (Causes::of(snapshot, &findings, limits)?, snapshot.clone());
-    Ok(Some(Box::new(findings.into_iter().map(move |finding| {
-        let mut row = violation(&finding, &snapshot)?;
-        match causes.get(&finding) {
+    let (causes, snapshot) = (Causes::of(snapshot, &violations, limits)?, snapshot.clone());
+    Ok(Some(Box::new(violations.into_iter().map(move |violation| {
+        let mut row = violation_row(&violation, &snapshot)?;
+        match causes.get(&violation) {
             Some(change) => row.extend([
                 Datum::Uuid(change.id),
                 Datum::TimestampTz(change.timestamp.microseconds()),

@@ -58,7 +58,7 @@ pub use local_time::{
     zone_offsets,
 };
 use rotabase_projection::Projections;
-pub use schedule_violations::findings_of;
+pub use schedule_violations::violations_of;
 use stored::TableRelation;
 pub use target::TableDefinition;
 

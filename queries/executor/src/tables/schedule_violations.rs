@@ -7,10 +7,10 @@ use rotabase_engine::schedule::{LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::count::Estimates;
 use rotabase_projection::encoded::RotationLegKey;
-use rotabase_projection::finding::{Finding, Kind};
-use rotabase_projection::finding_lookup::FindingLookup;
-use rotabase_projection::finding_renderer::FindingRenderer;
-use rotabase_projection::finding_scan::{FindingScan, Findings};
+use rotabase_projection::finding::{Kind, Violation};
+use rotabase_projection::finding_lookup::ViolationLookup;
+use rotabase_projection::finding_renderer::ViolationRenderer;
+use rotabase_projection::finding_scan::{ViolationScan, Violations};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::snapshot::{CachedRows, Snapshot};
@@ -37,7 +37,7 @@ pub(super) struct ScheduleViolationsRelation {
 }
 
 fn schema() -> Arc<RelationSchema> {
-    let [kind, rotation, leg, other_leg, detail, registration] = Finding::COLUMNS;
+    let [kind, rotation, leg, other_leg, detail, registration] = Violation::COLUMNS;
     let columns = vec![
         Column::required(kind, Text),
         Column::nullable(rotation, Uuid),
@@ -77,8 +77,8 @@ impl Relation for ScheduleViolationsRelation {
     ) -> Result<Box<dyn RowScan>> {
         let reader = Reader {
             snapshot: context.snapshot.clone(),
-            lookup: FindingLookup::default(),
-            renderer: FindingRenderer::new(columns),
+            lookup: ViolationLookup::default(),
+            renderer: ViolationRenderer::new(columns),
         };
         Box::new(reader).open(access)
     }
@@ -103,14 +103,14 @@ impl Relation for ScheduleViolationsRelation {
 /// The state that all ranges of a scan share.
 struct Reader {
     snapshot: Snapshot,
-    lookup: FindingLookup,
-    renderer: FindingRenderer,
+    lookup: ViolationLookup,
+    renderer: ViolationRenderer,
 }
 
 impl ClosedScan for Reader {
     fn open(mut self: Box<Self>, access: &AccessPath) -> Result<Box<dyn RowScan>> {
         let AccessPath::Index { index, prefix, lower, upper, backward } = access else {
-            return Ok(Box::new(FullScan { reader: self, left: FindingScan::all() }));
+            return Ok(Box::new(FullScan { reader: self, left: ViolationScan::all() }));
         };
         if *index == KIND_INDEX {
             let mut kinds = Kind::all().map(|kind| (kind.name, kind.table)).collect::<Vec<_>>();
@@ -119,12 +119,12 @@ impl ClosedScan for Reader {
             if *backward {
                 kinds.reverse();
             }
-            let left = FindingScan::of_tables(kinds.into_iter().map(|(_, table)| table));
+            let left = ViolationScan::of_tables(kinds.into_iter().map(|(_, table)| table));
             return Ok(Box::new(FullScan { reader: self, left }));
         }
 
         let rows = CachedRows(&self.snapshot);
-        let (found, left): (Findings, _) = match (*index, prefix.as_slice()) {
+        let (found, left): (Violations, _) = match (*index, prefix.as_slice()) {
             (LEG_INDEX, [Datum::Uuid(id)]) => (self.lookup.of_leg(&rows, LegId(*id))?, None),
             (ROTATION_INDEX, [Datum::Uuid(id)]) => {
                 (self.lookup.of_rotation(&rows, RotationId(*id))?, None)
@@ -163,15 +163,15 @@ fn is_within(kind: &str, prefix: &[Datum], lower: &Bound, upper: &Bound) -> bool
 /// A scan of all violations of the selected kinds, one kind at a time.
 struct FullScan {
     reader: Box<Reader>,
-    left: FindingScan,
+    left: ViolationScan,
 }
 
 impl RowScan for FullScan {
     fn next(&mut self, rows_max: usize, out: &mut Vec<Datum>) -> Result<bool> {
         let rows = CachedRows(&self.reader.snapshot);
-        let findings = self.left.read(&rows, rows_max.max(1))?;
-        self.reader.renderer.write_scanned(&rows, &findings, out)?;
-        Ok(findings.len() == rows_max.max(1))
+        let violations = self.left.read(&rows, rows_max.max(1))?;
+        self.reader.renderer.write_scanned(&rows, &violations, out)?;
+        Ok(violations.len() == rows_max.max(1))
     }
 
     fn close(self: Box<Self>) -> Option<Box<dyn ClosedScan>> {
@@ -183,7 +183,7 @@ impl RowScan for FullScan {
 struct LookupScan {
     reader: Box<Reader>,
     // The unread violations of the leg or of the current rotation.
-    found: Findings,
+    found: Violations,
     // The remaining range of the index of legs by rotation, or `None` if no rotation follows.
     left: Option<Range>,
     direction: Direction,
@@ -195,8 +195,8 @@ impl RowScan for LookupScan {
         let rows = CachedRows(snapshot);
         let mut written = 0;
         while written < rows_max.max(1) {
-            if let Some(finding) = self.found.next() {
-                renderer.write(&rows, &finding, out)?;
+            if let Some(violation) = self.found.next() {
+                renderer.write(&rows, &violation, out)?;
                 written += 1;
                 continue;
             }
@@ -225,7 +225,7 @@ impl RowScan for LookupScan {
     }
 }
 
-/// Returns the violations of one rotation. Several rotations should share a [`FindingLookup`].
-pub fn findings_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Findings> {
-    FindingLookup::default().of_rotation(snapshot, rotation)
+/// Returns the violations of one rotation. Several rotations should share a [`ViolationLookup`].
+pub fn violations_of(snapshot: &Snapshot, rotation: RotationId) -> rows::Result<Violations> {
+    ViolationLookup::default().of_rotation(snapshot, rotation)
 }

@@ -9,8 +9,8 @@ use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::Snapshot;
 use rotabase_projection::assignment::assignments_of;
-use rotabase_projection::finding::{Finding, FindingContext as _};
-use rotabase_projection::finding_scan::FindingScan;
+use rotabase_projection::finding::{Violation, ViolationContext as _};
+use rotabase_projection::finding_scan::ViolationScan;
 use rotabase_projection::key::table;
 use rotabase_projection::rows::ReadRows;
 use rotabase_projection::snapshot::CachedRows;
@@ -65,9 +65,9 @@ fn displaced_legs(
             by_rotation.entry(*rotation).or_default().push(row.leg);
         }
     }
-    let double_assignments = FindingScan::of_tables([table::AIRPLANE].into_iter());
+    let double_assignments = ViolationScan::of_tables([table::AIRPLANE].into_iter());
     each_violation(snapshot, double_assignments, cancel, &mut |violation| {
-        if let Finding::Airplane(violation) = violation {
+        if let Violation::Airplane(violation) = violation {
             by_rotation.entry(violation.rotation).or_default();
         }
         Ok(())

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::finding::Finding;
-use rotabase_projection::finding_scan::FindingScan;
+use rotabase_projection::finding::Violation;
+use rotabase_projection::finding_scan::ViolationScan;
 use rotabase_projection::{
     LegState, MaintenanceProblem, MaintenanceViolation, NamedLeg, ShortTurn, Snapshot, TurnRule,
     TurnViolation,
@@ -31,16 +31,16 @@ pub(super) struct Gaps {
 }
 
 impl Gaps {
-    fn explain(&self, violation: &Finding) -> bool {
+    fn explain(&self, violation: &Violation) -> bool {
         match violation {
-            Finding::Turn(it) => {
+            Violation::Turn(it) => {
                 *it.rule == TurnRule::CONTINUITY && self.rechecked.contains(&it.leg)
             }
-            Finding::Maintenance(it) => {
+            Violation::Maintenance(it) => {
                 matches!(it.problem, MaintenanceProblem::Location(_))
                     && self.overlapping.contains(&it.leg)
             }
-            Finding::Designator(_) | Finding::Airplane(_) => false,
+            Violation::Designator(_) | Violation::Airplane(_) => false,
         }
     }
 }
@@ -54,7 +54,7 @@ pub(super) fn check(
 ) -> Result<Vec<(&'static str, LegId)>> {
     let mut omitted = Vec::new();
     let mut duplicates = Duplicates::new();
-    each_violation(snapshot, FindingScan::all(), cancel, &mut |violation| {
+    each_violation(snapshot, ViolationScan::all(), cancel, &mut |violation| {
         if gaps.explain(violation) {
             omitted.push((violation.kind(), violation.leg()));
             return Ok(());
@@ -84,9 +84,9 @@ fn report_duplicates(duplicates: Duplicates, found: &mut Collector<'_>) {
 
 pub(super) fn each_violation(
     snapshot: &Snapshot,
-    mut scan: FindingScan,
+    mut scan: ViolationScan,
     cancel: &Cancel,
-    visit: &mut dyn FnMut(&Finding) -> Result<()>,
+    visit: &mut dyn FnMut(&Violation) -> Result<()>,
 ) -> Result<()> {
     loop {
         cancel.check()?;
@@ -100,7 +100,7 @@ pub(super) fn each_violation(
 
 fn report(
     snapshot: &Snapshot,
-    violation: &Finding,
+    violation: &Violation,
     duplicates: &mut Duplicates,
     found: &mut Collector<'_>,
 ) -> Result<()> {
@@ -110,8 +110,8 @@ fn report(
     };
     let leg = &read(violation.leg())?;
     let (series, registration) = match violation {
-        Finding::Turn(it) => (report_turn(it, leg, &read(it.next_leg)?, found), it.registration),
-        Finding::Designator(it) => {
+        Violation::Turn(it) => (report_turn(it, leg, &read(it.next_leg)?, found), it.registration),
+        Violation::Designator(it) => {
             let airplane = violation.rotation(snapshot)?.map(|it| flown_by(snapshot, it, None));
             duplicates
                 .entry(it.designator)
@@ -119,7 +119,7 @@ fn report(
                 .push((*leg, airplane.transpose()?.flatten()));
             return Ok(());
         }
-        Finding::Airplane(it) => {
+        Violation::Airplane(it) => {
             let (first, other) = (route(leg), it.other_leg.map(read).transpose()?);
             let message = match other.as_ref().map(route) {
                 Some(other) => format!("the rotations that start with {first} and {other} overlap"),
@@ -131,7 +131,7 @@ fn report(
             }
             (series, Some(it.registration))
         }
-        Finding::Maintenance(it) => {
+        Violation::Maintenance(it) => {
             let series = found.add(FindingKind::Maintenance, maintenance(it, leg), leg, None);
             (series, Some(it.period.registration))
         }

@@ -170,8 +170,8 @@ fn refuse_new_violations(snapshot: &Snapshot, rerouting: &Rerouting) -> Result<(
     }
     let after = snapshot.with(snapshot.newest(), &events)?;
     let mut lines = vec!["It would add these violations:".to_owned()];
-    for finding in added.iter().take(VIOLATIONS_SHOWN) {
-        lines.push(finding.detail(&after)?);
+    for violation in added.iter().take(VIOLATIONS_SHOWN) {
+        lines.push(violation.detail(&after)?);
     }
     lines.extend(and_more(added.len().saturating_sub(VIOLATIONS_SHOWN)));
     Err(outdated(lines.join("\n")))

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::finding::Finding;
-use rotabase_projection::finding_lookup::FindingLookup;
+use rotabase_projection::finding::Violation;
+use rotabase_projection::finding_lookup::ViolationLookup;
 use rotabase_projection::verdict::Identity;
 use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
 use rotabase_solver as solver;
@@ -80,7 +80,7 @@ pub struct Repaired {
     /// Whether a `ferry_cost` of 500 would let an airplane rejoin opened legs.
     pub lower_ferry_cost_keeps_legs: bool,
     /// The fleets' violations in the window that are not tolerated, each with its `detail` in `schedule_violations`.
-    pub remaining: Vec<(Finding, String)>,
+    pub remaining: Vec<(Violation, String)>,
     /// The number of violations in the window that airplanes outside the scope had before, and that still exist.
     pub tolerated: usize,
 }
@@ -260,11 +260,11 @@ impl Repaired {
         for airplane in lines().filter_map(|line| line.airplane) {
             cancel.check()?;
             let line = Line::of_airplane(after, airplane, window)?;
-            for finding in violations(after, &line, window, cancel)? {
-                if tolerated.contains(&Identity::of(&finding)) {
+            for violation in violations(after, &line, window, cancel)? {
+                if tolerated.contains(&Identity::of(&violation)) {
                     self.tolerated += 1;
                 } else {
-                    self.remaining.push((finding, finding.detail(after)?));
+                    self.remaining.push((violation, violation.detail(after)?));
                 }
             }
         }
@@ -278,7 +278,7 @@ fn violations(
     line: &Line,
     (from, to): Window,
     cancel: &Cancel,
-) -> Result<Vec<Finding>> {
+) -> Result<Vec<Violation>> {
     let turning: BTreeSet<LegId> = line.legs[..line.inside.end].iter().map(|leg| leg.id).collect();
     let inside: BTreeSet<LegId> = line.legs[line.inside.clone()].iter().map(|leg| leg.id).collect();
     let is_own = |registration: Option<Registration>| {
@@ -287,23 +287,23 @@ fn violations(
     let periods: BTreeSet<_> = line.periods.iter().map(|it| (it.registration, it.id)).collect();
     let has = |period: &Period| periods.contains(&(period.registration, period.id));
     let (mut seen, mut found) = (BTreeSet::new(), Vec::new());
-    let mut lookup = FindingLookup::default();
+    let mut lookup = ViolationLookup::default();
     for rotation in line.rotations.iter().filter(|id| seen.insert(**id)) {
-        for finding in lookup.of_rotation(snapshot, *rotation)? {
+        for violation in lookup.of_rotation(snapshot, *rotation)? {
             cancel.check()?;
-            let counts = match &finding {
-                Finding::Turn(it) => is_own(it.registration) && turning.contains(&it.leg),
-                Finding::Airplane(it) => is_own(Some(it.registration)) && line.has_conflict,
-                Finding::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
+            let counts = match &violation {
+                Violation::Turn(it) => is_own(it.registration) && turning.contains(&it.leg),
+                Violation::Airplane(it) => is_own(Some(it.registration)) && line.has_conflict,
+                Violation::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
                     let is_within = from < it.period.ends() && it.period.starts() < to;
                     let is_near = has(&it.period) && turning.contains(&it.leg);
                     is_own(Some(it.period.registration))
                         && (inside.contains(&it.leg) || (is_within && is_near))
                 }
-                Finding::Maintenance(it) => has(&it.period),
-                Finding::Designator(_) => false,
+                Violation::Maintenance(it) => has(&it.period),
+                Violation::Designator(_) => false,
             };
-            found.extend(counts.then_some(finding));
+            found.extend(counts.then_some(violation));
         }
     }
     Ok(found)

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use rotabase_engine::schedule::{LegId, Registration, RotationId, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_executor::tables::findings_of;
-use rotabase_projection::finding::Finding;
+use rotabase_executor::tables::violations_of;
+use rotabase_projection::finding::Violation;
 use rotabase_projection::key::table;
 use rotabase_projection::verdict::{Identity, Limits};
 use rotabase_projection::{AirplaneRow, LegRow, MaintenanceProblem, ShortTurn, Snapshot};
@@ -71,12 +71,12 @@ pub(super) fn suggest(
         return Ok(Vec::new());
     }
     let Some(rotation) = row.rotation() else { return Err(no_violation(wanted)) };
-    let is_wanted = |it: &Finding| it.kind() == wanted.kind && it.leg() == wanted.leg;
-    let findings: Vec<Finding> = findings_of(snapshot, rotation)?.filter(is_wanted).collect();
-    let registration = match findings.first().ok_or_else(|| no_violation(wanted))? {
-        Finding::Turn(it) => it.registration,
-        Finding::Maintenance(it) => Some(it.period.registration),
-        Finding::Designator(_) | Finding::Airplane(_) => return Ok(Vec::new()),
+    let is_wanted = |it: &Violation| it.kind() == wanted.kind && it.leg() == wanted.leg;
+    let violations: Vec<Violation> = violations_of(snapshot, rotation)?.filter(is_wanted).collect();
+    let registration = match violations.first().ok_or_else(|| no_violation(wanted))? {
+        Violation::Turn(it) => it.registration,
+        Violation::Maintenance(it) => Some(it.period.registration),
+        Violation::Designator(_) | Violation::Airplane(_) => return Ok(Vec::new()),
     };
     let airplanes = snapshot.airplanes_of_rotation(rotation)?;
     let airplane =
@@ -90,10 +90,10 @@ pub(super) fn suggest(
     };
     let minimums = GroundMinimums::read(snapshot)?;
     let own = CheckedLine::new(&line, &minimums, wanted.not_before);
-    let targets = findings.iter().map(Identity::of).collect();
+    let targets = violations.iter().map(Identity::of).collect();
     let search = Search { snapshot, wanted, limits, minimums: &minimums, targets, own };
     let mut fixes = search.exchanges(window)?;
-    fixes.extend(search.delay(&row, &findings)?);
+    fixes.extend(search.delay(&row, &violations)?);
     fixes.extend(search.opening()?);
     fixes.sort_shared_by_key(Suggestion::cost);
     Ok(fixes)
@@ -188,16 +188,16 @@ impl Search<'_> {
     }
 
     /// Returns the delay that lengthens the short turn after `row`, or that moves it behind the periods that it overlaps.
-    fn delay(&self, row: &LegRow, findings: &[Finding]) -> Result<Option<Suggestion>> {
-        let delays = findings.iter().filter_map(|finding| match finding {
-            Finding::Turn(it) => {
+    fn delay(&self, row: &LegRow, violations: &[Violation]) -> Result<Option<Suggestion>> {
+        let delays = violations.iter().filter_map(|violation| match violation {
+            Violation::Turn(it) => {
                 let ShortTurn { required, ground_time_microseconds, .. } = it.short_turn()?;
                 Some((
                     required.microseconds().saturating_sub(ground_time_microseconds),
                     it.next_leg,
                 ))
             }
-            Finding::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
+            Violation::Maintenance(it) if it.problem == MaintenanceProblem::Overlap => {
                 Some((it.period.ends().0.saturating_sub(row.leg.block.departure().0), it.leg))
             }
             _ => None,

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::assignment::violations_between;
-use rotabase_projection::finding::Finding;
-use rotabase_projection::finding_scan::FindingScan;
+use rotabase_projection::finding::Violation;
+use rotabase_projection::finding_scan::ViolationScan;
 use rotabase_projection::{
     AirplaneLegs, AirplaneRow, AssignedRotation, Ends, MaintenanceProblem, Period, RotationLeg,
     Snapshot,
@@ -64,14 +64,14 @@ impl Planned<'_> {
         remaining.grounded_legs.sort_shared_by_key(|(it, leg)| (leg.block.departure(), *it));
 
         remaining.violations = remaining.of_routes;
-        let mut scan = FindingScan::of_turns_and_designators();
-        while let findings = scan.read(self.snapshot, SCAN_ROWS)?
-            && !findings.is_empty()
+        let mut scan = ViolationScan::of_turns_and_designators();
+        while let violations = scan.read(self.snapshot, SCAN_ROWS)?
+            && !violations.is_empty()
         {
             self.limits.check()?;
-            for finding in findings {
+            for violation in violations {
                 remaining.violations +=
-                    usize::from(self.remains_outside_routes(&finding, deleted)?);
+                    usize::from(self.remains_outside_routes(&violation, deleted)?);
             }
         }
         Ok(remaining)
@@ -144,15 +144,16 @@ impl Planned<'_> {
 
         let mut count = 0;
         let minimum = airplane.minimum_ground_time;
-        for finding in violations_between(self.snapshot, airplane.registration, minimum, assigned)?
+        for violation in
+            violations_between(self.snapshot, airplane.registration, minimum, assigned)?
         {
-            let is_in_window = match (finding, finding.other_leg(self.snapshot)?) {
-                (Finding::Airplane(_), _) | (_, None) => {
-                    let Ends { first, last } = &by_first_leg[&finding.leg()];
+            let is_in_window = match (violation, violation.other_leg(self.snapshot)?) {
+                (Violation::Airplane(_), _) | (_, None) => {
+                    let Ends { first, last } = &by_first_leg[&violation.leg()];
                     self.meets(first, last)
                 }
                 (_, Some(next)) => {
-                    self.meets(&by_last_leg[&finding.leg()].last, &by_first_leg[&next].first)
+                    self.meets(&by_last_leg[&violation.leg()].last, &by_first_leg[&next].first)
                 }
             };
             count += usize::from(is_in_window);
@@ -192,22 +193,30 @@ impl Planned<'_> {
 
     /// Returns whether a stored violation in the window outlasts the call, and belongs to no airplane's route. That is a
     /// shared designator, or a turn of a rotation whose legs need no airplane.
-    fn remains_outside_routes(&self, finding: &Finding, deleted: &BTreeSet<LegId>) -> Result<bool> {
-        let remains = match finding {
-            Finding::Designator(_) if deleted.is_empty() => true,
-            Finding::Designator(it) => {
+    fn remains_outside_routes(
+        &self,
+        violation: &Violation,
+        deleted: &BTreeSet<LegId>,
+    ) -> Result<bool> {
+        let remains = match violation {
+            Violation::Designator(_) if deleted.is_empty() => true,
+            Violation::Designator(it) => {
                 let mut sharing = self.snapshot.legs_by_designator(&it.designator)?;
                 sharing.retain(|row| !deleted.contains(&row.leg.id));
                 sharing.len() > 1 && !deleted.contains(&it.leg)
             }
             _ => {
-                let Some(rotation) = finding.rotation(self.snapshot)? else { return Ok(false) };
-                let mut legs = finding.other_leg(self.snapshot)?.into_iter().chain([finding.leg()]);
+                let Some(rotation) = violation.rotation(self.snapshot)? else { return Ok(false) };
+                let mut legs =
+                    violation.other_leg(self.snapshot)?.into_iter().chain([violation.leg()]);
                 self.snapshot.first_airplane_of(rotation)?.is_none()
                     && !legs.any(|leg| self.moves.removes(rotation, leg))
             }
         };
         Ok(remains
-            && self.snapshot.leg(finding.leg())?.is_some_and(|row| self.window.contains(&row.leg)))
+            && self
+                .snapshot
+                .leg(violation.leg())?
+                .is_some_and(|row| self.window.contains(&row.leg)))
     }
 }

@@ -7,7 +7,7 @@ use rotabase_model::{Action, Happened, Model, actions, rotation};
 use rotabase_test_size::sized;
 
 use super::super::overlay::Overlay;
-use super::super::recompute::{Violations, maintained, maintenance_agrees, recomputed};
+use super::super::recompute::{AllViolations, maintained, maintenance_agrees, recomputed};
 use super::super::rows::{MemoryRows, WriteRows};
 use super::super::turn_rules::TurnRule;
 use super::super::turn_violation::TurnViolation;
@@ -55,7 +55,7 @@ fn interleaved<'a>(
     order
 }
 
-fn turns(found: &Violations, rule: &TurnRule) -> Vec<TurnViolation> {
+fn turns(found: &AllViolations, rule: &TurnRule) -> Vec<TurnViolation> {
     found.turns.iter().filter(|it| it.rule == rule).copied().collect()
 }
 
@@ -174,7 +174,7 @@ fn violations_of_every_kind_appear_and_are_resolved() {
     let found = violations(&[]);
     // Designator: legs 1 and 2 both depart from JFK on the same day. Continuity: leg 1 arrives at MUC, but leg 2
     // departs from JFK. Ground time: 5 minutes at JFK, where 10 are required.
-    let counts = |found: &Violations| {
+    let counts = |found: &AllViolations| {
         (
             turns(found, &TurnRule::CONTINUITY).len(),
             turns(found, &TurnRule::GROUND_TIME).len(),

@@ -11,7 +11,7 @@ use rotabase_engine::schedule::{LegId, Registration};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::Finding;
+use super::super::finding::Violation;
 use super::super::history::HistoryChange;
 use super::super::row::RotationLeg;
 use super::super::snapshot::Snapshot;
@@ -41,12 +41,12 @@ impl Causes {
     }
 
     /// Finds the causes of violations that a snapshot shows.
-    pub fn of(snapshot: &Snapshot, findings: &[Finding], limits: &Limits) -> Result<Self> {
+    pub fn of(snapshot: &Snapshot, violations: &[Violation], limits: &Limits) -> Result<Self> {
         let histories = Histories::complete(snapshot, limits);
         let mut memory = limits.reservation();
-        let bytes = size_of::<Finding>() + 3 * map_entry_bytes::<Identity, Arc<HistoryChange>>();
-        memory.grow(findings.len() * bytes)?;
-        let violations: BTreeSet<Identity> = findings.iter().map(Identity::of).collect();
+        let bytes = size_of::<Violation>() + 3 * map_entry_bytes::<Identity, Arc<HistoryChange>>();
+        memory.grow(violations.len() * bytes)?;
+        let violations: BTreeSet<Identity> = violations.iter().map(Identity::of).collect();
         let inputs = Inputs::load(&histories, &violations)?;
         let mut moments = Vec::new();
         for violation in violations {
@@ -67,8 +67,8 @@ impl Causes {
 
     /// Returns the change that introduced a violation of the batch. Returns `None` if the open transaction introduced
     /// it, or events without a transaction id did.
-    pub fn get(&self, finding: &Finding) -> Option<&HistoryChange> {
-        self.changes.get(&Identity::of(finding)).map(Arc::as_ref)
+    pub fn get(&self, violation: &Violation) -> Option<&HistoryChange> {
+        self.changes.get(&Identity::of(violation)).map(Arc::as_ref)
     }
 }
 

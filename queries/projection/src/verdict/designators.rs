@@ -4,7 +4,7 @@ use rotabase_engine::schedule::{FlightDesignator, LegId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::{Finding, SharedDesignator};
+use super::super::finding::{SharedDesignator, Violation};
 use super::super::violation::DesignatorViolation;
 use super::change_view::{ChangeView, LEG_BYTES};
 use super::limits::PeakReservation;
@@ -105,8 +105,8 @@ impl DesignatorDifferences {
     }
 
     /// Returns the violations that exist only before, or only after, the change.
-    pub(super) fn findings(&self, side: Side) -> impl Iterator<Item = Finding> {
-        self.violations[side].iter().copied().map(Finding::Designator)
+    pub(super) fn violations(&self, side: Side) -> impl Iterator<Item = Violation> {
+        self.violations[side].iter().copied().map(Violation::Designator)
     }
 
     /// Returns the legs that share a violated designator, on the given side of the change.

@@ -4,7 +4,7 @@ use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationI
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::{Finding, FindingContext, SharedDesignator};
+use super::super::finding::{SharedDesignator, Violation, ViolationContext};
 use super::super::history::HistoryChange;
 use super::super::row::{LegState, corrupted};
 use super::super::rows;
@@ -52,7 +52,7 @@ impl Effect {
 pub struct Effects {
     change_view: ChangeView,
     fleet: Fleet,
-    turns: Sides<Vec<Finding>>,
+    turns: Sides<Vec<Violation>>,
     designators: DesignatorDifferences,
     _memory: Reservation,
 }
@@ -84,18 +84,19 @@ impl Effects {
         &mut self,
         effect: Effect,
         (start, count): (usize, usize),
-        describe: impl Fn(&Finding, &SideContext<'_>) -> rows::Result<T>,
+        describe: impl Fn(&Violation, &SideContext<'_>) -> rows::Result<T>,
     ) -> Result<Vec<T>> {
         let side = effect.side();
         let histories = &self.change_view.histories;
         // The kinds are in the order of a scan: turns, designator, airplane, maintenance.
         let turns = &self.turns[side];
         let (pairs, airplanes) =
-            turns.split_at(turns.partition_point(|it| matches!(it, Finding::Turn(_))));
-        let all = pairs.iter().copied().chain(self.designators.findings(side));
-        let findings: Vec<Finding> =
+            turns.split_at(turns.partition_point(|it| matches!(it, Violation::Turn(_))));
+        let all = pairs.iter().copied().chain(self.designators.violations(side));
+        let violations: Vec<Violation> =
             all.chain(airplanes.iter().copied()).skip(start).take(count).collect();
-        let mut ids: Vec<LegId> = findings.iter().flat_map(|it| Identity::of(it).legs()).collect();
+        let mut ids: Vec<LegId> =
+            violations.iter().flat_map(|it| Identity::of(it).legs()).collect();
         ids.sort_shared();
         ids.dedup();
         let mut memory = histories.limits.reservation();
@@ -103,7 +104,7 @@ impl Effects {
         let states = self.change_view.legs(&ids)?;
         self.fleet.load_rotations(histories, states.iter().filter_map(|it| it[side]?.rotation))?;
         let context = SideContext { effects: self, side, ids, states };
-        Ok(findings.iter().map(|it| describe(it, &context)).collect::<rows::Result<_>>()?)
+        Ok(violations.iter().map(|it| describe(it, &context)).collect::<rows::Result<_>>()?)
     }
 }
 
@@ -116,7 +117,7 @@ pub struct SideContext<'a> {
     states: Vec<LegSides>,
 }
 
-impl FindingContext for SideContext<'_> {
+impl ViolationContext for SideContext<'_> {
     fn leg_state(&self, leg: LegId) -> rows::Result<LegState> {
         let state = self.ids.binary_search(&leg).ok().and_then(|at| self.states[at][self.side]);
         state.ok_or_else(|| corrupted("a violation refers to a missing leg"))

@@ -2,7 +2,7 @@
 
 use rotabase_engine::schedule::{FlightDesignator, LegId, PeriodId, Registration};
 
-use super::super::finding::Finding;
+use super::super::finding::Violation;
 use super::super::turn_rules::TurnRule;
 use super::super::turn_violation::TurnViolation;
 
@@ -17,12 +17,12 @@ pub enum Identity {
 }
 
 impl Identity {
-    pub fn of(finding: &Finding) -> Self {
-        match finding {
-            Finding::Turn(it) => Self::from(*it),
-            Finding::Designator(it) => Self::Designator(it.designator, it.leg),
-            Finding::Airplane(it) => Self::Airplane(it.leg, it.other_leg),
-            Finding::Maintenance(it) => {
+    pub fn of(violation: &Violation) -> Self {
+        match violation {
+            Violation::Turn(it) => Self::from(*it),
+            Violation::Designator(it) => Self::Designator(it.designator, it.leg),
+            Violation::Airplane(it) => Self::Airplane(it.leg, it.other_leg),
+            Violation::Maintenance(it) => {
                 Self::Maintenance(it.leg, it.period.registration, it.period.id)
             }
         }

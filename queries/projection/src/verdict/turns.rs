@@ -14,7 +14,7 @@ use super::super::assignment::{AssignedRotation, Ends, OVERLAPS_REPORTED_MAX, ch
 use super::super::count::Count;
 use super::super::days::Days;
 use super::super::encoded::DepartureKey;
-use super::super::finding::Finding;
+use super::super::finding::Violation;
 use super::super::history::{Subject, extents};
 use super::super::key::{Key, table};
 use super::super::maintenance::Period;
@@ -47,14 +47,14 @@ pub(super) fn differences(
     change_view: &ChangeView,
     fleet: &mut Fleet,
     memory: &mut Reservation,
-) -> Result<Sides<Vec<Finding>>> {
+) -> Result<Sides<Vec<Violation>>> {
     let limits = &change_view.histories.limits;
     let mut comparison = Comparison {
         change_view,
         fleet,
         airports: Airports::new(limits),
         found: Sides::default(),
-        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, TimedFinding>()),
+        found_memory: PeakReservation::new(limits, map_entry_bytes::<Identity, TimedViolation>()),
         airplanes: change_view.touched.airplanes.clone(),
         maintained: change_view.touched.airplanes.clone(),
         affected_days: None,
@@ -70,15 +70,15 @@ pub(super) fn differences(
     comparison.check_steps()?;
     comparison.check_periods()?;
 
-    let mut differences: Sides<Vec<Finding>> = Sides::default();
+    let mut differences: Sides<Vec<Violation>> = Sides::default();
     for side in Side::BOTH {
         let own = &comparison.found[side];
         let other = &comparison.found[side.other()];
         let only = own.iter().filter(|(identity, _)| !other.contains_key(identity));
-        let mut only: Vec<&TimedFinding> = only.map(|(_, found)| found).collect();
-        memory.grow(only.len() * size_of::<Finding>())?;
+        let mut only: Vec<&TimedViolation> = only.map(|(_, found)| found).collect();
+        memory.grow(only.len() * size_of::<Violation>())?;
         only.sort_shared_by_key(|found| found.order());
-        differences[side] = only.into_iter().map(|found| found.finding).collect();
+        differences[side] = only.into_iter().map(|found| found.violation).collect();
         limits.check()?;
     }
     Ok(differences)
@@ -86,19 +86,19 @@ pub(super) fn differences(
 
 /// A violation with the departure of its first leg.
 #[derive(Clone, Copy, Debug)]
-struct TimedFinding {
-    finding: Finding,
+struct TimedViolation {
+    violation: Violation,
     departure: UtcTime,
 }
 
-impl TimedFinding {
+impl TimedViolation {
     /// Returns the sort key. The rules about turns precede the other kinds, whatever their tables.
     fn order(&self) -> (u8, u8, Option<RotationId>, UtcTime) {
-        let (group, table, rotation) = match self.finding {
-            Finding::Turn(it) => (0, it.rule.table, Some(it.rotation)),
-            Finding::Designator(_) => (1, table::DESIGNATOR, None),
-            Finding::Airplane(it) => (1, table::AIRPLANE, Some(it.rotation)),
-            Finding::Maintenance(it) => (1, table::MAINTENANCE, Some(it.rotation)),
+        let (group, table, rotation) = match self.violation {
+            Violation::Turn(it) => (0, it.rule.table, Some(it.rotation)),
+            Violation::Designator(_) => (1, table::DESIGNATOR, None),
+            Violation::Airplane(it) => (1, table::AIRPLANE, Some(it.rotation)),
+            Violation::Maintenance(it) => (1, table::MAINTENANCE, Some(it.rotation)),
         };
         (group, table, rotation, self.departure)
     }
@@ -108,7 +108,7 @@ struct Comparison<'a> {
     change_view: &'a ChangeView,
     fleet: &'a mut Fleet,
     airports: Airports,
-    found: Sides<BTreeMap<Identity, TimedFinding>>,
+    found: Sides<BTreeMap<Identity, TimedViolation>>,
     found_memory: PeakReservation,
     /// The airplanes whose violations between rotations the change can affect.
     airplanes: BTreeSet<Registration>,
@@ -210,7 +210,7 @@ impl Comparison<'_> {
                     leg: first.id,
                     other_leg: None,
                 };
-                self.add_unique(side, Finding::Airplane(shared), first)?;
+                self.add_unique(side, Violation::Airplane(shared), first)?;
             }
 
             let airplanes: Vec<_> = assigned.iter().copied().map(Some).chain([None]).collect();
@@ -220,7 +220,7 @@ impl Comparison<'_> {
                 for rule in TURN_RULES {
                     let check = |airplane: &_| rule.check(leg, next, || airport, *airplane);
                     if let Some(violation) = rule.airplanes(&airplanes).iter().find_map(check) {
-                        self.add_unique(side, Finding::Turn(violation), leg)?;
+                        self.add_unique(side, Violation::Turn(violation), leg)?;
                     }
                 }
             }
@@ -230,15 +230,15 @@ impl Comparison<'_> {
 
     /// Records a violation that is found at most once before and once after the change. If it was already found on the
     /// other side, the change did not affect it, so this removes the earlier record instead.
-    fn add_unique(&mut self, side: Side, finding: Finding, leg: &RotationLeg) -> Result<()> {
-        if self.found[side.other()].remove(&Identity::of(&finding)).is_some() {
+    fn add_unique(&mut self, side: Side, violation: Violation, leg: &RotationLeg) -> Result<()> {
+        if self.found[side.other()].remove(&Identity::of(&violation)).is_some() {
             return Ok(());
         }
-        self.add(side, TimedFinding { finding, departure: leg.departure })
+        self.add(side, TimedViolation { violation, departure: leg.departure })
     }
 
-    fn add(&mut self, side: Side, found: TimedFinding) -> Result<()> {
-        self.found[side].entry(Identity::of(&found.finding)).or_insert(found);
+    fn add(&mut self, side: Side, found: TimedViolation) -> Result<()> {
+        self.found[side].entry(Identity::of(&found.violation)).or_insert(found);
         self.found_memory.cover(self.found.before.len() + self.found.after.len())
     }
 
@@ -370,8 +370,8 @@ impl Comparison<'_> {
             for side in Side::BOTH {
                 for it in found[side].without(&found[side.other()]) {
                     change_view.histories.limits.check()?;
-                    let finding = Finding::Maintenance(it);
-                    self.add(side, TimedFinding { finding, departure: it.departure })?;
+                    let violation = Violation::Maintenance(it);
+                    self.add(side, TimedViolation { violation, departure: it.departure })?;
                 }
             }
         }
@@ -422,9 +422,9 @@ impl Comparison<'_> {
         let minimum = probe.read(Some(&airplane.minimum));
         let mut airport = |leg: &RotationLeg| Ok(self.airports.minimum(leg, &mut probe));
         for (key, value) in check_rotations(registration, minimum, assigned, &mut airport)? {
-            let finding = Finding::decode(&key, &value)?;
-            let departure = match finding {
-                Finding::Turn(it) => {
+            let violation = Violation::decode(&key, &value)?;
+            let departure = match violation {
+                Violation::Turn(it) => {
                     // The successor of a rotation that starts earlier may be outside `days`.
                     let ends = self.assigned_ends(registration, it.rotation, side);
                     if ends.is_some_and(|ends| ends.days().first < days.first) {
@@ -432,11 +432,11 @@ impl Comparison<'_> {
                     }
                     it.departure
                 }
-                Finding::Designator(_) | Finding::Airplane(_) | Finding::Maintenance(_) => {
+                Violation::Designator(_) | Violation::Airplane(_) | Violation::Maintenance(_) => {
                     UtcTime(0)
                 }
             };
-            self.add(side, TimedFinding { finding, departure })?;
+            self.add(side, TimedViolation { violation, departure })?;
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use rotabase_queries::error::{Result, error};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::needs_airplane;
 use rotabase_queries::planning::season::is_automatic;
-use rotabase_queries::projection::{Count, FindingScan, LegRow, Snapshot};
+use rotabase_queries::projection::{Count, LegRow, Snapshot, ViolationScan};
 use rotabase_queries::types::wording::{counted, listed};
 use rotabase_ssim::{SsimExportError, SsimRefused, SsimWritten};
 use rustc_hash::FxHashMap;
@@ -245,24 +245,24 @@ impl<'s> Review<'s> {
 
     /// Counts the pending legs that a violation names. Violations have no index by leg, so this scans all of them.
     fn find_violations(&mut self) -> Result<()> {
-        let mut scan = FindingScan::all();
+        let mut scan = ViolationScan::all();
         while !self.pending.is_empty() {
             self.cancel.check()?;
-            let findings = scan.read(self.snapshot, SCAN_ROWS)?;
-            if findings.is_empty() {
+            let violations = scan.read(self.snapshot, SCAN_ROWS)?;
+            if violations.is_empty() {
                 break;
             }
 
-            for finding in findings {
+            for violation in violations {
                 let mut named = None;
-                for id in finding.other_leg(self.snapshot)?.into_iter().chain([finding.leg()]) {
+                for id in violation.other_leg(self.snapshot)?.into_iter().chain([violation.leg()]) {
                     if let Some(flight) = self.pending.remove(&id) {
                         self.violations.count += 1;
                         named = Some(flight);
                     }
                 }
                 if let Some(flight) = named.filter(|it| self.violations.wants_example(*it)) {
-                    self.violations.examples.push((flight, finding.detail(self.snapshot)?));
+                    self.violations.examples.push((flight, violation.detail(self.snapshot)?));
                 }
             }
         }

@@ -14,7 +14,7 @@ use super::super::super::row::RotationLeg;
 use super::super::super::rows::{ReadRows, Result, WriteRows as _};
 use super::super::super::sorted_changes::SortedChanges;
 use super::super::Fold;
-use super::violations::{Pair, Violations};
+use super::violations::{Pair, ViolationChanges};
 
 /// The insertion of a leg into a rotation (`is_insertion` is true) or its removal.
 #[derive(Clone, Copy, Debug)]
@@ -165,7 +165,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         let reordered =
             threads_for(places.len()).each(changing, |few| AllReordered::of(base, few, remembers));
 
-        let mut violations = Violations::default();
+        let mut violations = ViolationChanges::default();
         for reordered in reordered {
             let AllReordered { run, each } = reordered?;
             self.rows.batch.push_run(run);

@@ -17,7 +17,7 @@ pub(super) type Pair = (RotationLeg, RotationLeg);
 type PairWithMinimum<'p> = (&'p Pair, AirportMinimum);
 
 /// The changes to the table of each of the [`TURN_RULES`].
-pub(super) type Violations = [SortedChanges; TURN_RULES.len()];
+pub(super) type ViolationChanges = [SortedChanges; TURN_RULES.len()];
 
 impl<B: ReadRows + Sync> Fold<Batched<B>> {
     /// Updates the violations of one rotation for its removed pairs (`ends`) and added pairs (`begins`). Both must be
@@ -26,7 +26,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
         &mut self,
         ends: &[Pair],
         begins: &[Pair],
-        violations: &mut Violations,
+        violations: &mut ViolationChanges,
     ) -> Result<()> {
         let Some((leg, _)) = ends.first().or(begins.first()) else { return Ok(()) };
         let airplanes = self.checked_airplanes(leg.rotation)?;
@@ -73,7 +73,7 @@ impl<B: ReadRows + Sync> Fold<Batched<B>> {
     }
 
     /// Adds the accumulated violation changes to the batch.
-    pub(super) fn push_violations(&mut self, violations: Violations) {
+    pub(super) fn push_violations(&mut self, violations: ViolationChanges) {
         for run in violations {
             self.rows.batch.push_run(run);
         }
