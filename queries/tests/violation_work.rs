@@ -10,9 +10,8 @@ use rotabase_engine::schedule::{
     AggregateId, BlockTime, Event, MaintenancePeriod, PeriodId, UtcTime,
 };
 use rotabase_model::{MINUTE, MemoryFeed, leg_id, minimum, plain_leg, registration, rotation};
-use rotabase_projection::finding_lookup::ViolationLookup;
-use rotabase_projection::finding_renderer::ViolationRenderer;
 use rotabase_projection::rows::{self, Direction, Range, ReadRows, Visitor};
+use rotabase_projection::violations::{ViolationLookup, ViolationRenderer};
 use rotabase_queries::catalog::Catalog;
 use rotabase_queries::error::Result;
 use rotabase_queries::exec::explain::{ExplainOptions, explain};

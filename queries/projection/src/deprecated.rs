@@ -11,16 +11,16 @@ use rotabase_engine::schedule::{
     AirportCode, Leg, LegId, MinimumGroundTime, PeriodId, Registration, RotationId, UtcTime,
 };
 
-use super::count::Count;
-use super::history::read::records;
-use super::history::state::until;
-use super::history::{HistoryChange, Row, Subject};
-use super::key::REGISTRATION_BYTES;
-use super::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
-use super::row::Fields;
-use super::rows::{Direction, ReadRows as _, Result};
-use super::short_turn::RequiredBy;
-use super::snapshot::Snapshot;
+use crate::history::read::records;
+use crate::history::state::until;
+use crate::history::{HistoryChange, Row, Subject};
+use crate::layout::count::Count;
+use crate::layout::key::REGISTRATION_BYTES;
+use crate::layout::row::Fields;
+use crate::layout::rows::{Direction, ReadRows as _, Result};
+use crate::rules::maintenance::{MaintenanceProblem, MaintenanceViolation, Period};
+use crate::rules::short_turn::RequiredBy;
+use crate::store::snapshot::Snapshot;
 
 /// A leg whose arrival airport differs from the next leg's departure airport.
 #[deprecated(note = "query the view `continuity_violations` in SQL")]

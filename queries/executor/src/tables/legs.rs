@@ -10,9 +10,8 @@ use rotabase_engine::schedule::{
 use rotabase_projection::column::ColumnKind;
 use rotabase_projection::count::Count;
 use rotabase_projection::encoded::{DepartureKey, DesignatorKey, LegKey, RotationLegKey};
-use rotabase_projection::fold::designators::Sharing;
 use rotabase_projection::key::{Key, table};
-use rotabase_projection::row::{Fields, leg};
+use rotabase_projection::row::{Fields, Sharing, leg};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Date, Int4, Int8, Text, TimestampTz, Uuid};

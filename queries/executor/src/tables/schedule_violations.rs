@@ -7,13 +7,12 @@ use rotabase_engine::schedule::{LegId, RotationId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::count::Estimates;
 use rotabase_projection::encoded::RotationLegKey;
-use rotabase_projection::finding::{Kind, Violation};
-use rotabase_projection::finding_lookup::ViolationLookup;
-use rotabase_projection::finding_renderer::ViolationRenderer;
-use rotabase_projection::finding_scan::{ViolationScan, Violations};
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{self, Direction, Range, ReadRows};
 use rotabase_projection::snapshot::{CachedRows, Snapshot};
+use rotabase_projection::violations::{
+    Kind, Violation, ViolationLookup, ViolationRenderer, ViolationScan, Violations,
+};
 use rotabase_values::Datum;
 use rotabase_values::PgType::{Text, Uuid};
 use rotabase_values::error::{Result, SqlError};

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::finding::Violation;
-use rotabase_projection::finding_scan::ViolationScan;
+use rotabase_projection::violations::{Violation, ViolationScan};
 use rotabase_projection::{
     LegState, MaintenanceProblem, MaintenanceViolation, NamedLeg, ShortTurn, Snapshot, TurnRule,
     TurnViolation,

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{AirportCode, Leg, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::verdict::Identity;
+use rotabase_projection::violations::Identity;
 use rotabase_projection::{
     AirplaneMaintenance, AirplaneRow, AirportMinimums, OtherEnds, Period, RotationLeg, Snapshot,
     check_turn,

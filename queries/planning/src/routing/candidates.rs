@@ -8,7 +8,8 @@ use std::ops::Range;
 use rotabase_engine::schedule::UtcTime;
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::memory::Reservation;
-use rotabase_projection::verdict::{Identity, Limits};
+use rotabase_projection::verdict::Limits;
+use rotabase_projection::violations::Identity;
 use rotabase_projection::{AirplaneLegs, RotationLeg};
 use rotabase_values::error::{Result, SqlError, SqlState};
 

@@ -4,9 +4,7 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::finding::Violation;
-use rotabase_projection::finding_lookup::ViolationLookup;
-use rotabase_projection::verdict::Identity;
+use rotabase_projection::violations::{Identity, Violation, ViolationLookup};
 use rotabase_projection::{MaintenanceProblem, Period, Snapshot};
 use rotabase_solver as solver;
 use rotabase_values::context::Cancel;

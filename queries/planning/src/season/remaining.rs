@@ -7,12 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::{Leg, LegId, Registration, RotationId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_projection::assignment::violations_between;
-use rotabase_projection::finding::Violation;
-use rotabase_projection::finding_scan::ViolationScan;
+use rotabase_projection::violations::{Violation, ViolationScan};
 use rotabase_projection::{
     AirplaneLegs, AirplaneRow, AssignedRotation, Ends, MaintenanceProblem, Period, RotationLeg,
-    Snapshot,
+    Snapshot, violations_between,
 };
 use rotabase_values::error::Result;
 

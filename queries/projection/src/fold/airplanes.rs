@@ -2,12 +2,12 @@
 
 use rotabase_engine::schedule::{AircraftType, MinimumGroundTime, Registration, RotationId};
 
-use super::super::assignment::{AssignedRotation, assignments_of};
-use super::super::count::Count;
-use super::super::key::Key;
-use super::super::row::AirplaneRow;
-use super::super::rows::{Result, WriteRows};
 use super::Fold;
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::AirplaneRow;
+use crate::layout::rows::{Result, WriteRows};
+use crate::rules::assignment::{AssignedRotation, assignments_of};
 
 impl<R: WriteRows> Fold<R> {
     pub(super) fn register_airplane(

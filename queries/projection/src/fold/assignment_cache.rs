@@ -10,10 +10,10 @@ use rotabase_engine::schedule::{Registration, RotationId, UtcTime};
 use rotabase_engine::threshold::Threshold;
 use rustc_hash::FxHashMap;
 
-use super::super::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, StepCheck, ViolationRows};
-use super::super::finding::Kind;
-use super::super::key::{Key, table};
-use super::super::rows::{Range, Result};
+use crate::layout::key::{Key, table};
+use crate::layout::rows::{Range, Result};
+use crate::rules::assignment::{AssignedRotation, OVERLAPS_REPORTED_MAX, StepCheck, ViolationRows};
+use crate::violations::Kind;
 
 /// The minimum number of rotations of a cached airplane. Fewer are cheap to read.
 const ROTATIONS_MIN: Threshold = Threshold::new(if cfg!(test) { 2 } else { 32 }, 1);
@@ -236,9 +236,9 @@ mod tests {
     use proptest::prelude::*;
     use rotabase_model::{leg_of, minimum, registration, rotation};
 
-    use super::super::super::assignment::{Ends, check_rotations};
-    use super::super::super::row::RotationLeg;
     use super::*;
+    use crate::layout::row::RotationLeg;
+    use crate::rules::assignment::{Ends, check_rotations};
 
     /// Returns a rotation of one leg that departs from the airport `from`.
     fn assigned(number: u8, (from, departure, minutes): (u8, u8, u8)) -> AssignedRotation {

@@ -4,8 +4,8 @@ use rotabase_engine::memory_scale::MemoryScale;
 use rotabase_engine::schedule::RotationId;
 use rustc_hash::FxHashMap;
 
-use super::super::rows::{Result, WriteRows};
 use super::{AirplaneCache, AssignmentCache, Fold, LegOrderCache};
+use crate::layout::rows::{Result, WriteRows};
 
 /// The rows that earlier folds of uncommitted events have read. The caches are valid only as long as these folds are
 /// the only change to the snapshot.

@@ -9,15 +9,15 @@ use rotabase_engine::schedule::{
     AggregateId, ChildKey, ChildRow, Children, Registration, RotationId, UtcTime,
 };
 
-use super::super::assignment::{AssignedRotation, Ends, assignments_of};
-use super::super::children::{children_of, encode, key_of, prefix_of};
-use super::super::count::Count;
-use super::super::key::Key;
-use super::super::maintenance::{AirplaneLegs, Period};
-use super::super::maintenance_rows::ViolatedPeriod;
-use super::super::row::RotationLeg;
-use super::super::rows::{Result, WriteRows};
 use super::{Fold, mismatch};
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::RotationLeg;
+use crate::layout::rows::{Result, WriteRows};
+use crate::rules::assignment::{AssignedRotation, Ends, assignments_of};
+use crate::rules::children::{children_of, encode, key_of, prefix_of};
+use crate::rules::maintenance::{AirplaneLegs, Period};
+use crate::rules::maintenance_rows::ViolatedPeriod;
 
 /// The earliest departure and the latest arrival of changed legs, or the times of changed periods.
 type Times = (UtcTime, UtcTime);

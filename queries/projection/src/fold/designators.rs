@@ -3,38 +3,11 @@
 
 use rotabase_engine::schedule::{FlightDesignator, LegId};
 
-use super::super::count::Count;
-use super::super::key::Key;
-use super::super::row::{Fields, corrupted};
-use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
-
-/// The value of a row in the designator index.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sharing {
-    /// The only leg with this designator.
-    One(LegId),
-    /// The number of legs that share the designator, at least two.
-    Many(u64),
-}
-
-impl Sharing {
-    pub(crate) fn encode(self) -> Key {
-        match self {
-            Self::One(leg) => Key::default().bytes(&[1]).uuid(leg.0),
-            Self::Many(legs) => Key::default().bytes(&[2]).uint8(legs),
-        }
-    }
-
-    pub fn decode(value: &[u8]) -> Result<Self> {
-        let mut fields = Fields(value);
-        match fields.byte()? {
-            1 => Ok(Self::One(LegId(fields.uuid()?))),
-            2 => Ok(Self::Many(fields.uint8()?)),
-            _ => Err(corrupted("invalid tag in the designator index")),
-        }
-    }
-}
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::{Fields, Sharing, corrupted};
+use crate::layout::rows::{Direction, Range, Result, WriteRows};
 
 impl<R: WriteRows> Fold<R> {
     pub(super) fn add_designator(

@@ -4,11 +4,11 @@
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Leg, LegId};
 
-use super::super::count::Count;
-use super::super::key::Key;
-use super::super::row::{LegOwner, LegRow, RotationLeg};
-use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::{LegOwner, LegRow, RotationLeg};
+use crate::layout::rows::{Direction, Range, Result, WriteRows};
 
 impl<R: WriteRows> Fold<R> {
     /// Records that `owner` acquired the leg at time `claimed`. The newest claim is visible. One statement can produce

@@ -12,16 +12,16 @@
 use rotabase_engine::schedule::{AirportCode, LegId};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::children::AirportMinimums;
-use super::super::count::Count;
-use super::super::key::{Key, table};
-use super::super::row::{Fields, RotationLeg};
-use super::super::rows::{Range, Result, WriteRows};
-use super::super::short_turn::ShortTurn;
-use super::super::turn_rules::TurnRule;
-use super::super::turn_violation::{TurnValues, TurnViolation};
 use super::order::ROTATION_LEGS_MAX;
 use super::{CHUNK_ROWS_MAX, Fold};
+use crate::layout::count::Count;
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, RotationLeg};
+use crate::layout::rows::{Range, Result, WriteRows};
+use crate::rules::children::AirportMinimums;
+use crate::rules::short_turn::ShortTurn;
+use crate::rules::turn_rules::TurnRule;
+use crate::rules::turn_violation::{TurnValues, TurnViolation};
 
 /// The number of stored rows that a scan reads in the time of looking up one departure and its predecessor.
 const ROWS_PER_DEPARTURE: Threshold = Threshold::new(if cfg!(test) { 1 } else { 128 }, 1);

@@ -22,7 +22,7 @@ mod assignment_cache;
 mod bulk;
 pub(super) mod caches;
 mod children;
-pub mod designators;
+mod designators;
 mod legs;
 mod minimums;
 mod order;
@@ -47,13 +47,13 @@ use rustc_hash::FxHashMap;
 use smallvec::SmallVec;
 use steps::PendingRecomputation;
 
-use super::children::AirportMinimums;
-use super::count::{COUNTS, Count};
-use super::key::Key;
-use super::row::{AirportRow, LegOwner, RotationLeg, RotationRow, corrupted};
-use super::rows::{Result, WriteRows};
-use super::scenarios;
-use super::short_turn::AirportMinimum;
+use crate::layout::count::{COUNTS, Count};
+use crate::layout::key::Key;
+use crate::layout::row::{AirportRow, LegOwner, RotationLeg, RotationRow, corrupted};
+use crate::layout::rows::{Result, WriteRows};
+use crate::lookup::scenarios;
+use crate::rules::children::AirportMinimums;
+use crate::rules::short_turn::AirportMinimum;
 
 /// The maximum number of rotations in the fold's caches of rotation rows, airplanes and lookup counts.
 /// [`LegOrderCache`] has its own limits.

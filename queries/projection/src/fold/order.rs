@@ -6,7 +6,7 @@ use rotabase_engine::schedule::RotationId;
 use rotabase_engine::threshold::Threshold;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::super::row::RotationLeg;
+use crate::layout::row::RotationLeg;
 
 /// The total number of cached legs at which no further rotation is cached: 64 MB. Rotations that are already cached can
 /// still grow.

@@ -3,16 +3,16 @@
 use rotabase_engine::schedule::{Leg, MinimumGroundTime, Registration, RotationId};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::assignment::Ends;
-use super::super::count::Count;
-use super::super::key::{Key, table};
-use super::super::neighbours::{Neighbours, neighbours_of};
-use super::super::row::{Fields, RotationLeg};
-use super::super::rows::{Direction, Range, Result, WriteRows};
-use super::super::turn_rules::{TURN_RULES, TurnRule};
-use super::super::turn_violation::{TurnAirplane, TurnViolation};
 use super::order::{self, ROTATION_LEGS_MAX};
 use super::{Airplanes, CACHED_ROTATIONS_MAX, CHUNK_ROWS_MAX, Fold};
+use crate::layout::count::Count;
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, RotationLeg};
+use crate::layout::rows::{Direction, Range, Result, WriteRows};
+use crate::lookup::neighbours::{Neighbours, neighbours_of};
+use crate::rules::assignment::Ends;
+use crate::rules::turn_rules::{TURN_RULES, TurnRule};
+use crate::rules::turn_violation::{TurnAirplane, TurnViolation};
 
 /// The number of legs that a scan reads in the time of one lookup of a leg's neighbours.
 const LEGS_PER_LOOKUP: Threshold = Threshold::new(if cfg!(test) { 2 } else { 64 }, 1);

@@ -10,16 +10,16 @@ use rotabase_engine::schedule::{
     AggregateId, AirportCode, Children, LegId, Registration, RotationId,
 };
 
-use super::super::assignment::assignments_of;
-use super::super::count::Count;
-use super::super::history::Subject;
-use super::super::history::state::{
+use super::Fold;
+use crate::history::Subject;
+use crate::history::state::{
     AirplaneWithRotations, AirportWithRules, HistoricalState, LegClaims, NamedRotation,
 };
-use super::super::key::Key;
-use super::super::row::LegRow;
-use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
-use super::Fold;
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::LegRow;
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::rules::assignment::assignments_of;
 
 impl<R: WriteRows> Fold<R> {
     /// Gives each subject its state. Returns false, and leaves the rows unusable, as soon as `continues` does.

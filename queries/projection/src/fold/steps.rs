@@ -9,16 +9,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{Registration, RotationId};
 use rustc_hash::FxHashMap;
 
-use super::super::assignment::{
-    AssignedRotation, Ends, StepCheck, assignments_of, decode_keys, encode_keys,
-};
-use super::super::count::Count;
-use super::super::finding::Kind;
-use super::super::key::Key;
-use super::super::row::{RotationLeg, corrupted};
-use super::super::rows::{Direction, Range, Result, WriteRows};
 use super::Fold;
 use super::assignment_cache::{AirplaneSteps, ViolationChange};
+use crate::layout::count::Count;
+use crate::layout::key::Key;
+use crate::layout::row::{RotationLeg, corrupted};
+use crate::layout::rows::{Direction, Range, Result, WriteRows};
+use crate::rules::assignment::{
+    AssignedRotation, Ends, StepCheck, assignments_of, decode_keys, encode_keys,
+};
+use crate::violations::Kind;
 
 /// The airplanes and rotations to recompute in the next [`Fold::settle`].
 #[derive(Debug, Default)]

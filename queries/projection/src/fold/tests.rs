@@ -6,13 +6,13 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_model::{Action, Happened, Model, actions, rotation};
 use rotabase_test_size::sized;
 
-use super::super::overlay::Overlay;
-use super::super::recompute::{AllViolations, maintained, maintenance_agrees, recomputed};
-use super::super::rows::{MemoryRows, WriteRows};
-use super::super::turn_rules::TurnRule;
-use super::super::turn_violation::TurnViolation;
-use super::super::verify::check;
 use super::Fold;
+use crate::layout::rows::{MemoryRows, WriteRows};
+use crate::rules::turn_rules::TurnRule;
+use crate::rules::turn_violation::TurnViolation;
+use crate::store::overlay::Overlay;
+use crate::verify::check;
+use crate::verify::recompute::{AllViolations, maintained, maintenance_agrees, recomputed};
 
 fn apply<R: WriteRows>(fold: &mut Fold<R>, happened: &Happened) {
     fold.apply(&happened.aggregate, happened.timestamp, &happened.event).unwrap();

@@ -11,7 +11,7 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::supervision::{Supervisor, UnappliedEntry};
 
 use super::Follower;
-use crate::rows::{ReadRows as _, Result};
+use crate::layout::rows::{ReadRows as _, Result};
 use crate::store::Store;
 
 impl Follower {

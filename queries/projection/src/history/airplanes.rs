@@ -4,10 +4,10 @@
 
 use rotabase_engine::schedule::{Event, Registration, RotationId};
 
-use super::super::key::{Key, table};
-use super::super::row::corrupted;
-use super::super::rows::{Range, ReadRows, Result, WriteRows};
 use super::{EventPlace, Row, Subject};
+use crate::layout::key::{Key, table};
+use crate::layout::row::corrupted;
+use crate::layout::rows::{Range, ReadRows, Result, WriteRows};
 
 /// A reference to an event of an airplane.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{Event, Registration, RotationId};
 
-use super::super::rows::{Range, ReadRows as _, Result};
-use super::super::snapshot::Snapshot;
 use super::read::{TOGETHER_MAX, records};
 use super::state::{HistoricalState, until};
 use super::{Record, Row, Subject, airplanes};
+use crate::layout::rows::{Range, ReadRows as _, Result};
+use crate::store::snapshot::Snapshot;
 
 /// Returns the states of airplanes before and after the events at `at`. Both omit the rotations that these events do not
 /// affect.

@@ -7,12 +7,12 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::threshold::Threshold;
 
-use super::super::key::{Key, table};
-use super::super::rows::{Direction, Range, ReadRows as _, Result};
-use super::super::snapshot::Snapshot;
 use super::change::EntryLocation;
 use super::transactions::LARGE_EVENTS;
 use super::{HistoryChange, Row, Touched};
+use crate::layout::key::{Key, table};
+use crate::layout::rows::{Direction, Range, ReadRows as _, Result};
+use crate::store::snapshot::Snapshot;
 
 /// The number of rows that are read from the index of changes at a time.
 const LOCATION_BATCH: Threshold = Threshold::new(64, 1);

@@ -13,14 +13,14 @@ use rotabase_engine::schedule::{AggregateId, Schedule};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use super::super::key::{Key, table};
-use super::super::row::{Fields, corrupted};
-use super::super::rows::{Direction, Range, ReadRows, Result};
-use super::super::snapshot::Snapshot;
 use super::idempotency::{self, IdempotencyKey, KeyUse};
 use super::transactions::{
     EARLY, LATE, Touched, TransactionRow, TransactionTallies, count, made_at, undone,
 };
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, corrupted};
+use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::store::snapshot::Snapshot;
 
 /// The number of a change's entry locations read at a time.
 const LOCATION_BATCH: Threshold = Threshold::new(1024, 1);

@@ -9,10 +9,10 @@ use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{Registration, RotationId};
 
-use super::super::days::Days;
-use super::super::key::{Key, REGISTRATION_BYTES, table};
-use super::super::row::Fields;
-use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::days::Days;
+use crate::layout::key::{Key, REGISTRATION_BYTES, table};
+use crate::layout::row::Fields;
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
 /// The days and the airplanes that a rotation has ever had.
 #[derive(Debug, Default, PartialEq, Eq)]

@@ -9,9 +9,9 @@ use rotabase_engine::entry::Metadata;
 use rotabase_engine::env::Timestamp;
 use uuid::Uuid;
 
-use super::super::key::{Key, table};
-use super::super::row::Fields;
-use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::key::{Key, table};
+use crate::layout::row::Fields;
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
 
 /// An idempotency key together with the role in whose namespace it is unique.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -27,9 +27,7 @@ mod idempotency;
 pub mod read;
 mod row;
 pub mod state;
-mod subject;
 mod transactions;
-mod verify;
 mod write;
 
 pub use by_time::TimeCursor;
@@ -38,8 +36,8 @@ pub use change::{HistoryChange, between};
 pub use idempotency::{IdempotencyKey, KeyUse};
 pub use read::Record;
 pub use row::{EventPlace, Row, of_legs};
-pub use subject::Subject;
 pub use transactions::Touched;
-pub(crate) use verify::verify;
 pub use write::Retention;
 pub(crate) use write::{HistoryWriter, changes_after, read_kept_after};
+
+pub use crate::layout::subject::Subject;

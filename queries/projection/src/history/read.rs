@@ -12,11 +12,11 @@ use rotabase_engine::position::{LogIndex, ShardId, Version};
 use rotabase_engine::schedule::{AggregateId, Event, Leg, LegId, Schedule};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::key::Key;
-use super::super::row::{corrupted, undecoded};
-use super::super::rows::{Direction, Range, ReadRows, Result};
 use super::state::{HistoricalState, until};
 use super::{EventPlace, Row, Subject};
+use crate::layout::key::Key;
+use crate::layout::row::{corrupted, undecoded};
+use crate::layout::rows::{Direction, Range, ReadRows, Result};
 
 /// The maximum number of history rows per batch of reads. Larger batches read the same log entry less often.
 pub const TOGETHER_MAX: Threshold = Threshold::new(1 << 16, 1);

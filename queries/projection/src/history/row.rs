@@ -4,10 +4,10 @@ use rotabase_engine::entry::CommittedEntry;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::position::{Position, ShardId};
 
-use super::super::key::Key;
-use super::super::row::{Fields, corrupted};
-use super::super::rows::Result;
 use super::Subject;
+use crate::layout::key::Key;
+use crate::layout::row::{Fields, corrupted};
+use crate::layout::rows::Result;
 
 /// An event's timestamp and log position. These values order a subject's history, except for the events that one
 /// transaction has logged for a leg in several aggregates. The state after all of those is the same in any order.

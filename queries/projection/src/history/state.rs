@@ -7,9 +7,9 @@ use rotabase_engine::schedule::{
     AggregateId, Children, Event, Filing, Leg, Registration, RotationId,
 };
 
-use super::super::row::{AirplaneRow, AirportRow, LegOwner};
-use super::super::rows::Range;
 use super::{Record, Subject};
+use crate::layout::row::{AirplaneRow, AirportRow, LegOwner};
+use crate::layout::rows::Range;
 
 /// The aggregates that hold a leg, each with the time at which it acquired the leg and the leg's fields in that
 /// aggregate.

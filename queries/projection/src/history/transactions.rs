@@ -17,9 +17,9 @@ use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use super::super::key::{Key, table};
-use super::super::row::{Fields, corrupted, undecoded};
-use super::super::rows::{ReadRows, Result, WriteRows};
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, corrupted, undecoded};
+use crate::layout::rows::{ReadRows, Result, WriteRows};
 
 /// A transaction needs no index row if it commits between `EARLY` microseconds before and `LATE` microseconds after the
 /// time in its id.

@@ -11,16 +11,16 @@ use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::schedule::{AggregateId, Event, RotationId, Schedule};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::days::Days;
-use super::super::encoded::ChangeKey;
-use super::super::key::{Key, table};
-use super::super::row::{Fields, corrupted, undecoded};
-use super::super::rows::{Direction, Range, ReadRows, Result, WriteRows};
 use super::airplanes;
 use super::extents::ExtentWriter;
 use super::row::{EventPlace, of_legs};
-use super::subject::Subject;
 use super::transactions::Transactions;
+use crate::layout::days::Days;
+use crate::layout::encoded::ChangeKey;
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, corrupted, undecoded};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, WriteRows};
+use crate::layout::subject::Subject;
 
 /// The maximum number of entries that time travel reverts. Beyond it, replaying the log is no slower.
 const CHANGES_MAX: Threshold = Threshold::new(1 << 18, 8);

@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use rotabase_values::Datum;
 
-use crate::column::{CODE_BYTES_MAX, Column, Values, code, index};
+use crate::layout::column::{CODE_BYTES_MAX, Column, Values, code, index};
 
 /// A non-null value as an integer. The values of one column type keep their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -13,7 +13,7 @@ use super::indexes::{IndexKey, IndexRows};
 use super::order::{Order, OrderKey, take_first};
 use super::path::{Building, Goal, Path, Presorted};
 use super::segment::{Deleted, KEY, SEGMENT_ROWS, Segment};
-use crate::column::index;
+use crate::layout::column::index;
 
 /// Reads the rows that one path leads to, and filters them.
 #[derive(Debug)]

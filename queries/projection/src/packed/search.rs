@@ -13,7 +13,7 @@ use super::order::{Order, compare};
 use super::path::Building;
 use super::segment::{KEY, SEGMENT_ROWS};
 use super::view::{Part, View};
-use crate::column::{Piece, index};
+use crate::layout::column::{Piece, index};
 
 /// The size of the largest segment that a brief search may index.
 const BRIEF_INDEX_ROWS_MAX: u32 = 1 << 12;

@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use super::column::{PackedColumn, Run, gallop, number};
 use super::indexes::{IndexKey, Indexes};
-use crate::column::{Column, ColumnKind, Values, index};
+use crate::layout::column::{Column, ColumnKind, Values, index};
 
 /// The position of the key column, a `uuid`. Its code is the row number.
 pub const KEY: usize = 0;

@@ -11,7 +11,7 @@ use rotabase_values::compare::Comparison;
 use rotabase_values::context::Cancel;
 
 use super::{KEY, Matches, OrderKey, Predicate, Query, Scalar, Segment, Sweep, Test, View};
-use crate::column::{Column, ColumnKind};
+use crate::layout::column::{Column, ColumnKind};
 
 /// The values of the three columns after the key.
 type Row = [Option<i32>; 3];

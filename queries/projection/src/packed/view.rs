@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::column::{gallop, number};
 use super::filter::{Filter, Predicate};
 use super::segment::{Deleted, Segment};
-use crate::column::{Column, index};
+use crate::layout::column::{Column, index};
 
 /// The maximum number of indexes per segment.
 const INDEXES_MAX: usize = 24;

@@ -12,21 +12,21 @@ use rotabase_engine::schedule::{
 };
 use rotabase_engine::threshold::Threshold;
 
-use super::super::children::children_of;
-use super::super::days::Days;
-use super::super::fold::{Fold, claims_of};
-use super::super::history::read::{records, states};
-use super::super::history::state::{
-    AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation,
-};
-use super::super::history::{Row, Subject, airplanes};
-use super::super::key::Key;
-use super::super::overlay::{Overlay, Pending};
-use super::super::row::{AirplaneRow, Fields, RotationLeg};
-use super::super::rows::{Direction, Range, ReadRows as _, Result};
-use super::super::snapshot::{Base, Snapshot};
 use super::PastError;
 use super::restore::RESTORED_BYTES_MAX;
+use crate::fold::{Fold, claims_of};
+use crate::history::read::{records, states};
+use crate::history::state::{
+    AirplaneWithRotations, AirportWithRules, HistoricalState, NamedRotation,
+};
+use crate::history::{Row, Subject, airplanes};
+use crate::layout::days::Days;
+use crate::layout::key::Key;
+use crate::layout::row::{AirplaneRow, Fields, RotationLeg};
+use crate::layout::rows::{Direction, Range, ReadRows as _, Result};
+use crate::rules::children::children_of;
+use crate::store::overlay::{Overlay, Pending};
+use crate::store::snapshot::{Base, Snapshot};
 
 /// The number of a rotation's history rows that are read at a time.
 const HISTORY_BATCH: Threshold = Threshold::new(64, 1);

@@ -33,16 +33,16 @@ pub use keyed::PastKey;
 pub(crate) use keyed::restore_keys;
 use parking_lot::{Condvar, Mutex};
 use replay_store::ReplayStore;
-pub(crate) use restore::restore;
+use restore::restore;
 use restored::Restored;
 use rotabase_engine::db::{DbOptions, DiskReserve, StoreError};
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::memory_scale::MemoryScale;
 
-use super::history::{TimeCursor, between, read_kept_after};
-use super::rows::{Direction, ReadRows as _, Result};
-use super::snapshot::Snapshot;
+use crate::history::{TimeCursor, between, read_kept_after};
+use crate::layout::rows::{Direction, ReadRows as _, Result};
+use crate::store::snapshot::{Base, Snapshot};
 
 /// The maximum number of replayed time-travel stores kept at a time.
 pub const PAST_STORES_MAX: usize = 4;
@@ -397,5 +397,30 @@ pub(crate) fn delete(directory: &Path) -> Result<()> {
             Err(StoreError::Io(format!("\"{}\": {error}", directory.display())))
         }
         Ok(()) | Err(_) => Ok(()),
+    }
+}
+
+impl Snapshot {
+    /// Returns this snapshot with all changes after `at` reverted, or `None` if they have expired or are too many.
+    pub(crate) fn restored(
+        &self,
+        at: Timestamp,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Option<Self>, PastError> {
+        let Some(feed) = self.feed() else { return Ok(None) };
+        let pending = restore(self.base(), self, &**feed, at, stopped)?;
+        Ok(pending.map(|pending| self.with_past_rows(at, self.base(), pending)))
+    }
+
+    /// Returns a snapshot with only the rows that `keys` had at `at`, or `None` if they are too many.
+    pub(crate) fn restored_keys(
+        &self,
+        at: Timestamp,
+        keys: &BTreeSet<PastKey>,
+        subjects_max: usize,
+        stopped: &dyn Fn() -> bool,
+    ) -> Result<Option<Self>, PastError> {
+        let pending = restore_keys(self, at, keys, subjects_max, stopped)?;
+        Ok(pending.map(|pending| self.with_past_rows(at, Base::Nothing, pending)))
     }
 }

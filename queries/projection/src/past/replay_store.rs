@@ -8,11 +8,11 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::feed::Feed;
 use rotabase_engine::position::Positions;
 
-use super::super::follower::Follower;
-use super::super::rows::Result;
-use super::super::snapshot::Snapshot;
-use super::super::store::Store;
 use super::{PastError, WAIT};
+use crate::follower::Follower;
+use crate::layout::rows::Result;
+use crate::store::Store;
+use crate::store::snapshot::Snapshot;
 
 /// The projections as of one timestamp, replayed into their own directory.
 #[derive(Debug)]

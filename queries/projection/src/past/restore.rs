@@ -10,14 +10,14 @@ use rotabase_engine::feed::Feed;
 use rotabase_engine::schedule::{AggregateId, Schedule, leg_of_event};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::checked_overlay::CheckedOverlay;
-use super::super::fold::Fold;
-use super::super::history::read::states;
-use super::super::history::{Subject, changes_after, read_kept_after};
-use super::super::overlay::{Overlay, Pending};
-use super::super::row::undecoded;
-use super::super::rows::{ReadRows, Result};
 use super::PastError;
+use crate::fold::Fold;
+use crate::history::read::states;
+use crate::history::{Subject, changes_after, read_kept_after};
+use crate::layout::row::undecoded;
+use crate::layout::rows::{ReadRows, Result};
+use crate::store::checked_overlay::CheckedOverlay;
+use crate::store::overlay::{Overlay, Pending};
 
 /// The maximum number of changed subjects to revert. Beyond it, a replay is no slower.
 pub(super) const RESTORED_SUBJECTS_MAX: Threshold = Threshold::new(50_000, 4);

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use rotabase_engine::env::Timestamp;
 use rotabase_engine::threshold::Threshold;
 
-use super::super::snapshot::Snapshot;
+use crate::store::snapshot::Snapshot;
 
 /// The maximum number of cached snapshots.
 const RESTORED_MAX: Threshold = Threshold::new(4, 1);

@@ -12,16 +12,16 @@ use rotabase_engine::schedule::AggregateId;
 use rotabase_model::{Action, Happened, MemoryFeed, Model, actions};
 use rotabase_test_size::sized;
 
-use super::super::count::Count;
-use super::super::follower::Follower;
-use super::super::history::read::{states, states_at};
-use super::super::history::{Retention, Subject};
-use super::super::key::{Key, table};
-use super::super::rows::{Direction, Range, ReadRows, Result, Visitor};
-use super::super::snapshot::Snapshot;
-use super::super::store::Store;
-use super::super::verify::verify;
 use super::{PAST_STORES_MAX, Past, PastError, PastKey};
+use crate::follower::Follower;
+use crate::history::read::{states, states_at};
+use crate::history::{Retention, Subject};
+use crate::layout::count::Count;
+use crate::layout::key::{Key, table};
+use crate::layout::rows::{Direction, Range, ReadRows, Result, Visitor};
+use crate::store::Store;
+use crate::store::snapshot::Snapshot;
+use crate::verify::verify;
 
 const UNBOUNDED: u64 = u64::MAX;
 

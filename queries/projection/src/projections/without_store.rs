@@ -10,13 +10,13 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::{AirportCode, TimeZoneName};
 use rotabase_engine::supervision::Supervisor;
 
+use super::waiters::Waiters;
 use super::{ProjectionOptions, ProjectionState, Projections, Published, past_directory};
-use crate::absent::AbsentFeed;
 use crate::follower::Folded;
+use crate::layout::rows::Result;
 use crate::past::Past;
-use crate::rows::Result;
-use crate::snapshot::Snapshot;
-use crate::waiters::Waiters;
+use crate::store::absent::AbsentFeed;
+use crate::store::snapshot::Snapshot;
 
 impl Projections {
     /// Returns the handle for a node that keeps no projections under `root`. Every read of its snapshots fails with

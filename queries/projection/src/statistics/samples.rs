@@ -19,10 +19,10 @@ use rotabase_engine::supervision::Supervisor;
 use rotabase_values::Datum;
 
 use super::column::{ColumnStatistics, TableStatistics};
-use crate::count::{COUNTS, Count, Estimates};
-use crate::key::Key;
-use crate::rows::{Direction, Range, ReadRows, Result};
-use crate::snapshot::Snapshot;
+use crate::layout::count::{COUNTS, Count, Estimates};
+use crate::layout::key::Key;
+use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::store::snapshot::Snapshot;
 
 /// The most rows in the sample of one table.
 const SAMPLE_ROWS_MAX: u64 = 4096;

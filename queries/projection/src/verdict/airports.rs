@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 use rotabase_engine::schedule::{AircraftType, AirportCode, Event, MinimumGroundTime};
 use rotabase_values::error::Result;
 
-use super::super::history::Subject;
-use super::super::row::RotationLeg;
-use super::super::short_turn::AirportMinimum;
 use super::histories::{Histories, HistoryEvent};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};
-use crate::memory::Reservation;
+use crate::history::Subject;
+use crate::layout::row::RotationLeg;
+use crate::resources::memory::Reservation;
+use crate::rules::short_turn::AirportMinimum;
 
 /// The timelines of one airport. An unregistered airport has a minimum of zero.
 #[derive(Debug, Default)]

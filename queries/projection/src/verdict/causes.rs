@@ -11,18 +11,17 @@ use rotabase_engine::schedule::{LegId, Registration};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::Violation;
-use super::super::history::HistoryChange;
-use super::super::row::RotationLeg;
-use super::super::snapshot::Snapshot;
-use super::super::turn_rules::{Check, TurnRule};
 use super::fleet::Assigned;
 use super::histories::Histories;
-use super::identity::Identity;
 use super::inputs::{Inputs, Span};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Moment, Probe};
-use crate::memory::Reservation;
+use crate::history::HistoryChange;
+use crate::layout::row::RotationLeg;
+use crate::resources::memory::Reservation;
+use crate::rules::turn_rules::{Check, TurnRule};
+use crate::store::snapshot::Snapshot;
+use crate::violations::{Identity, Violation};
 
 /// The memory budgeted for each violation of a batch, in bytes. Most violations need less than half of this amount.
 const VIOLATION_BYTES: usize = 4096;

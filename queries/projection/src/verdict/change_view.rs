@@ -13,17 +13,17 @@ use rotabase_engine::schedule::{
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::{Result, SqlError, error};
 
-use super::super::assignment::Ends;
-use super::super::history::{HistoryChange, Subject};
-use super::super::key::Key;
-use super::super::row::{LegState, RotationLeg, undecoded};
-use super::super::rows::{Direction, Range, ReadRows};
-use super::super::snapshot::Snapshot;
 use super::histories::Histories;
 use super::limits::{Limits, PeakReservation, map_entry_bytes};
 use super::sides::{Side, Sides};
 use super::timeline::{Moment, Probe};
-use crate::memory::Reservation;
+use crate::history::{HistoryChange, Subject};
+use crate::layout::key::Key;
+use crate::layout::row::{LegState, RotationLeg, undecoded};
+use crate::layout::rows::{Direction, Range, ReadRows};
+use crate::resources::memory::Reservation;
+use crate::rules::assignment::Ends;
+use crate::store::snapshot::Snapshot;
 
 /// The maximum number of events in a change whose effects can be computed.
 const EVENTS_MAX: usize = 1_000_000;

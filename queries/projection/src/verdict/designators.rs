@@ -4,12 +4,12 @@ use rotabase_engine::schedule::{FlightDesignator, LegId};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::{SharedDesignator, Violation};
-use super::super::violation::DesignatorViolation;
 use super::change_view::{ChangeView, LEG_BYTES};
 use super::limits::PeakReservation;
 use super::sides::{Side, Sides};
-use crate::memory::Reservation;
+use crate::resources::memory::Reservation;
+use crate::rules::conflicts::DesignatorViolation;
+use crate::violations::{SharedDesignator, Violation};
 
 /// The designator violations that exist only before, or only after, a change.
 #[derive(Debug, Default)]

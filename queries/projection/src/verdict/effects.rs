@@ -4,19 +4,18 @@ use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationI
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::finding::{SharedDesignator, Violation, ViolationContext};
-use super::super::history::HistoryChange;
-use super::super::row::{LegState, corrupted};
-use super::super::rows;
-use super::super::snapshot::Snapshot;
 use super::change_view::{ChangeView, LEG_BYTES, LegSides};
 use super::designators::DesignatorDifferences;
 use super::fleet::Fleet;
-use super::identity::Identity;
 use super::limits::Limits;
 use super::sides::{Side, Sides};
 use super::turns;
-use crate::memory::Reservation;
+use crate::history::HistoryChange;
+use crate::layout::row::{LegState, corrupted};
+use crate::layout::rows;
+use crate::resources::memory::Reservation;
+use crate::store::snapshot::Snapshot;
+use crate::violations::{Identity, SharedDesignator, Violation, ViolationContext};
 
 /// Whether a change introduced or ended a violation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

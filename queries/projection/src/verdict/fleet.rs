@@ -6,14 +6,14 @@ use rotabase_engine::schedule::{Event, MinimumGroundTime, PeriodId, Registration
 use rotabase_values::error::Result;
 use smallvec::SmallVec;
 
-use super::super::days::Days;
-use super::super::history::airplanes::{self, AirplaneEvent};
-use super::super::history::{Subject, extents};
-use super::super::maintenance::Period;
 use super::histories::{Histories, HistoryEvent};
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};
-use crate::memory::Reservation;
+use crate::history::airplanes::{self, AirplaneEvent};
+use crate::history::{Subject, extents};
+use crate::layout::days::Days;
+use crate::resources::memory::Reservation;
+use crate::rules::maintenance::Period;
 
 const ASSIGNMENT_BYTES: usize = map_entry_bytes::<RotationId, Timeline<bool>>();
 

@@ -9,16 +9,15 @@ use rotabase_engine::schedule::{
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::fold::designators::Sharing;
-use super::super::history::airplanes::AirplaneEvent;
-use super::super::history::state::{LegClaims, claim, newest, until};
-use super::super::history::{EventPlace, Row, Subject};
-use super::super::key::{DESIGNATOR_BYTES, Key};
-use super::super::row::{Fields, LegState, corrupted, undecoded};
-use super::super::rows::{self, Direction, Range, ReadRows};
-use super::super::snapshot::Snapshot;
 use super::limits::Limits;
 use super::timeline::Moment;
+use crate::history::airplanes::AirplaneEvent;
+use crate::history::state::{LegClaims, claim, newest, until};
+use crate::history::{EventPlace, Row, Subject};
+use crate::layout::key::{DESIGNATOR_BYTES, Key};
+use crate::layout::row::{Fields, LegState, Sharing, corrupted, undecoded};
+use crate::layout::rows::{self, Direction, Range, ReadRows};
+use crate::store::snapshot::Snapshot;
 
 /// The index rows that are read between two checks for cancellation.
 const CHUNK_ROWS: usize = 1024;

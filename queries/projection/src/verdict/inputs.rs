@@ -8,19 +8,19 @@ use rotabase_engine::schedule::{FlightDesignator, LegId, Registration, RotationI
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_values::error::Result;
 
-use super::super::days::Days;
-use super::super::history::{Subject, extents};
-use super::super::maintenance::Period;
-use super::super::row::{LegState, RotationLeg};
 use super::airports::Airports;
 use super::fleet::Fleet;
 use super::histories::Histories;
-use super::identity::Identity;
 use super::limits::{PeakReservation, map_entry_bytes};
 use super::periods::RotationLegs;
 use super::sequence::Sequence;
 use super::timeline::{Moment, Probe, Timeline};
-use crate::memory::Reservation;
+use crate::history::{Subject, extents};
+use crate::layout::days::Days;
+use crate::layout::row::{LegState, RotationLeg};
+use crate::resources::memory::Reservation;
+use crate::rules::maintenance::Period;
+use crate::violations::Identity;
 
 /// The first leg of a rotation with its departure, and the last leg with its arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

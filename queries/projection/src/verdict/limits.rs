@@ -5,7 +5,7 @@ use std::sync::Arc;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 
-use crate::memory::Reservation;
+use crate::resources::memory::Reservation;
 
 /// The smallest and the largest batch, in items.
 const BATCH_ITEMS: (usize, usize) = (64, 1 << 16);

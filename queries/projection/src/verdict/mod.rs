@@ -17,7 +17,6 @@ mod designators;
 mod effects;
 mod fleet;
 mod histories;
-mod identity;
 mod inputs;
 mod limits;
 mod periods;
@@ -30,15 +29,14 @@ use std::sync::Arc;
 
 pub use causes::Causes;
 pub use effects::{Effect, Effects};
-pub use identity::Identity;
 pub use limits::Limits;
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 use uuid::Uuid;
 
-use super::snapshot::Snapshot;
-use crate::memory::{Budget, Reservation};
-use crate::memory_pool::MemoryPool;
+use crate::resources::memory::{Budget, Reservation};
+use crate::resources::memory_pool::MemoryPool;
+use crate::store::snapshot::Snapshot;
 
 /// A summary of the effect of a change on violations.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use rotabase_engine::schedule::{LegId, RotationId, UtcTime};
 use rotabase_values::error::Result;
 
-use super::super::history::Subject;
-use super::super::maintenance::{AirplaneLegs, Period};
-use super::super::row::RotationLeg;
 use super::fleet::AirplaneHistory;
 use super::histories::Histories;
 use super::limits::{Limits, map_entry_bytes};
 use super::timeline::{Probe, Timeline};
-use crate::memory::Reservation;
+use crate::history::Subject;
+use crate::layout::row::RotationLeg;
+use crate::resources::memory::Reservation;
+use crate::rules::maintenance::{AirplaneLegs, Period};
 
 /// The versions of a leg in one rotation, with their earliest departure and latest arrival.
 #[derive(Debug)]

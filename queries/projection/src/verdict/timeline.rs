@@ -9,10 +9,10 @@ use rotabase_values::error::Result;
 use smallvec::SmallVec;
 use uuid::Uuid;
 
-use super::super::history::HistoryChange;
-use super::super::rows;
-use super::super::snapshot::Snapshot;
-use crate::memory::Reservation;
+use crate::history::HistoryChange;
+use crate::layout::rows;
+use crate::resources::memory::Reservation;
+use crate::store::snapshot::Snapshot;
 
 /// The position of a change in the order of all changes. All events of a change have the same moment, in every shard.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]

@@ -97,6 +97,27 @@ const CONSOLE_LAYERS: [&str; 9] =
 const COPY_LAYERS: [&str; 7] =
     ["copy_in", "schedule_file", "storing", "conversion", "commands", "export", "formats"];
 
+/// The layers of `queries/projection/src`, from the top. Each may import only itself and later ones.
+const PROJECTION_LAYERS: [&str; 17] = [
+    "deprecated",
+    "projections",
+    "verify",
+    "past",
+    "follower",
+    "uncommitted",
+    "verdict",
+    "fold",
+    "violations",
+    "lookup",
+    "history",
+    "rules",
+    "statistics",
+    "store",
+    "packed",
+    "layout",
+    "resources",
+];
+
 /// The calls that send commands to the shards, which only the layer `transaction` may contain.
 const SUBMITTING_CALLS: [&str; 6] = [
     "node.begin(",
@@ -361,7 +382,7 @@ fn modules_of(crate_name: &str) -> BTreeMap<Vec<String>, String> {
             .expect("a source")
             .with_extension("");
         let names = path.iter().map(|it| it.display().to_string()).filter(|it| it != "mod");
-        let text = text.split("#[cfg(test)]").next().unwrap_or_default();
+        let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
         let code = text.lines().filter(|line| !line.trim_start().starts_with("//")).collect();
         modules.insert(names.collect(), code);
     }
@@ -400,6 +421,23 @@ fn console_modules_import_downward_and_form_no_cycle() {
 #[test]
 fn copy_modules_import_downward_and_form_no_cycle() {
     assert_layered("database", &["statement", "copy"], &COPY_LAYERS);
+}
+
+#[test]
+fn projection_layers_import_downward() {
+    let layer = |path: &[String]| {
+        let layer = PROJECTION_LAYERS.iter().position(|layer| path[0] == *layer);
+        layer.unwrap_or_else(|| panic!("{} is in no layer", path.join("::")))
+    };
+    // Unit tests may use any layer.
+    let mut modules = modules_of("queries/projection");
+    modules.retain(|path, _| !path.iter().any(|name| name.ends_with("tests")));
+    for (module, code) in &modules {
+        let own = layer(module);
+        for path in named_paths(module, code) {
+            assert!(layer(&path) >= own, "{module:?} imports {path:?}");
+        }
+    }
 }
 
 /// Checks the imports among the modules below the module `parent`, whose children are the `layers`.

@@ -7,18 +7,18 @@ use rotabase_engine::schedule::{Event, Leg, LegId};
 use rotabase_engine::threshold::Threshold;
 use smallvec::SmallVec;
 
-use super::super::super::batch::Batched;
-use super::super::super::count::Count;
-use super::super::super::key::{Key, LegKey, int8_bytes, leg_key, table};
-use super::super::super::parallel::threads_for;
-use super::super::super::row::{LegOwner, LegRow, RotationLeg, leg as leg_row};
-use super::super::super::rows::{ReadRows, Result};
-use super::super::super::sorted_changes::SortedChanges;
-use super::super::Fold;
 use super::LegEvent;
 use super::designators::{DesignatorChange, DesignatorLegKey, former_holder_key};
 use super::event_refs::{EventRef, EventRefs, PREFETCH_LEGS, by_subject, prefetch};
 use super::rotations::LegMove;
+use crate::fold::Fold;
+use crate::layout::count::Count;
+use crate::layout::key::{Key, LegKey, int8_bytes, leg_key, table};
+use crate::layout::row::{LegOwner, LegRow, RotationLeg, leg as leg_row};
+use crate::layout::rows::{ReadRows, Result};
+use crate::resources::parallel::threads_for;
+use crate::store::batch::Batched;
+use crate::store::sorted_changes::SortedChanges;
 
 /// A key of the departures index.
 pub(super) type DepartureKey = [u8; 28];

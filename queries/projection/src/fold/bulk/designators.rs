@@ -5,19 +5,16 @@ use rotabase_engine::parallel::Work;
 use rotabase_engine::schedule::{FlightDesignator, Leg, LegId};
 use rotabase_engine::threshold::Threshold;
 
-use super::super::super::batch::Batched;
-use super::super::super::count::Count;
-use super::super::super::key::{
-    DESIGNATOR_BYTES, DesignatorKey, Key, designator_key, in_order, table,
-};
-use super::super::super::parallel::{pieces, threads_for};
-use super::super::super::row::Fields;
-use super::super::super::rows::{Range, ReadRows, Result};
-use super::super::super::sorted_changes::SortedChanges;
-use super::super::Fold;
-use super::super::designators::Sharing;
 use super::claims::IndexChanges;
 use super::rotations::sort_moves;
+use crate::fold::Fold;
+use crate::layout::count::Count;
+use crate::layout::key::{DESIGNATOR_BYTES, DesignatorKey, Key, designator_key, in_order, table};
+use crate::layout::row::{Fields, Sharing};
+use crate::layout::rows::{Range, ReadRows, Result};
+use crate::resources::parallel::{pieces, threads_for};
+use crate::store::batch::Batched;
+use crate::store::sorted_changes::SortedChanges;
 
 /// A key that consists of a designator and a leg.
 pub(super) type DesignatorLegKey = [u8; DESIGNATOR_BYTES + 17];

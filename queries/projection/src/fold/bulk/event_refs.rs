@@ -4,7 +4,7 @@ use rotabase_engine::entry::{CommittedEntry, StoredEvent};
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use super::super::super::parallel::{pieces, sort_parallel};
+use crate::resources::parallel::{pieces, sort_parallel};
 
 /// The number of legs whose events are prefetched at a time: few enough to stay in the CPU cache until they are read.
 pub(super) const PREFETCH_LEGS: Threshold = Threshold::new(256, 1);

@@ -4,11 +4,11 @@ use rotabase_engine::schedule::RotationId;
 use rotabase_engine::threshold::Threshold;
 use uuid::Uuid;
 
-use super::super::super::history::{EventPlace, of_legs};
-use super::super::super::key::table;
-use super::super::super::parallel::{sort_parallel, threads_for};
-use super::super::super::sorted_changes::SortedChanges;
 use super::event_refs::{EventRef, EventRefs, by_subject};
+use crate::history::{EventPlace, of_legs};
+use crate::layout::key::table;
+use crate::resources::parallel::{sort_parallel, threads_for};
+use crate::store::sorted_changes::SortedChanges;
 
 /// The key length of a leg or rotation history row, in bytes.
 const KEY_BYTES: usize = 1 + 16 + 8 + 2 + 8;

@@ -15,10 +15,10 @@
 //! its events matters.
 //!
 //! Threads divide the claims by leg, and the derived rows by table, designator and rotation
-//! ([`parallel`](super::super::parallel)). Their results are combined in order, so the rows equal those of a single
+//! ([`parallel`](crate::resources::parallel)). Their results are combined in order, so the rows equal those of a single
 //! thread.
 //!
-//! The output consists of [`SortedChanges`](super::super::sorted_changes::SortedChanges), which cannot be read back. No
+//! The output consists of [`SortedChanges`](crate::store::sorted_changes::SortedChanges), which cannot be read back. No
 //! further events may be applied to the batch afterwards.
 //!
 //! # Memory
@@ -42,15 +42,15 @@ use rotabase_engine::env::Timestamp;
 use rotabase_engine::schedule::{AggregateId, Event, RotationId, Schedule, leg_of_event};
 use rustc_hash::FxHashMap;
 
-use super::super::batch::Batched;
-use super::super::count::Count;
-use super::super::days::Days;
-use super::super::history::{EventPlace, HistoryWriter};
-use super::super::key::Key;
-use super::super::parallel::threads_for;
-use super::super::row::{LegOwner, RotationRow, corrupted, undecoded};
-use super::super::rows::{ReadRows, Result};
 use super::Fold;
+use crate::history::{EventPlace, HistoryWriter};
+use crate::layout::count::Count;
+use crate::layout::days::Days;
+use crate::layout::key::Key;
+use crate::layout::row::{LegOwner, RotationRow, corrupted, undecoded};
+use crate::layout::rows::{ReadRows, Result};
+use crate::resources::parallel::threads_for;
+use crate::store::batch::Batched;
 
 /// The number of work items per thread when scanning entries. Several are needed because entries differ in size.
 const PIECES_OF_THREAD: usize = 8;

@@ -4,17 +4,17 @@
 use rotabase_engine::schedule::RotationId;
 use rotabase_engine::threshold::Threshold;
 
-use super::super::super::assignment::Ends;
-use super::super::super::batch::Batched;
-use super::super::super::key::Key;
-use super::super::super::neighbours::legs_around;
-use super::super::super::packed::gallop;
-use super::super::super::parallel::threads_for;
-use super::super::super::row::RotationLeg;
-use super::super::super::rows::{ReadRows, Result, WriteRows as _};
-use super::super::super::sorted_changes::SortedChanges;
-use super::super::Fold;
 use super::violations::{Pair, ViolationChanges};
+use crate::fold::Fold;
+use crate::layout::key::Key;
+use crate::layout::row::RotationLeg;
+use crate::layout::rows::{ReadRows, Result, WriteRows as _};
+use crate::lookup::neighbours::legs_around;
+use crate::packed::gallop;
+use crate::resources::parallel::threads_for;
+use crate::rules::assignment::Ends;
+use crate::store::batch::Batched;
+use crate::store::sorted_changes::SortedChanges;
 
 /// The insertion of a leg into a rotation (`is_insertion` is true) or its removal.
 #[derive(Clone, Copy, Debug)]

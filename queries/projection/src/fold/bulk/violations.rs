@@ -1,14 +1,14 @@
 //! The bulk fold's violation stage: updates the violations of the turns in the changed rotations.
 //! Rotations and legs are processed in key order, so the changes to each table are already sorted.
 
-use super::super::super::batch::Batched;
-use super::super::super::row::RotationLeg;
-use super::super::super::rows::{ReadRows, Result};
-use super::super::super::short_turn::AirportMinimum;
-use super::super::super::sorted_changes::SortedChanges;
-use super::super::super::turn_rules::TURN_RULES;
-use super::super::Fold;
 use super::rotations::order;
+use crate::fold::Fold;
+use crate::layout::row::RotationLeg;
+use crate::layout::rows::{ReadRows, Result};
+use crate::rules::short_turn::AirportMinimum;
+use crate::rules::turn_rules::TURN_RULES;
+use crate::store::batch::Batched;
+use crate::store::sorted_changes::SortedChanges;
 
 /// Two consecutive legs.
 pub(super) type Pair = (RotationLeg, RotationLeg);

@@ -68,7 +68,7 @@ fn errors_page_lists_exactly_the_sqlstates_in_use() {
 #[test]
 fn key_layout_lists_exactly_the_projection_tables() {
     let prefix = |hex: &str| u8::from_str_radix(hex, 16).expect("a hexadecimal prefix");
-    let source = read("queries/projection/src/key.rs");
+    let source = read("queries/projection/src/layout/key.rs");
     let mut labels = BTreeMap::new();
     for row in source.lines().filter(|line| line.starts_with("//! | `")) {
         let label = row.split('|').nth(1).unwrap();

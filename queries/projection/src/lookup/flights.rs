@@ -1,0 +1,159 @@
+//! Snapshot lookups of flights, their legs and their filings (the values from the latest SSIM import).
+
+use std::ops::ControlFlow;
+
+use rotabase_engine::schedule::{Carrier, Filing, FlightId, LegId};
+
+use crate::layout::key::{Key, table};
+use crate::layout::row::{Fields, LegRow, Sharing, corrupted};
+use crate::layout::rows::{Direction, Range, ReadRows, Result};
+use crate::store::snapshot::Snapshot;
+
+/// Returns the flight that a leg id encodes, if any.
+type FlightOfId = fn(LegId) -> Option<FlightId>;
+
+impl Snapshot {
+    /// Returns the values that the latest SSIM import gave for a flight's legs, or an empty filing.
+    pub fn filing(&self, flight: FlightId) -> Result<Filing> {
+        let key = Key::filing(flight);
+        let filing = self.get(&key, |value| Ok(read_filing(&key, value)?.1))?;
+        Ok(filing.unwrap_or_default())
+    }
+
+    /// Returns whether any flight has a filing.
+    pub fn has_filings(&self) -> Result<bool> {
+        let mut found = false;
+        let all = Range::prefix(Key::table(table::FILINGS));
+        self.visit(&all, Direction::Forward, &mut |_, _| {
+            found = true;
+            Ok(ControlFlow::Break(()))
+        })?;
+        Ok(found)
+    }
+
+    /// Calls `visit` with each flight that has a filing.
+    pub fn each_filing(&self, visit: &mut dyn FnMut(FlightId, &Filing)) -> Result<()> {
+        let all = Range::prefix(Key::table(table::FILINGS));
+        self.visit(&all, Direction::Forward, &mut |key, value| {
+            let (flight, filing) = read_filing(key, value)?;
+            visit(flight, &filing);
+            Ok(ControlFlow::Continue(()))
+        })
+    }
+
+    /// Returns at least the flights whose filing has a leg with an id that does not encode the flight, in ascending
+    /// order. The stored filings are searched once per store snapshot, so all callers must pass the same `decode`.
+    #[doc(hidden)]
+    pub fn flights_with_foreign_ids(&self, decode: FlightOfId) -> Result<Vec<FlightId>> {
+        let Some(stored) = self.stored() else { return search_foreign_ids(self, decode) };
+        let cache = &stored.caches().flights_with_foreign_ids;
+        if cache.get().is_none() {
+            // A concurrent search has the same result.
+            let _ = cache.set(search_foreign_ids(stored, decode)?);
+        }
+        let mut flights = cache.get().cloned().unwrap_or_default();
+        for (key, _) in self.own(&Range::prefix(Key::table(table::FILINGS))) {
+            flights.push(Fields(&key[1..]).flight()?);
+        }
+        flights.sort_unstable();
+        flights.dedup();
+        Ok(flights)
+    }
+
+    /// Returns the carrier's flights that have legs or a filing, in ascending order.
+    pub fn flights_of_carrier(&self, carrier: Carrier) -> Result<Vec<FlightId>> {
+        let mut flights = self.flights_in(table::DESIGNATORS, carrier)?;
+        flights.append(&mut self.flights_in(table::FILINGS, carrier)?);
+        flights.sort_unstable();
+        flights.dedup();
+        Ok(flights)
+    }
+
+    /// Returns whether the carrier has a leg whose day of origin is in `from..=to`.
+    pub fn has_legs_between(&self, carrier: Carrier, from: i32, to: i32) -> Result<bool> {
+        let mut found = false;
+        let range = Range::prefix(Key::of_carrier(table::DESIGNATORS, carrier));
+        self.visit(&range, Direction::Forward, &mut |key, _| {
+            let day = Fields(&key[1..]).designator()?.day_of_origin.0;
+            found = (from..=to).contains(&day);
+            Ok(if found { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        Ok(found)
+    }
+
+    /// Returns the carrier's distinct flights in a table whose keys start with a flight. Seeks past each flight instead
+    /// of scanning its rows.
+    fn flights_in(&self, table: u8, carrier: Carrier) -> Result<Vec<FlightId>> {
+        let mut flights = Vec::new();
+        let mut range = Range::prefix(Key::of_carrier(table, carrier));
+        loop {
+            let mut next = None;
+            self.visit(&range, Direction::Forward, &mut |key, _| {
+                next = Some(Fields(&key[1..]).flight()?);
+                Ok(ControlFlow::Break(()))
+            })?;
+            let Some(flight) = next else { return Ok(flights) };
+            flights.push(flight);
+            let Some(behind) = Key::table(table).flight(flight).successor() else {
+                return Ok(flights);
+            };
+            range.from = behind;
+        }
+    }
+
+    /// Returns all legs of a flight, whether open or in a rotation.
+    pub fn legs_of_flight(&self, flight: FlightId) -> Result<Vec<LegRow>> {
+        let mut ids = Vec::new();
+        self.ids_of_flight(flight, &mut ids)?;
+        let rows: Option<Vec<LegRow>> = self.legs(&ids)?.into_iter().collect();
+        rows.ok_or_else(|| corrupted("an index refers to a missing leg"))
+    }
+
+    /// Returns the legs with ids in `first..=last`. One range scan is much cheaper than individual lookups.
+    pub fn legs_between(&self, first: LegId, last: LegId) -> Result<Vec<LegRow>> {
+        let range = Range { from: Key::leg(first), to: Key::leg(last).successor() };
+        let mut legs = Vec::new();
+        self.visit(&range, Direction::Forward, &mut |key, value| {
+            legs.push(LegRow::decode(key, value)?);
+            Ok(ControlFlow::Continue(()))
+        })?;
+        Ok(legs)
+    }
+
+    /// Appends the ids of a flight's legs, without reading the legs.
+    pub fn ids_of_flight(&self, flight: FlightId, ids: &mut Vec<LegId>) -> Result<()> {
+        let mut shared = Vec::new();
+        let designators = Range::prefix(Key::table(table::DESIGNATORS).flight(flight));
+        self.visit(&designators, Direction::Forward, &mut |key, value| {
+            match Sharing::decode(value)? {
+                Sharing::One(leg) => ids.push(leg),
+                Sharing::Many(_) => shared.push(Fields(&key[1..]).designator()?),
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        for designator in shared {
+            ids.append(&mut self.ids_sharing(&designator)?);
+        }
+        Ok(())
+    }
+}
+
+fn search_foreign_ids(rows: &impl ReadRows, decode: FlightOfId) -> Result<Vec<FlightId>> {
+    let mut flights = Vec::new();
+    let all = Range::prefix(Key::table(table::FILINGS));
+    rows.visit(&all, Direction::Forward, &mut |key, value| {
+        let (flight, filing) = read_filing(key, value)?;
+        let runs = filing.effective_legs().map_err(|error| corrupted(&error.to_string()))?;
+        if runs.iter().any(|run| decode(run.leg.id) != Some(flight)) {
+            flights.push(flight);
+        }
+        Ok(ControlFlow::Continue(()))
+    })?;
+    Ok(flights)
+}
+
+/// Decodes a row of the filings table.
+pub fn read_filing(key: &[u8], value: &[u8]) -> Result<(FlightId, Filing)> {
+    let filing = Filing::from_stored(value).map_err(|error| corrupted(&error.to_string()))?;
+    Ok((Fields(&key[1..]).flight()?, filing))
+}

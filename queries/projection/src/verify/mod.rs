@@ -1,0 +1,260 @@
+//! An offline consistency check of every projection row.
+
+mod histories;
+pub(crate) mod recompute;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::ControlFlow;
+
+use rotabase_engine::env::Timestamp;
+use rotabase_engine::schedule::{FlightDesignator, Registration};
+
+use crate::layout::count::Count;
+use crate::layout::key::{Key, table};
+use crate::layout::row::{AirplaneRow, LegRow, RotationLeg, RotationRow, Sharing};
+use crate::layout::rows::{Direction, MemoryRows, Range, ReadRows, Result, all};
+use crate::lookup::leg_ids::HiddenLeg;
+use crate::lookup::rotation_legs;
+use crate::lookup::scenarios;
+use crate::rules::assignment::{AssignedRotation, Ends, encode_keys};
+use crate::store::snapshot::Snapshot;
+use crate::violations::{Kind, Violation};
+use recompute::{maintained, maintenance_agrees, recomputed};
+
+/// The maximum number of problems listed in a report. Further ones are only counted.
+const FINDINGS_MAX: usize = 100;
+
+/// The result of verifying the projections.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// The number of rows read, all with valid checksums.
+    pub rows: u64,
+    /// Descriptions of the first problems found.
+    pub findings: Vec<String>,
+    /// The total number of problems, including those not listed.
+    pub findings_count: u64,
+}
+
+impl Report {
+    /// Returns whether no problem was found.
+    pub fn is_clean(&self) -> bool {
+        self.findings_count == 0
+    }
+
+    /// Adds a finding for each leg that is hidden by another leg with its id. The projections are right in that case, but the
+    /// log violates the primary key.
+    pub fn add_duplicate_leg_ids(&mut self, snapshot: &Snapshot) -> Result<()> {
+        let describe = |row: &LegRow| {
+            let place = row.rotation().map_or("open".to_owned(), |it| format!("rotation {it}"));
+            format!("leg {} ({place})", row.leg.label())
+        };
+        for HiddenLeg { hidden, visible } in snapshot.hidden_legs(usize::MAX)? {
+            self.add(|| {
+                let id = hidden.leg.id;
+                let hidden = describe(&hidden);
+                let visible = describe(&visible);
+                format!(
+                    "duplicate leg id {id}: {hidden} is hidden by {visible}; \
+                     start the server to give it a new id"
+                )
+            });
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, finding: impl FnOnce() -> String) {
+        self.findings_count += 1;
+        if self.findings.len() < FINDINGS_MAX {
+            self.findings.push(finding());
+        }
+    }
+}
+
+/// Verifies the checksum of every row, recomputes the indexes, counts and violations, and compares the histories with
+/// the current rows. Holds the whole schedule in memory. Inconsistencies go into the report, but a checksum mismatch is
+/// an error.
+pub fn verify(snapshot: &Snapshot) -> Result<Report> {
+    let mut report = check(snapshot)?;
+    let at = snapshot.as_of().unwrap_or(Timestamp(u64::MAX));
+    if let Some(feed) = snapshot.feed() {
+        histories::verify(snapshot, &**feed, at, &mut |finding| report.add(|| finding))?;
+    }
+    Ok(report)
+}
+
+/// Like [`verify`], but does not compare the rows with their histories, and so does not read the log.
+pub fn verify_rows(snapshot: &Snapshot) -> Result<Report> {
+    check(snapshot)
+}
+
+/// Like [`verify`], but accepts any rows and skips the histories.
+pub(crate) fn check(source: &impl ReadRows) -> Result<Report> {
+    let mut report = Report::default();
+    let everything = Range { from: Key::default(), to: None };
+    source.visit(&everything, Direction::Forward, &mut |_, _| {
+        report.rows += 1;
+        Ok(ControlFlow::Continue(()))
+    })?;
+    if maintained(source)? != recomputed(source)? || !maintenance_agrees(source)? {
+        report.add(|| "the stored violations differ from the recomputed violations".to_owned());
+    }
+    check_indexes(source, &mut report)?;
+    check_counts(source, &mut report)?;
+    scenarios::verify(source, &mut |finding| report.add(|| finding))?;
+    Ok(report)
+}
+
+fn check_indexes(source: &impl ReadRows, report: &mut Report) -> Result<()> {
+    let expected = indexes(source)?;
+    for table in [
+        table::ROTATION_AIRPLANES,
+        table::ASSIGNMENTS,
+        table::EMPTY_ASSIGNMENTS,
+        table::STEPS,
+        table::ROTATION_NAMES,
+        table::ROTATION_LEGS,
+        table::DESIGNATORS,
+        table::DEPARTURES,
+    ] {
+        let range = Range::prefix(Key::table(table));
+        let mut missing: BTreeSet<Key> =
+            expected.range::<[u8], _>(range.bounds()).map(|(key, _)| key.clone()).collect();
+        source.visit(&range, Direction::Forward, &mut |key, value| {
+            missing.remove(key);
+            if expected.get(key).is_none_or(|expected| expected != value) {
+                report.add(|| format!("table {table:02x} has a wrong entry {key:02x?}"));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+        for key in missing {
+            report.add(|| format!("table {table:02x} lacks the entry {:02x?}", &key[..]));
+        }
+    }
+    Ok(())
+}
+
+/// Recomputes the entries of all indexes from the base rows.
+fn indexes(source: &impl ReadRows) -> Result<MemoryRows> {
+    let mut expected = MemoryRows::new();
+    expect_assignments(source, &mut expected)?;
+    expect_steps(source, &mut expected)?;
+
+    for rotation in all(source, table::ROTATIONS, RotationRow::decode)? {
+        if let Some(name) = &rotation.name {
+            expected.insert(Key::rotation_name(name, rotation.id), Vec::new());
+        }
+    }
+
+    let mut designators: BTreeMap<FlightDesignator, Sharing> = BTreeMap::new();
+    for LegRow { leg, owner, .. } in all(source, table::LEGS, LegRow::decode)? {
+        let airport = leg.designator.departure_airport;
+        let departure = leg.block.departure();
+        expected.insert(Key::departure(airport, departure, leg.id), Vec::new());
+        if let Some(rotation) = owner.rotation() {
+            let entry = RotationLeg::of(rotation, &leg);
+            expected.insert(entry.key(), entry.encode().to_vec());
+        }
+
+        let more = |sharing: &mut Sharing| {
+            *sharing = match sharing {
+                Sharing::One(_) => Sharing::Many(2),
+                Sharing::Many(legs) => Sharing::Many(*legs + 1),
+            };
+        };
+        designators.entry(leg.designator).and_modify(more).or_insert(Sharing::One(leg.id));
+    }
+
+    for (designator, sharing) in designators {
+        expected.insert(Key::designator(&designator), sharing.encode().to_vec());
+    }
+    Ok(expected)
+}
+
+/// Recomputes the derived fields of rotation assignments, and the index of airplanes by rotation.
+fn expect_assignments(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
+    let airplanes = all(source, table::AIRPLANES, AirplaneRow::decode)?.into_iter();
+    let minimums: BTreeMap<_, _> =
+        airplanes.map(|row| (row.registration, row.minimum_ground_time)).collect();
+    let mut taken = BTreeSet::new();
+    // Rows are ordered by registration, so a rotation's lowest registration comes first.
+    for assigned in all(source, table::ASSIGNMENTS, AssignedRotation::decode)? {
+        let AssignedRotation { registration, rotation, .. } = assigned;
+        let legs = rotation_legs(source, rotation)?;
+        let ends = legs.first().zip(legs.last());
+        let ends = ends.map(|(first, last)| Ends { first: *first, last: *last });
+        let is_taken = !taken.insert(rotation);
+        let row = AssignedRotation { ends, is_taken, ..assigned };
+        expected.insert(row.key(), row.encode().to_vec());
+        if ends.is_none() {
+            expected.insert(Key::empty_assignments_of(registration).uuid(rotation.0), Vec::new());
+        }
+        if let Some(minimum) = minimums.get(&registration) {
+            let key = Key::rotation_airplane(rotation, registration);
+            expected.insert(key, Key::default().minimum(*minimum).to_vec());
+        }
+    }
+    Ok(())
+}
+
+/// Recomputes each airplane's list of the violations between its rotations.
+fn expect_steps(source: &impl ReadRows, expected: &mut MemoryRows) -> Result<()> {
+    let mut steps: BTreeMap<Registration, BTreeSet<Key>> = BTreeMap::new();
+    for kind in Kind::by_rotation() {
+        let all = Range::prefix(Key::table(kind.table));
+        source.visit(&all, Direction::Forward, &mut |key, value| {
+            let airplane = match Violation::decode(key, value)? {
+                Violation::Turn(it) => it.step_of(),
+                Violation::Airplane(it) => Some(it.registration),
+                Violation::Designator(_) | Violation::Maintenance(_) => None,
+            };
+            if let Some(registration) = airplane {
+                steps.entry(registration).or_default().insert(Key::from(key));
+            }
+            Ok(ControlFlow::Continue(()))
+        })?;
+    }
+    for (registration, keys) in steps {
+        expected.insert(Key::steps_of(registration), encode_keys(keys.iter()));
+    }
+    Ok(())
+}
+
+fn check_counts(source: &impl ReadRows, report: &mut Report) -> Result<()> {
+    let counted = [
+        (Count::Airports, table::AIRPORTS),
+        (Count::Airplanes, table::AIRPLANES),
+        (Count::Rotations, table::ROTATIONS),
+        (Count::Legs, table::LEGS),
+        (Count::AirplaneRotations, table::ASSIGNMENTS),
+        (Count::MaintenancePeriods, table::PERIODS),
+        (Count::GroundTimeRules, table::RULES),
+    ];
+    let violations = Kind::with_rows().map(|kind| (kind.count, kind.table));
+    for (count, table) in counted.into_iter().chain(violations) {
+        let mut rows = 0;
+        source.visit(&Range::prefix(Key::table(table)), Direction::Forward, &mut |_, _| {
+            rows += 1;
+            Ok(ControlFlow::Continue(()))
+        })?;
+
+        let stored = count.read(source)?;
+        if stored != rows {
+            report.add(|| {
+                format!("the stored count of {count:?} is {stored}, but there are {rows} rows")
+            });
+        }
+    }
+
+    for rotation in all(source, table::ROTATIONS, RotationRow::decode)? {
+        let legs = rotation_legs(source, rotation.id)?;
+        let counted = u64::try_from(legs.len()).unwrap_or(u64::MAX);
+        let first = legs.first().map(|leg| leg.departure);
+        let last = legs.last().map(|leg| leg.arrival);
+        if (rotation.legs, rotation.first_departure, rotation.last_arrival)
+            != (counted, first, last)
+        {
+            report.add(|| format!("rotation {} has a wrong leg count or wrong times", rotation.id));
+        }
+    }
+    Ok(())
+}
