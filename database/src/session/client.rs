@@ -461,6 +461,7 @@ impl Session {
     pub(super) fn statement_failed(&mut self, error: &mut SqlError) {
         redact_violation(&self.context.names, error);
         refusal::add_hint(&self.context.database, error);
+        self.context.database.explain_exclusion(error);
         if reveals_concurrent_write(error) {
             self.context.visibility.note_concurrent_write();
         }
@@ -552,6 +553,7 @@ impl Session {
         for result in &mut results {
             if let Err(error) = result {
                 redact_violation(&self.context.names, error);
+                self.context.database.explain_exclusion(error);
                 self.context.visibility.note_concurrent_write();
                 self.fail_transaction();
             }

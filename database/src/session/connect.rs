@@ -153,7 +153,7 @@ impl Session {
         if database.replica().is_some() {
             settings.add_replica_settings();
         } else if database.is_removed()
-            || database.displaced_by().is_some()
+            || database.exclusion().is_some_and(|it| it.is_final())
             || database.check_data_directory().is_err()
         {
             settings.report_read_only();

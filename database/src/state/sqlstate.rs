@@ -13,7 +13,7 @@ pub(crate) use rotabase_queries::planning::describe;
 use rotabase_queries::tables::Target;
 pub(crate) use rotabase_queries::types::wording::{date, utc};
 use rotabase_queries::types::{Datum, PgType};
-use rotabase_raft::net::{AddressConflict, Rollback};
+use rotabase_raft::net::{AddressConflict, Exclusion};
 use rotabase_raft::node::STATEMENT_BYTES_MAX;
 use rotabase_raft::{KeyError, WriteError};
 
@@ -154,18 +154,17 @@ pub(crate) fn wrong_data_directory(conflict: &AddressConflict) -> SqlError {
         )
 }
 
-/// Returns the error for a data directory that is older than the state that the node acknowledged to the cluster.
-pub(crate) fn rolled_back(rollback: &Rollback) -> SqlError {
-    error!(CANNOT_CONNECT_NOW, "node cannot accept statements: its data directory was rolled back")
-        .with_detail(format!("The cluster's {rollback}."))
-        .with_hint(rollback.remedy())
-}
-
-/// Returns the error for a write on a member whose clone at `address` has taken its place.
-pub(crate) fn displaced(address: &str) -> SqlError {
-    error!(CANNOT_CONNECT_NOW, "node cannot accept writes: a clone has taken its place")
-        .with_detail(format!("The cluster has adopted the clone at {address}."))
-        .with_hint("Connect to another node. Stop this one, whose data directory is outdated.")
+/// Returns the error of a member that takes no part in its cluster.
+pub(crate) fn excluded(exclusion: &Exclusion) -> SqlError {
+    let message = match exclusion {
+        Exclusion::RolledBack(_) => {
+            "node cannot accept statements: its data directory was rolled back"
+        }
+        Exclusion::Displaced(_) => "node is out of service: a clone has taken its place",
+    };
+    SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
+        .with_detail(sentence(&exclusion.to_string()))
+        .with_hint(exclusion.remedy())
 }
 
 /// Returns the error for a statement that has waited too long for the writes in flight.

@@ -2,6 +2,7 @@
 
 use rotabase_queries::error::{Result, SqlError, SqlState, bail, error};
 use rotabase_queries::sql::{Isolation, TransactionModes};
+use rotabase_raft::net::Exclusion;
 
 use crate::state::session::settings::normalised;
 use crate::state::session::settings::support::ignored_setting;
@@ -227,8 +228,8 @@ pub(crate) fn check_writable(context: &StatementContext, command: &str) -> Resul
     if (is_read_only(context) && !context.database.is_removed())
         || context.transaction.is_pinned_read_only
     {
-        if let Some(clone) = context.database.displaced_by() {
-            return Err(sqlstate::displaced(&clone));
+        if let Some(exclusion) = context.database.exclusion().filter(Exclusion::is_final) {
+            return Err(sqlstate::excluded(&exclusion));
         }
         bail!(READ_ONLY_SQL_TRANSACTION, "cannot execute {command} in a read-only transaction");
     }

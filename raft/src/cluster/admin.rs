@@ -294,19 +294,12 @@ impl Inner {
         {
             return Err(format!("{conflict}, but this node has lost its data: use another node"));
         }
-        // The log of a rolled-back node must not serve as the source of a repair.
-        if let Some(rollback) = self.network.rollback()
+        // The log of such a node must not serve as the source of a repair. An exchange of members would lead the peers
+        // back to it, and could displace its clone too.
+        if let Some(exclusion) = self.final_exclusion()
             && request != AdminRequest::Status
         {
-            return Err(format!("{rollback}: use another node"));
-        }
-        // An exchange of members would lead the peers back to this node, and could displace the clone too.
-        if let Some(clone) = self.displaced_by()
-            && request != AdminRequest::Status
-        {
-            return Err(format!(
-                "a clone at {clone} has taken this node's place: use another node"
-            ));
+            return Err(format!("{exclusion}: use another node"));
         }
 
         match request {

@@ -156,6 +156,6 @@ impl Cluster {
         let state = self.state();
         let voters = &state.placement.system;
         let reached = voters.iter().filter(|it| self.reaches(**it)).count();
-        !self.is_removed() && self.rollback().is_none() && 2 * reached > voters.len()
+        !self.is_removed() && self.inner.network.exclusion().is_none() && 2 * reached > voters.len()
     }
 }

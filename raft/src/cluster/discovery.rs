@@ -18,7 +18,7 @@ use uuid::Uuid;
 use super::address_book::{AddressBook, MemberList};
 use super::admin::{AdminRequest, AdminResponse};
 use super::{Cluster, Inner};
-use crate::net::Members;
+use crate::net::{Exclusion, Members};
 use crate::remote::codec::{Codec, pack, unpack};
 
 /// The pause between two rounds of exchanges.
@@ -33,21 +33,7 @@ pub struct KnownMembers {
     reachable: Members,
 }
 
-/// An address at which a peer reaches this node's number. That alone is no proof of a clone, because a connection can
-/// outlast a move, and two addresses can lead to one process.
-#[derive(Clone, Debug)]
-pub(super) struct OtherAddress {
-    address: String,
-    /// Whether the process there has responded with the same number and address, which proves that it is a clone.
-    is_confirmed: bool,
-}
-
 impl Cluster {
-    /// Returns the address of a clone that has taken this node's place.
-    pub fn displaced_by(&self) -> Option<String> {
-        self.inner.displaced_by()
-    }
-
     /// Sets the address of a further node that knows the members. Only the first call has an effect.
     pub fn set_seed(&self, address: String) {
         self.inner.seed.get_or_init(|| address);
@@ -55,9 +41,9 @@ impl Cluster {
 }
 
 impl Inner {
-    pub(super) fn displaced_by(&self) -> Option<String> {
-        let other = self.other_address.lock().clone()?;
-        other.is_confirmed.then_some(other.address)
+    /// Returns the exclusion that has ended this process's part in the cluster.
+    pub(super) fn final_exclusion(&self) -> Option<Exclusion> {
+        self.network.exclusion().filter(Exclusion::is_final)
     }
 
     /// Changes the address book, and passes the result to the network.
@@ -69,13 +55,13 @@ impl Inner {
         self.network.admitted_up_to(book.list().last);
     }
 
-    /// Runs until the cluster is closed, or a clone has displaced this node.
+    /// Runs until the cluster is closed, or this node is excluded for good.
     pub(super) async fn discover(self: Arc<Self>) {
         let mut stopped = self.stop.subscribe();
         let discovering = async {
             // A node does not notice that its peers lack its address, so it sends that address after each start.
             let mut is_introduced = false;
-            while self.displaced_by().is_none() {
+            while self.final_exclusion().is_none() {
                 tokio::time::sleep(INTERVAL).await;
                 let suspects_clone = self.other_address.lock().is_some();
                 if (!is_introduced || suspects_clone || self.lacks_peers())
@@ -100,7 +86,7 @@ impl Inner {
     async fn exchange_with_all(&self) -> bool {
         let mut addresses = self.addresses.lock().peer_addresses();
         addresses.extend(self.seed.get().filter(|it| **it != self.node_address.address).cloned());
-        addresses.extend(self.other_address.lock().as_ref().map(|it| it.address.clone()));
+        addresses.extend(self.other_address.lock().clone());
 
         let request = pack(&AdminRequest::ExchangeMembers(self.known_members()));
         let exchanges = addresses.into_iter().map(|address| {
@@ -118,11 +104,11 @@ impl Inner {
         join_all(exchanges).await.contains(&true)
     }
 
-    /// Records an [`OtherAddress`] in the response from the address `sender`, warns once, and yields to a clone.
+    /// Records another address of this node in the response from the address `sender`, warns once, and yields to a clone.
     async fn detect_clone(&self, sender: &str, known: &KnownMembers) {
         let node = self.node_address.id;
         let Some(other) = known.reachable.get(&node) else { return };
-        if known.cluster != self.network.identity().0 || self.displaced_by().is_some() {
+        if known.cluster != self.network.identity().0 || self.final_exclusion().is_some() {
             return;
         }
         if *other == self.node_address.address {
@@ -132,11 +118,11 @@ impl Inner {
 
         let is_from_other = sender == other;
         let is_suspect = match &mut *self.other_address.lock() {
-            Some(recorded) if recorded.address == *other => is_from_other,
+            Some(recorded) if recorded == other => is_from_other,
             // A process that no peer reaches has displaced no node.
             _ if is_from_other => false,
             slot => {
-                *slot = Some(OtherAddress { address: other.clone(), is_confirmed: false });
+                *slot = Some(other.clone());
                 false
             }
         };
@@ -150,9 +136,7 @@ impl Inner {
         });
 
         if is_suspect && self.has_own_number(other).await {
-            self.network.yield_to_clone(other);
-            *self.other_address.lock() =
-                Some(OtherAddress { address: other.clone(), is_confirmed: true });
+            self.network.exclude(Exclusion::Displaced(other.clone()));
             tracing::error!("a clone runs at {other}, so this node no longer votes or replicates");
         }
     }

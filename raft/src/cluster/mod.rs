@@ -72,7 +72,7 @@ use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
 use crate::net::feature::Feature;
-use crate::net::{AddressConflict, AdminHandler, Members, Rollback, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Exclusion, Members, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{NodeAddress, NodeId};
@@ -129,8 +129,9 @@ struct Inner {
     /// The address of a node that knows the members, even if all those in `addresses` have changed.
     seed: OnceLock<String>,
     clone_warning: Once,
-    /// Another address of this node's number. It is cleared when a peer reaches this node at its own.
-    other_address: Mutex<Option<discovery::OtherAddress>>,
+    /// Another address at which a peer reaches this node's number. It is cleared when a peer reaches this node at its
+    /// own. It is no proof of a clone, because a connection can outlast a move, and two addresses can lead to one process.
+    other_address: Mutex<Option<String>>,
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
@@ -287,9 +288,9 @@ impl Cluster {
         *self.inner.removed.borrow()
     }
 
-    /// The rollback of this node's data directory, if one was detected. Such a node takes no part in Raft.
-    pub fn rollback(&self) -> Option<&Rollback> {
-        self.inner.network.rollback()
+    /// Returns the reason why this node takes no part in the cluster, if there is one.
+    pub fn exclusion(&self) -> Option<Exclusion> {
+        self.inner.network.exclusion()
     }
 
     /// Executes a command in the system shard, and waits until this node has applied its events. If that wait times

@@ -10,7 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{AddressConflict, AdminHandler, Members, Network, Rollback, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Exclusion, Members, Network, Traffic};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
@@ -41,14 +41,19 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
     /// Returns a watch that is set when another cluster contacts this node as one of its members.
     fn address_conflict(&self) -> watch::Receiver<Option<AddressConflict>>;
 
-    /// The rollback of this node's data directory, if one was detected.
-    fn rollback(&self) -> Option<&Rollback> {
+    /// Returns the reason why this node has closed its peer links.
+    fn exclusion(&self) -> Option<Exclusion> {
         None
     }
 
-    /// Stops all traffic with the members, because the process at the address `clone` has this node's number. A network
-    /// with one endpoint per number has no clones.
-    fn yield_to_clone(&self, _clone: &str) {}
+    /// Stops all traffic with the members, and returns whether the kind of reason is new. The simulated network excludes
+    /// no node.
+    fn exclude(&self, _exclusion: Exclusion) -> bool {
+        false
+    }
+
+    /// Ends the exclusions of this kind.
+    fn readmit(&self, _exclusion: &Exclusion) {}
 
     /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
@@ -98,12 +103,16 @@ impl ClusterNetwork for Network {
         Self::address_conflict(self)
     }
 
-    fn rollback(&self) -> Option<&Rollback> {
-        Self::rollback(self)
+    fn exclusion(&self) -> Option<Exclusion> {
+        Self::exclusion(self)
     }
 
-    fn yield_to_clone(&self, clone: &str) {
-        Self::yield_to_clone(self, clone);
+    fn exclude(&self, exclusion: Exclusion) -> bool {
+        Self::exclude(self, exclusion)
+    }
+
+    fn readmit(&self, exclusion: &Exclusion) {
+        Self::readmit(self, exclusion);
     }
 
     fn identity(&self) -> (Uuid, u16) {

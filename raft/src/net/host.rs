@@ -162,8 +162,8 @@ impl IncomingConnection {
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("the peer is no longer a cluster member"));
             }
-            if let Some(reason) = self.shared.exclusion() {
-                return Err(io::Error::other(reason));
+            if let Some(exclusion) = self.shared.exclusion() {
+                return Err(io::Error::other(exclusion.to_string()));
             }
             let mut batch = None;
             for message in frame::messages(&body)? {

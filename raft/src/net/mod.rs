@@ -18,6 +18,7 @@
 
 mod address_conflict;
 mod connect_failures;
+mod exclusion;
 pub mod feature;
 pub mod frame;
 #[cfg(any(fuzzing, clippy))]
@@ -58,6 +59,7 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 pub use self::address_conflict::{AddressConflict, CALLED_WITHIN};
+pub use self::exclusion::Exclusion;
 use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection, STREAM_WINDOW, Streaming};
@@ -163,8 +165,8 @@ struct NetworkState {
     versions: Versions,
     peer_versions: PeerVersions,
     rollback: RollbackDetector,
-    /// The address of a clone that has taken this node's place.
-    displaced_by: OnceLock<String>,
+    /// The reasons why this node takes no part in Raft, at most one of each kind.
+    exclusions: RwLock<Vec<Exclusion>>,
     supervisor: Supervisor,
     security: Arc<dyn Security>,
     resolver: Resolver,
@@ -215,7 +217,7 @@ impl Network {
             versions,
             peer_versions: PeerVersions::default(),
             rollback: RollbackDetector::default(),
-            displaced_by: OnceLock::new(),
+            exclusions: RwLock::default(),
             supervisor: Supervisor::current(),
             security,
             resolver: Resolver::default(),
@@ -265,11 +267,7 @@ impl Network {
             }
             stays
         });
-        for node_id in others {
-            for purpose in [Purpose::Control, Purpose::Data] {
-                self.shared.link(node_id, purpose);
-            }
-        }
+        self.shared.link_members();
     }
 
     /// Records the highest node id assigned so far. A non-member whose id is not above it counts as removed. While the
@@ -297,16 +295,6 @@ impl Network {
     /// Returns whether the data connection to a node is up.
     pub fn reaches(&self, node_id: NodeId) -> bool {
         self.shared.live(node_id, Purpose::Data).is_some()
-    }
-
-    /// Stops all traffic with the members, because the process at the address `clone` has this node's number.
-    pub(crate) fn yield_to_clone(&self, clone: &str) {
-        self.shared.displaced_by.get_or_init(|| clone.to_owned());
-        // A leader's replication streams would otherwise keep their connections.
-        let links = std::mem::take(&mut *self.shared.links.lock());
-        for link in links.values() {
-            link.end();
-        }
     }
 
     /// Sends an admin request over a guest connection. Returns `None` if there is no response.
@@ -407,13 +395,6 @@ impl NetworkState {
         secured.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
     }
 
-    /// Returns the reason why this node takes no part in Raft, if there is one.
-    fn exclusion(&self) -> Option<String> {
-        let displaced = |clone| format!("a clone at {clone} has taken this node's place");
-        let rollback = self.rollback.detected().map(Rollback::to_string);
-        rollback.or_else(|| self.displaced_by.get().map(displaced))
-    }
-
     /// Returns the reason to reject a connection, if there is one.
     fn examine(&self, hello: &Hello, version: u16) -> Option<Rejection> {
         if hello.purpose == Purpose::Guest {
@@ -435,8 +416,8 @@ impl NetworkState {
             format!("the cluster has {} shards, not {}", self.shards, hello.shards)
         } else if hello.to != here {
             format!("this is node {here}, not {}", hello.to)
-        } else if let Some(reason) = self.exclusion() {
-            reason
+        } else if let Some(exclusion) = self.exclusion() {
+            exclusion.to_string()
         } else if version < self.peer_versions.level() {
             format!(
                 "the cluster uses protocol version {}, not {version}",
@@ -482,7 +463,7 @@ impl NetworkState {
             return None;
         }
         let mut links = self.links.lock();
-        if self.displaced_by.get().is_some() {
+        if self.is_excluded() {
             return None;
         }
 
@@ -490,8 +471,18 @@ impl NetworkState {
         Some(Arc::clone(links.entry((node_id, purpose)).or_insert_with(start)))
     }
 
+    /// Starts the missing links to the other members.
+    fn link_members(self: &Arc<Self>) {
+        let members: Vec<NodeId> = self.members.read().keys().copied().collect();
+        for node_id in members {
+            for purpose in [Purpose::Control, Purpose::Data] {
+                self.link(node_id, purpose);
+            }
+        }
+    }
+
     fn live(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
-        self.link(node_id, purpose)?.live().filter(|_| self.exclusion().is_none())
+        self.link(node_id, purpose)?.live()
     }
 
     fn replica(&self, address: Address) -> Option<Replica> {

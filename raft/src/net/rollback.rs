@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 use super::link::SILENCE_MAX;
 use super::message::{Address, AppendResponse};
-use super::{Network, NetworkState};
+use super::{Exclusion, Network, NetworkState};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::storage::shard_log::{ShardLog, submit_and_wait};
@@ -59,7 +59,6 @@ impl fmt::Display for Rollback {
 /// The state of rollback detection on one node.
 #[derive(Debug, Default)]
 pub(super) struct RollbackDetector {
-    detected: OnceLock<Rollback>,
     /// The log that stores the record.
     log: OnceLock<Weak<dyn ShardLog>>,
     /// The replicas, by space and shard, that have accepted a heartbeat since the node started.
@@ -67,44 +66,23 @@ pub(super) struct RollbackDetector {
 }
 
 impl RollbackDetector {
-    pub(super) fn detected(&self) -> Option<&Rollback> {
-        self.detected.get()
-    }
-
     /// Waits until a replica has accepted a heartbeat. Returns false after a timeout.
     pub(super) async fn wait_until_verified(&self, replica: Address) -> bool {
         let mut verified = self.verified.subscribe();
         let verified = verified.wait_for(|all| all.contains(&(replica.space, replica.shard)));
         matches!(tokio::time::timeout(SILENCE_MAX, verified).await, Ok(Ok(_)))
     }
-
-    /// Notes the rollback in memory and logs an error. Returns `false`, and does neither, if one was already detected.
-    fn report(&self, rollback: &Rollback) -> bool {
-        let is_first = self.detected.set(rollback.clone()).is_ok();
-        if is_first {
-            tracing::error!(
-                "{rollback}. It no longer votes or accepts statements. {}",
-                rollback.remedy()
-            );
-        }
-        is_first
-    }
 }
 
 impl Network {
     /// Loads a rollback that was recorded in `log`, and records a future one there. Call it before opening replicas.
     pub fn record_rollback_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
-        let detector = &self.shared.rollback;
-        detector.log.get_or_init(|| Arc::downgrade(log));
+        let shared = &self.shared;
+        shared.rollback.log.get_or_init(|| Arc::downgrade(log));
         if let Some(record) = log.meta(ShardId(0), RECORD)? {
-            detector.report(&Rollback { node_id: self.shared.node_id, peer: unpack(&record)? });
+            shared.report_rollback(&Rollback { node_id: shared.node_id, peer: unpack(&record)? });
         }
         Ok(())
-    }
-
-    /// The rollback of this node's data directory, if one was detected.
-    pub fn rollback(&self) -> Option<&Rollback> {
-        self.shared.rollback.detected()
     }
 }
 
@@ -130,12 +108,24 @@ impl NetworkState {
         }
     }
 
+    /// Excludes this node and logs an error. Returns `false`, and does neither, if a rollback was already detected.
+    fn report_rollback(&self, rollback: &Rollback) -> bool {
+        let is_first = self.exclude(Exclusion::RolledBack(rollback.clone()));
+        if is_first {
+            tracing::error!(
+                "{rollback}. It no longer votes or accepts statements. {}",
+                rollback.remedy()
+            );
+        }
+        is_first
+    }
+
     pub(super) fn record_rollback(&self, leader: NodeId) {
         // The leader's address is unknown if it joined after the disk snapshot was taken. The remedy then shows a
         // placeholder.
         let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());
         let value = pack(&peer);
-        if !self.rollback.report(&Rollback { node_id: self.node_id, peer }) {
+        if !self.report_rollback(&Rollback { node_id: self.node_id, peer }) {
             return;
         }
         let Some(log) = self.rollback.log.get().and_then(Weak::upgrade) else { return };

@@ -7,7 +7,7 @@ use std::time::Duration;
 use rotabase_engine::aggregates::AggregateStats;
 use rotabase_queries::catalog::StorageRow;
 use rotabase_raft::cluster::ClusterStatus;
-use rotabase_raft::net::Traffic;
+use rotabase_raft::net::{Exclusion, Traffic};
 use rotabase_raft::{COMMIT_BOUNDS_MICROSECONDS, NodeMetrics, ShardStatus};
 
 use super::{DatabaseHealth, Health as _};
@@ -113,8 +113,24 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
             read(|watched| f64::from(watched.database.node().protocol_level())),
         );
         register_voters(&weak, metrics);
+        register_exclusion(&weak, metrics);
     }
     register_logs(&weak, metrics);
+}
+
+/// Registers the reason why a member takes no part in its cluster.
+fn register_exclusion(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
+    let weak = Weak::clone(watched);
+    metrics.gauges(
+        "rotabase_member_excluded",
+        "1 while this member takes no part in its cluster for this reason, and otherwise 0.",
+        move || {
+            let exclusion = weak.upgrade().and_then(|it| it.database.exclusion());
+            let current = exclusion.map(|it| it.label());
+            let sample = |label| (format!("reason=\"{label}\""), f64::from(current == Some(label)));
+            Exclusion::LABELS.iter().copied().map(sample).collect()
+        },
+    );
 }
 
 /// Registers a cluster member's actual and configured numbers of voters.

@@ -236,7 +236,9 @@ impl DatabaseHealth {
         // If all disks are full or the quorum is lost, clients still need a node for their reads.
         let has_alternative =
             || shared.node.others_have_space() && !shared.node.is_cut_off_from(ShardId(0));
-        let fault = if shared.reserve.is_full() && has_alternative() {
+        let fault = if self.database.exclusion().is_some() {
+            Some("it takes no part in the cluster")
+        } else if shared.reserve.is_full() && has_alternative() {
             Some("its disk is full")
         } else {
             (is_behind && (has_leaders || self.lacks_own_admission()))
@@ -349,11 +351,8 @@ impl Health for DatabaseHealth {
                 }
             }
             None => {
-                if let Some(rollback) = self.database.rollback() {
-                    return Err(format!("{rollback}. {}", rollback.remedy()));
-                }
-                if let Some(clone) = self.database.displaced_by() {
-                    return Err(format!("a clone at {clone} has taken this node's place"));
+                if let Some(exclusion) = self.database.exclusion() {
+                    return Err(format!("{exclusion}. {}", exclusion.remedy()));
                 }
                 if self.database.is_removed() {
                     return Err("this node was removed from the cluster".to_owned());

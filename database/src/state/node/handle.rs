@@ -15,7 +15,7 @@ use rotabase_engine::position::Positions;
 use rotabase_engine::schedule::Schedule;
 use rotabase_engine::supervision::Supervisor;
 use rotabase_queries::catalog::{Catalog, Entry, ServerSettingRow, System};
-use rotabase_queries::error::{Result, SqlError};
+use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::exec::Resources;
 use rotabase_queries::memory_pool::MemoryPool;
 use rotabase_queries::projection::{ProjectionStatus, Projections};
@@ -23,7 +23,7 @@ use rotabase_queries::relation::Relation;
 use rotabase_queries::types::context::Cancel;
 use rotabase_queries::undo;
 use rotabase_raft::cluster::Cluster;
-use rotabase_raft::net::{AddressConflict, Traffic};
+use rotabase_raft::net::{AddressConflict, Exclusion, Traffic};
 use rotabase_raft::{Node, ShardStatus, Subscription, WriteError, offload};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
@@ -302,22 +302,26 @@ impl Database {
         self.shared.membership().is_some_and(Cluster::is_removed)
     }
 
-    /// Returns the address of a clone that has taken this member's place.
-    pub(crate) fn displaced_by(&self) -> Option<String> {
-        self.shared.membership()?.displaced_by()
+    /// Returns the reason why this member takes no part in its cluster, if there is one.
+    pub(crate) fn exclusion(&self) -> Option<Exclusion> {
+        self.shared.membership()?.exclusion()
     }
 
-    /// The rollback of this member's data directory, if one was detected.
-    pub(crate) fn rollback(&self) -> Option<&rotabase_raft::net::Rollback> {
-        self.shared.membership()?.rollback()
+    /// Replaces a 57P03 of an excluded member, which would advise a retry, by the error that names the cause.
+    pub(crate) fn explain_exclusion(&self, error: &mut SqlError) {
+        if error.state == SqlState::CANNOT_CONNECT_NOW
+            && let Some(exclusion) = self.exclusion()
+        {
+            *error = sqlstate::excluded(&exclusion);
+        }
     }
 
     /// Fails if this node must not accept statements: it is poisoned, its data directory was rolled back, or it runs at
     /// the address of another cluster's member without that member's data.
     pub(crate) fn check_data_directory(&self) -> Result<()> {
         self.shared.failures.check()?;
-        if let Some(rollback) = self.rollback() {
-            return Err(sqlstate::rolled_back(rollback));
+        if let Some(exclusion) = self.exclusion().filter(Exclusion::rejects_statements) {
+            return Err(sqlstate::excluded(&exclusion));
         }
         match self.address_conflict() {
             Some(conflict) => Err(sqlstate::wrong_data_directory(&conflict)),

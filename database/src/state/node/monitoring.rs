@@ -19,7 +19,8 @@ pub(crate) struct Monitoring {
 }
 
 impl Database {
-    /// Returns whether this member has a full disk or cannot catch up, so that clients should select another one.
+    /// Returns whether this member is excluded, has a full disk or cannot catch up, so that clients should select
+    /// another one.
     pub(crate) fn has_own_fault(&self) -> bool {
         self.shared().monitoring.has_own_fault.load(Ordering::Relaxed)
     }

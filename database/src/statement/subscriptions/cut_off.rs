@@ -51,6 +51,10 @@ impl CutOffTimer {
 }
 
 fn cut_off(database: &Database) -> SqlError {
+    if let Some(exclusion) = database.exclusion() {
+        return sqlstate::excluded(&exclusion);
+    }
+
     let cause = match database.replica() {
         Some(replica) => {
             format!("This read replica has had no update from {}", replica.upstream_address())
