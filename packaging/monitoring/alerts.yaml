@@ -42,6 +42,20 @@ groups:
           description: >-
             Other nodes can reach the leaders. This node rejects writes and strong reads (57P03). Check its network, and
             search its log for "certificate" and "clone".
+      - alert: RotabaseMembersDiverged
+        expr: rotabase_diverged_members > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The log of {{ $labels.instance }} differs from those of {{ $value }} other members"
+          description: >-
+            Each side can have acknowledged writes that the other lacks, so keep all data directories. Follow
+            "Diverged members" in the manual's recovery page.
+      - alert: RotabaseDirectoryOutdated
+        expr: rotabase_member_excluded{reason=~"outdated|rolled_back|clone"} > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has stopped voting, because its data directory is outdated"
+          description: A restart does not help. The node's /readyz and its log give the cause and the remedy.
       - alert: RotabaseElectionsRepeat
         # A failed node causes one round on each other node, for any number of shards. Transfers cause none.
         expr: max by (job) (increase(rotabase_election_rounds_total[15m])) > 3

@@ -51,6 +51,20 @@ tests:
           - { labels: '{alertname="RotabaseClock", instance="a"}', value: 1 }
           - { labels: '{alertname="RotabaseTransactionsInDoubt", instance="a"}', value: 1 }
 
+  - name: Members have diverged, and another runs with the directory from before its move
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_diverged_members{job="rotabase", instance="a"}', values: "0x5 1x10" }
+      - { series: 'rotabase_member_excluded{job="rotabase", instance="a", reason="diverged"}', values: "0x5 1x10" }
+      - { series: 'rotabase_member_excluded{job="rotabase", instance="b", reason="outdated"}', values: "0x5 1x10" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertstate="firing"}', eval_time: 5m, exp_samples: [] }
+      - expr: 'count by (alertname, instance) (ALERTS{alertstate="firing"})'
+        eval_time: 7m
+        exp_samples:
+          - { labels: '{alertname="RotabaseMembersDiverged", instance="a"}', value: 1 }
+          - { labels: '{alertname="RotabaseDirectoryOutdated", instance="b"}', value: 1 }
+
   - name: One node is cut off
     interval: 1m
     input_series:

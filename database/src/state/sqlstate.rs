@@ -160,6 +160,8 @@ pub(crate) fn excluded(exclusion: &Exclusion) -> SqlError {
         Exclusion::RolledBack(_) => {
             "node cannot accept statements: its data directory was rolled back"
         }
+        Exclusion::Outdated(_) => "node cannot accept statements: its data directory is outdated",
+        Exclusion::Diverged(_) => "node is out of service: its log differs from another member's",
         Exclusion::Displaced(_) => "node is out of service: a clone has taken its place",
     };
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)

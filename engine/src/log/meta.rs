@@ -24,6 +24,9 @@
 //! 0 . "spoken"                         in cluster/: count, then each node and its last protocol version, as varints.
 //!                                      The entry of node 0 is the level of the cluster
 //! 0 . "address"                        in cluster/: the peer address of the last start
+//! 0 . "moves"                          in cluster/: the number of changes of that address, as a varint
+//! 0 . "peer_moves"                     in cluster/: count, then each node and its highest number of moves, as varints
+//! 0 . "rolled_back", "outdated"        in cluster/: the address of the peer that revealed this state of the directory
 //! 0 . "node_type"                      2: this is the log of a write node
 //! shard u16 . "placed_replica"         on a write node that stores the shard: replica id . index of a committed
 //!                                      membership that includes it, as varints

@@ -18,7 +18,7 @@ use super::fitness::HealthReport;
 use super::voter_placement::{Placement, Voters};
 use super::{DEADLINE, Inner, KnownMembers, LoggedRows};
 use crate::net::feature::Feature;
-use crate::net::{AdminHandler, Security, ask_as_guest};
+use crate::net::{AdminHandler, Exclusion, Security, ask_as_guest};
 use crate::node_type::NodeType;
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::type_config::{NodeAddress, NodeId};
@@ -334,6 +334,10 @@ impl Inner {
                 self.run(Command::MoveShard { shard, from, to }).await
             }
             AdminRequest::Rows { shard, from } => {
+                // The repair would otherwise mix two histories.
+                if let Some(exclusion @ Exclusion::Diverged(_)) = self.exclusion() {
+                    return Err(exclusion.to_string());
+                }
                 let data = self.data.lock().clone();
                 let data = data.ok_or_else(|| "the node is starting".to_owned())?;
                 data.rows(shard, from).await.map(AdminResponse::Rows)

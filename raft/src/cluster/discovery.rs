@@ -41,11 +41,6 @@ impl Cluster {
 }
 
 impl Inner {
-    /// Returns the exclusion that has ended this process's part in the cluster.
-    pub(super) fn final_exclusion(&self) -> Option<Exclusion> {
-        self.network.exclusion().filter(Exclusion::is_final)
-    }
-
     /// Changes the address book, and passes the result to the network.
     pub(super) fn update_addresses(&self, change: impl FnOnce(&mut AddressBook)) {
         // Without the lock, an older list could overtake a newer one, whose new members would then count as removed.

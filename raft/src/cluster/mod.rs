@@ -26,6 +26,7 @@ pub mod control;
 mod current_state;
 mod discovery;
 pub(crate) mod early_election;
+mod exclusion;
 pub mod fitness;
 mod health_poll;
 pub(crate) mod leader_affinity;
@@ -72,7 +73,7 @@ use self::view::View;
 use self::voter_placement::{Placement, Voters};
 use crate::error::{NodeError, WriteError};
 use crate::net::feature::Feature;
-use crate::net::{AddressConflict, AdminHandler, Exclusion, Members, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
 use crate::node::{Environment, Node, NodeConfig};
 use crate::replica::config::Timing;
 use crate::replica::type_config::{NodeAddress, NodeId};
@@ -286,11 +287,6 @@ impl Cluster {
     /// Returns whether this node was removed from the cluster. A removed node rejects writes and strong reads.
     pub fn is_removed(&self) -> bool {
         *self.inner.removed.borrow()
-    }
-
-    /// Returns the reason why this node takes no part in the cluster, if there is one.
-    pub fn exclusion(&self) -> Option<Exclusion> {
-        self.inner.network.exclusion()
     }
 
     /// Executes a command in the system shard, and waits until this node has applied its events. If that wait times

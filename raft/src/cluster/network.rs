@@ -10,7 +10,7 @@ use openraft::base::BoxFuture;
 use tokio::sync::watch;
 use uuid::Uuid;
 
-use crate::net::{AddressConflict, AdminHandler, Exclusion, Members, Network, Traffic};
+use crate::net::{AddressConflict, AdminHandler, Divergence, Exclusion, Members, Network, Traffic};
 use crate::replica::type_config::NodeId;
 use crate::transport::Transport;
 
@@ -54,6 +54,11 @@ pub trait ClusterNetwork: Debug + Send + Sync + 'static {
 
     /// Ends the exclusions of this kind.
     fn readmit(&self, _exclusion: &Exclusion) {}
+
+    /// Returns the members that this node rejects because their logs differ from its own.
+    fn divergences(&self) -> Vec<Divergence> {
+        Vec::new()
+    }
 
     /// Returns the cluster ID and the number of data shards.
     fn identity(&self) -> (Uuid, u16);
@@ -113,6 +118,10 @@ impl ClusterNetwork for Network {
 
     fn readmit(&self, exclusion: &Exclusion) {
         Self::readmit(self, exclusion);
+    }
+
+    fn divergences(&self) -> Vec<Divergence> {
+        Self::divergences(self)
     }
 
     fn identity(&self) -> (Uuid, u16) {

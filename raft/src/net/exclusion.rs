@@ -5,8 +5,15 @@
 
 use std::fmt;
 use std::mem::discriminant;
+use std::sync::Weak;
 
-use super::{Network, NetworkState, Rollback};
+use bytes::Bytes;
+use rotabase_engine::position::ShardId;
+use rotabase_engine::writer::WriteTask;
+
+use super::{Divergence, Network, NetworkState, OutdatedDirectory, Rollback};
+use crate::replica::type_config::NodeId;
+use crate::storage::shard_log::submit_and_wait;
 
 /// The reason why a member takes no part in its cluster. It displays the cause, as a clause without a full stop.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,16 +22,27 @@ pub enum Exclusion {
     RolledBack(Rollback),
     /// The process at this peer address has the node's number. The finding lasts until the node restarts.
     Displaced(String),
+    /// The member has moved, and this is its older data directory. The node stores this finding.
+    Outdated(OutdatedDirectory),
+    /// The node rejects a voter whose log differs, and reaches no quorum without it. The cluster derives this from the
+    /// current connections. The links stay open, because more members that agree with the node can appear.
+    Diverged(Divergence),
 }
 
 impl Exclusion {
     /// All results of [`Self::label`].
-    pub const LABELS: &[&str] = &["rolled_back", "clone"];
+    pub const LABELS: &[&str] = &["rolled_back", "clone", "outdated", "diverged"];
 
     /// Returns the steps that the operator should take, in full sentences.
     pub fn remedy(&self) -> String {
         match self {
             Self::RolledBack(rollback) => rollback.remedy(),
+            Self::Outdated(outdated) => outdated.remedy(),
+            Self::Diverged(_) => "Keep this node's data directory, which may be the only one with \
+                some acknowledged writes. Start any stopped members. If the others have a quorum, \
+                connect to them, and copy the missing rows from this node with \
+                rotabase.consistency = eventual. Then replace this node."
+                .to_owned(),
             Self::Displaced(_) => {
                 "Connect to another node. Stop this one, whose data directory is outdated."
                     .to_owned()
@@ -37,17 +55,19 @@ impl Exclusion {
         match self {
             Self::RolledBack(_) => "rolled_back",
             Self::Displaced(_) => "clone",
+            Self::Outdated(_) => "outdated",
+            Self::Diverged(_) => "diverged",
         }
     }
 
     /// Returns whether the node rejects all statements. Otherwise it serves the reads that need no quorum.
     pub fn rejects_statements(&self) -> bool {
-        matches!(self, Self::RolledBack(_))
+        matches!(self, Self::RolledBack(_) | Self::Outdated(_))
     }
 
     /// Returns whether the exclusion lasts at least until the process ends.
     pub fn is_final(&self) -> bool {
-        matches!(self, Self::RolledBack(_) | Self::Displaced(_))
+        matches!(self, Self::RolledBack(_) | Self::Displaced(_) | Self::Outdated(_))
     }
 }
 
@@ -55,6 +75,10 @@ impl fmt::Display for Exclusion {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::RolledBack(rollback) => rollback.fmt(f),
+            Self::Outdated(outdated) => outdated.fmt(f),
+            Self::Diverged(divergence) => {
+                write!(f, "{divergence}, and this node reaches no quorum that shares its log")
+            }
             Self::Displaced(clone) => write!(f, "a clone at {clone} has taken this node's place"),
         }
     }
@@ -85,6 +109,22 @@ impl NetworkState {
 
     pub(super) fn is_excluded(&self) -> bool {
         !self.exclusions.read().is_empty()
+    }
+
+    /// Returns the address of a peer, or a placeholder if it joined after this directory was copied.
+    pub(super) fn address_for_remedy(&self, peer: NodeId) -> String {
+        self.address_of(peer).unwrap_or_else(|| "PEER_ADDRESS".to_owned())
+    }
+
+    /// Stores the record of an exclusion that must outlast a restart, in the background.
+    pub(super) fn store_finding(&self, name: &'static str, value: Bytes) {
+        let Some(log) = self.findings.as_ref().and_then(Weak::upgrade) else { return };
+        tokio::spawn(self.supervisor.task(async move {
+            let record = |done| WriteTask::Meta { shard: ShardId(0), name, value, done };
+            if let Err(error) = submit_and_wait(&*log, record).await {
+                tracing::error!(%error, "could not record that the data directory is outdated");
+            }
+        }));
     }
 
     /// See [`Network::exclude`].

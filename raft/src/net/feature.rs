@@ -44,6 +44,8 @@ pub enum Feature {
     OrderedCommits,
     /// The [values](crate::ReadValues) that accompany version checks.
     ReadValues,
+    /// The comparison of the logs and the counts of moves at each connection. It needs only the two nodes' versions.
+    DirectoryComparison,
 }
 
 impl Feature {
@@ -64,6 +66,7 @@ impl Feature {
             Self::BoundWrites | Self::SharedReservations => 9,
             Self::Withdrawals | Self::OrderedCommits => 10,
             Self::ReadValues => 11,
+            Self::DirectoryComparison => 12,
         }
     }
 }

@@ -14,6 +14,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_engine::schedule::Schedule;
 use uuid::Uuid;
 
+use super::comparison::{Mark, Summary};
 use super::frame;
 use super::handshake::{Hello, Rejection};
 use super::message::{Address, AppendResponse, Streamed, Transferred};
@@ -54,6 +55,8 @@ const CHECKS: &[fn(&[u8])] = &[
     round_trip::<PartOutcome>,
     round_trip::<DecisionResponse>,
     round_trip::<BarrierResponse<Schedule>>,
+    round_trip::<Summary>,
+    round_trip::<Vec<Mark>>,
 ];
 
 fn round_trip<T: Codec>(payload: &[u8]) {

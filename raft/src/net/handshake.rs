@@ -148,7 +148,7 @@ fn malformed(error: &DecodeError) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, error.to_string())
 }
 
-async fn in_time<T>(greeting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+pub(super) async fn in_time<T>(greeting: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     tokio::time::timeout(HANDSHAKE_TIMEOUT, greeting)
         .await
         .unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))

@@ -4,6 +4,7 @@
 //! replica fails only its own stream and delays no other.
 
 use std::collections::BTreeMap;
+use std::error::Error;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -90,6 +91,8 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
     if hello.purpose == Purpose::Guest {
         return serve_guest(shared, connection, version).await;
     }
+    let moves = shared.compare_directories(hello.from, version, &mut connection).await?;
+
     let (reading, mut writing) = tokio::io::split(connection);
     let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
     let visit = IncomingConnection {
@@ -100,6 +103,7 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
         sessions: BTreeMap::new(),
         tasks: JoinSet::new(),
         from: hello.from,
+        moves,
     };
     let linger = if hello.purpose == Purpose::Control { HEARTBEAT_WINDOW } else { Duration::ZERO };
     let outbox = Arc::clone(&visit.outbox);
@@ -152,6 +156,8 @@ struct IncomingConnection {
     sessions: BTreeMap<u8, Box<dyn Session>>,
     tasks: JoinSet<()>,
     from: NodeId,
+    /// The peer's count of moves, if its release sends one.
+    moves: Option<u64>,
 }
 
 impl IncomingConnection {
@@ -162,9 +168,7 @@ impl IncomingConnection {
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("the peer is no longer a cluster member"));
             }
-            if let Some(exclusion) = self.shared.exclusion() {
-                return Err(io::Error::other(exclusion.to_string()));
-            }
+            self.shared.check_peer(self.from, self.moves)?;
             let mut batch = None;
             for message in frame::messages(&body)? {
                 let taken = self.take(&message, &body, &mut batch);
@@ -174,13 +178,14 @@ impl IncomingConnection {
         }
     }
 
-    /// Dispatches one message of the frame `body`. The frame's first heartbeat creates `batch`.
+    /// Dispatches one message of the frame `body`. The frame's first heartbeat creates `batch`. An error closes the
+    /// connection without a response: the message is malformed, or contradicts a committed entry.
     fn take(
         &mut self,
         message: &ReceivedMessage<'_>,
         body: &Bytes,
         batch: &mut Option<Arc<FlushOnDrop>>,
-    ) -> Result<(), DecodeError> {
+    ) -> Result<(), Box<dyn Error>> {
         let ReceivedMessage { kind, id, payload } = *message;
         let mut from = Reader::new("a message", payload);
         match kind {
@@ -201,12 +206,14 @@ impl IncomingConnection {
             kind::STREAM_APPEND => {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
+                self.shared.check_append(self.from, to, &request)?;
                 self.stream(to, id, request);
                 Ok(())
             }
             kind::APPEND => {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
+                self.shared.check_append(self.from, to, &request)?;
                 let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
                     batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));
@@ -220,7 +227,7 @@ impl IncomingConnection {
                 self.run(id, response, None);
                 Ok(())
             }
-            kind => Err(from.error(format!("unknown message type {kind}"))),
+            kind => Err(from.error(format!("unknown message type {kind}")).into()),
         }
     }
 

@@ -236,7 +236,10 @@ impl Link {
             {
                 shared.removal_notice.send_replace(true);
             }
-            greeted
+
+            let (mut connection, version) = greeted?;
+            shared.compare_directories(hello.to, version, &mut connection).await?;
+            Ok((connection, version))
         }
     }
 

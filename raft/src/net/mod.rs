@@ -13,11 +13,14 @@
 //!
 //! - Input is untrusted. Lengths are limited and frames have checksums ([`frame`]). An undecodable message closes the
 //!   connection and never panics. The [`handshake`] rejects non-members and nodes of other clusters.
+//! - Members whose logs differ reject each other, and an outdated data directory stops ([`comparison`]).
 //! - Every queue is bounded, and every call returns on a timeout or a lost connection.
 //! - The requests on one connection are delivered in order and at most once.
 
 mod address_conflict;
+mod comparison;
 mod connect_failures;
+mod divergence;
 mod exclusion;
 pub mod feature;
 pub mod frame;
@@ -27,6 +30,7 @@ pub mod handshake;
 pub mod host;
 mod link;
 mod message;
+mod moves;
 pub mod outbox;
 mod peer_versions;
 mod resolver;
@@ -36,7 +40,7 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::io;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -59,18 +63,25 @@ use tokio::task::JoinHandle;
 use uuid::Uuid;
 
 pub use self::address_conflict::{AddressConflict, CALLED_WITHIN};
+use self::comparison::ComparedLogs;
+use self::divergence::Differences;
+pub use self::divergence::Divergence;
 pub use self::exclusion::Exclusion;
 use self::frame::kind;
 use self::handshake::{HANDSHAKE_TIMEOUT, Hello, Purpose, Rejection, Versions};
 use self::link::{Link, OpenConnection, STREAM_WINDOW, Streaming};
 use self::message::{Address, AppendResponse, Streamed, Transferred};
+use self::moves::Moves;
+pub use self::moves::{OutdatedDirectory, count_move};
 use self::peer_versions::PeerVersions;
 pub use self::resolver::{Resolved, Resolver};
 pub use self::rollback::Rollback;
 use self::rollback::RollbackDetector;
+use crate::cluster::{CONTROL_SPACE, DATA_SPACE};
 use crate::metrics::add;
 use crate::pacing::stream::last_log_id;
 use crate::remote::codec::{Codec, unpack};
+use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::storage::shard_log::ShardLog;
 use crate::transport::vote::PeerVoteRequest;
@@ -165,6 +176,11 @@ struct NetworkState {
     versions: Versions,
     peer_versions: PeerVersions,
     rollback: RollbackDetector,
+    /// The log that stores the findings about this node's directory.
+    findings: Option<Weak<dyn ShardLog>>,
+    logs: ComparedLogs,
+    differences: Differences,
+    moves: Moves,
     /// The reasons why this node takes no part in Raft, at most one of each kind.
     exclusions: RwLock<Vec<Exclusion>>,
     supervisor: Supervisor,
@@ -172,6 +188,8 @@ struct NetworkState {
     resolver: Resolver,
     members: RwLock<Members>,
     replicas: RwLock<BTreeMap<(u8, ShardId, ReplicaId), Replica>>,
+    /// The logs with which the appends to those replicas are compared.
+    replica_logs: RwLock<BTreeMap<(u8, ShardId, ReplicaId), ReplicaLog>>,
     services: RwLock<BTreeMap<u8, Arc<dyn Service>>>,
     guests: OnceLock<Arc<dyn AdminHandler>>,
     /// The disk space that this node keeps free.
@@ -210,31 +228,32 @@ impl Network {
         listener: TcpListener,
         security: Arc<dyn Security>,
     ) -> Self {
-        let shared = Arc::new(NetworkState {
-            cluster: identity.cluster,
-            shards: identity.shards,
-            node_id: identity.node_id,
-            versions,
-            peer_versions: PeerVersions::default(),
-            rollback: RollbackDetector::default(),
-            exclusions: RwLock::default(),
-            supervisor: Supervisor::current(),
-            security,
-            resolver: Resolver::default(),
-            members: RwLock::default(),
-            replicas: RwLock::default(),
-            services: RwLock::default(),
-            guests: OnceLock::new(),
-            reserve: OnceLock::new(),
-            links: Mutex::default(),
-            traffic: Arc::default(),
-            pending_reads: PendingReads::default(),
-            last: AtomicU32::new(0),
-            removal_notice: watch::Sender::new(false),
-            address_conflict: watch::Sender::new(None),
-            stop: watch::Sender::new(false),
-        });
+        Self::listen(NetworkState::new(versions, identity, security), listener)
+    }
 
+    /// Like [`Network::start`], for a member with the logs of its system shard and its data shards. It compares them with
+    /// those of its peers. The system shard's log also stores its knowledge of the peers and of its own directory.
+    pub fn start_member(
+        identity: &Identity,
+        listener: TcpListener,
+        security: Arc<dyn Security>,
+        control: &Arc<dyn ShardLog>,
+        data: &Arc<dyn ShardLog>,
+    ) -> Result<Self, StoreError> {
+        let state = NetworkState {
+            findings: Some(Arc::downgrade(control)),
+            logs: ComparedLogs::new(&[(CONTROL_SPACE, control), (DATA_SPACE, data)]),
+            moves: Moves::kept_in(control)?,
+            ..NetworkState::new(Versions::SUPPORTED, identity, security)
+        };
+        state.peer_versions.keep_in(control)?;
+        state.load_rollback(&**control)?;
+        state.load_outdated(&**control)?;
+        Ok(Self::listen(state, listener))
+    }
+
+    fn listen(state: NetworkState, listener: TcpListener) -> Self {
+        let shared = Arc::new(state);
         let accepting = tokio::spawn(supervised(host::accept(Arc::clone(&shared), listener)));
         Self { shared, accepting: Arc::new(Mutex::new(Some(accepting))) }
     }
@@ -321,12 +340,6 @@ impl Network {
         self.shared.peer_versions.raise_level(level);
     }
 
-    /// Persists the members' protocol versions in `log`'s metadata, and loads those of the last run. Call it before
-    /// setting the members.
-    pub fn keep_versions_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
-        self.shared.peer_versions.keep_in(log)
-    }
-
     /// Returns the outgoing traffic counters.
     pub fn traffic(&self) -> Arc<Traffic> {
         Arc::clone(&self.shared.traffic)
@@ -342,6 +355,8 @@ impl Network {
         }
         // A node that failed to open has left its started replicas here, and they keep the log open.
         self.shared.replicas.write().clear();
+        self.shared.replica_logs.write().clear();
+        self.shared.logs.close().await;
     }
 }
 
@@ -381,6 +396,38 @@ async fn ask_through(
 }
 
 impl NetworkState {
+    fn new(versions: Versions, identity: &Identity, security: Arc<dyn Security>) -> Self {
+        Self {
+            cluster: identity.cluster,
+            shards: identity.shards,
+            node_id: identity.node_id,
+            versions,
+            peer_versions: PeerVersions::default(),
+            rollback: RollbackDetector::default(),
+            findings: None,
+            logs: ComparedLogs::new(&[]),
+            differences: Differences::default(),
+            moves: Moves::default(),
+            exclusions: RwLock::default(),
+            supervisor: Supervisor::current(),
+            security,
+            resolver: Resolver::default(),
+            members: RwLock::default(),
+            replicas: RwLock::default(),
+            replica_logs: RwLock::default(),
+            services: RwLock::default(),
+            guests: OnceLock::new(),
+            reserve: OnceLock::new(),
+            links: Mutex::default(),
+            traffic: Arc::default(),
+            pending_reads: PendingReads::default(),
+            last: AtomicU32::new(0),
+            removal_notice: watch::Sender::new(false),
+            address_conflict: watch::Sender::new(None),
+            stop: watch::Sender::new(false),
+        }
+    }
+
     /// Returns whether the disk is too full to accept replicated entries.
     fn is_spent(&self) -> bool {
         self.reserve.get().is_some_and(|reserve| reserve.is_half_used())
@@ -481,6 +528,24 @@ impl NetworkState {
         }
     }
 
+    /// Replaces the selected links to a peer, which closes their connections.
+    fn restart_links(self: &Arc<Self>, peer: NodeId, is_selected: impl Fn(&Link) -> bool) {
+        for purpose in [Purpose::Control, Purpose::Data] {
+            let link = self.link(peer, purpose);
+            if link.is_some_and(|link| is_selected(&link)) {
+                let removed = self.links.lock().remove(&(peer, purpose));
+                if let Some(link) = removed {
+                    link.end();
+                }
+                self.link(peer, purpose);
+            }
+        }
+    }
+
+    fn is_linked_to(self: &Arc<Self>, peer: NodeId) -> bool {
+        self.live(peer, Purpose::Control).is_some()
+    }
+
     fn live(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
         self.link(node_id, purpose)?.live()
     }
@@ -565,8 +630,13 @@ impl Transport for Space {
         self.shared.replicas.write().insert((self.number, shard, replica), raft);
     }
 
+    fn guard(&self, shard: ShardId, replica: ReplicaId, log: ReplicaLog) {
+        self.shared.replica_logs.write().insert((self.number, shard, replica), log);
+    }
+
     fn leave(&self, shard: ShardId, replica: ReplicaId) {
         self.shared.replicas.write().remove(&(self.number, shard, replica));
+        self.shared.replica_logs.write().remove(&(self.number, shard, replica));
     }
 
     fn serve(&self, service: Arc<dyn Service>) {

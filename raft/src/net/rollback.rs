@@ -8,19 +8,17 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::sync::{Arc, OnceLock, Weak};
 
 use rotabase_engine::db::StoreError;
 use rotabase_engine::position::ShardId;
-use rotabase_engine::writer::WriteTask;
 use tokio::sync::watch;
 
 use super::link::SILENCE_MAX;
 use super::message::{Address, AppendResponse};
-use super::{Exclusion, Network, NetworkState};
+use super::{Exclusion, NetworkState};
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
-use crate::storage::shard_log::{ShardLog, submit_and_wait};
+use crate::storage::shard_log::ShardLog;
 
 /// Name of the stored record. Its value is [`Rollback::peer`].
 const RECORD: &str = "rolled_back";
@@ -59,8 +57,6 @@ impl fmt::Display for Rollback {
 /// The state of rollback detection on one node.
 #[derive(Debug, Default)]
 pub(super) struct RollbackDetector {
-    /// The log that stores the record.
-    log: OnceLock<Weak<dyn ShardLog>>,
     /// The replicas, by space and shard, that have accepted a heartbeat since the node started.
     verified: watch::Sender<BTreeSet<(u8, ShardId)>>,
 }
@@ -74,19 +70,15 @@ impl RollbackDetector {
     }
 }
 
-impl Network {
-    /// Loads a rollback that was recorded in `log`, and records a future one there. Call it before opening replicas.
-    pub fn record_rollback_in(&self, log: &Arc<dyn ShardLog>) -> Result<(), StoreError> {
-        let shared = &self.shared;
-        shared.rollback.log.get_or_init(|| Arc::downgrade(log));
+impl NetworkState {
+    /// Excludes this node if an earlier run has recorded a rollback.
+    pub(super) fn load_rollback(&self, log: &dyn ShardLog) -> Result<(), StoreError> {
         if let Some(record) = log.meta(ShardId(0), RECORD)? {
-            shared.report_rollback(&Rollback { node_id: shared.node_id, peer: unpack(&record)? });
+            self.report_rollback(&Rollback { node_id: self.node_id, peer: unpack(&record)? });
         }
         Ok(())
     }
-}
 
-impl NetworkState {
     /// Examines a replica's response to a heartbeat from `leader`. Returns whether the response may be sent.
     pub(super) fn check_heartbeat(
         &self,
@@ -121,19 +113,10 @@ impl NetworkState {
     }
 
     pub(super) fn record_rollback(&self, leader: NodeId) {
-        // The leader's address is unknown if it joined after the disk snapshot was taken. The remedy then shows a
-        // placeholder.
-        let peer = self.address_of(leader).unwrap_or_else(|| "PEER_ADDRESS".to_owned());
+        let peer = self.address_for_remedy(leader);
         let value = pack(&peer);
-        if !self.report_rollback(&Rollback { node_id: self.node_id, peer }) {
-            return;
+        if self.report_rollback(&Rollback { node_id: self.node_id, peer }) {
+            self.store_finding(RECORD, value);
         }
-        let Some(log) = self.rollback.log.get().and_then(Weak::upgrade) else { return };
-        tokio::spawn(self.supervisor.task(async move {
-            let record = |done| WriteTask::Meta { shard: ShardId(0), name: RECORD, value, done };
-            if let Err(error) = submit_and_wait(&*log, record).await {
-                tracing::error!(%error, "could not record the rollback of the data directory");
-            }
-        }));
     }
 }

@@ -353,6 +353,7 @@ impl<D: Domain> Common<D> {
         let raft = raft.map_err(|error| self.not_started(shard, &error))?;
 
         pacing.watch(&raft);
+        self.transport.guard(shard, replica, replica_log.clone());
         self.transport.host(shard, replica, raft.clone());
         self.start(shard, &raft).await?;
         Ok(raft)

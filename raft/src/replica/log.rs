@@ -14,6 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::Stream;
 use openraft::OptionalSend;
+use openraft::raft::AppendEntriesRequest;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use parking_lot::Mutex;
 use rotabase_engine::db::StoreError;
@@ -91,6 +92,37 @@ impl ReplicaLog {
     /// Returns the latest saved vote.
     pub(crate) fn vote(&self) -> Option<Vote> {
         self.state.lock().vote
+    }
+
+    /// Returns the index of the first committed entry to which an append gives another log id. That is impossible
+    /// unless a quorum has lost its log. openraft would not notice, because it accepts any id at a committed index.
+    pub(crate) fn contradicted_by(
+        &self,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Option<LogIndex> {
+        // The vote of the leader that reported a commit is saved first. Reading the vote last thus covers both indexes.
+        let applied = self.log.applied(self.shard).map(|applied| applied.index.0);
+        let (committed, vote) = {
+            let state = self.state.lock();
+            (state.committed, state.vote)
+        };
+
+        // An earlier leader can have entries that were later overwritten. openraft rejects its vote.
+        let is_current = Some(request.vote) >= vote;
+        if !is_current {
+            return None;
+        }
+
+        // A saved commit index can refer to an entry that a repair has cut off.
+        let stored =
+            |index| self.log.leader_at(self.shard, LogIndex(index)).map(records::leader_id_of);
+        let committed = committed.filter(|it| stored(it.index) == Some(it.leader_id));
+        let end = applied.max(committed.map(|it| it.index))?;
+
+        let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
+        ids.take_while(|id| id.index <= end)
+            .find(|id| stored(id.index).is_some_and(|leader| leader != id.leader_id))
+            .map(|id| LogIndex(id.index))
     }
 
     /// Returns the write task that persists a vote.
@@ -374,5 +406,56 @@ impl RaftLogStorage<TypeConfig> for ReplicaLog {
             "cannot purge the log of shard {} up to {log_id}: the log is the source of truth",
             self.shard
         )))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replica::type_config::{LeaderId, ReplicaId};
+    use crate::storage::memory::MemoryLog;
+
+    fn id(term: u64, index: u64) -> LogId {
+        LogId { leader_id: LeaderId { term, node_id: ReplicaId(1) }, index }
+    }
+
+    fn vote(term: u64) -> Vote {
+        Vote { leader_id: id(term, 0).leader_id, committed: true }
+    }
+
+    fn blanks(ids: &[LogId]) -> Vec<RaftEntry> {
+        ids.iter().map(|&log_id| RaftEntry { log_id, payload: Payload::Blank }).collect()
+    }
+
+    #[tokio::test]
+    async fn only_a_current_leader_contradicts_only_committed_entries() {
+        let memory = MemoryLog::new(1);
+        let mut log = ReplicaLog::open(ShardId(0), memory.shard_log()).unwrap();
+        log.save_vote(&vote(4)).await.unwrap();
+        let entries = blanks(&[id(1, 0), id(2, 1), id(4, 2), id(4, 3)]);
+        log.append(entries, IOFlushed::noop()).await.unwrap();
+        log.save_committed(Some(id(4, 2))).await.unwrap();
+
+        let reader = log.clone();
+        let check = |term, prev, ids: &[LogId]| {
+            let (vote, entries) = (vote(term), blanks(ids));
+            let request = AppendEntriesRequest {
+                vote,
+                prev_log_id: Some(prev),
+                entries,
+                leader_commit: None,
+            };
+            reader.contradicted_by(&request).map(|index| index.0)
+        };
+        assert_eq!(check(5, id(3, 2), &[]), Some(2));
+        assert_eq!(check(4, id(1, 0), &[id(3, 1), id(4, 2)]), Some(1));
+
+        // These are a deposed leader, an overwritten tail and a follower that lags.
+        assert_eq!(check(3, id(1, 0), &[id(3, 1)]), None);
+        assert_eq!(check(5, id(2, 1), &[id(4, 2), id(5, 3)]), None);
+        assert_eq!(check(5, id(5, 9), &[]), None);
+
+        log.save_committed(Some(id(4, 7))).await.unwrap();
+        assert_eq!(check(5, id(5, 3), &[]), None, "the log lacks the committed entry");
     }
 }

@@ -114,6 +114,10 @@ pub trait Transport: Debug + Send + Sync + 'static {
     /// Registers a local replica, so that it receives messages.
     fn host(&self, shard: ShardId, replica: ReplicaId, raft: Replica);
 
+    /// Registers the log of a replica that is about to be hosted. Until the replica leaves, the transport withholds each
+    /// append that contradicts a committed entry of that log. A transport whose nodes cannot diverge ignores it.
+    fn guard(&self, _shard: ShardId, _replica: ReplicaId, _log: ReplicaLog) {}
+
     /// Unregisters a local replica.
     fn leave(&self, shard: ShardId, replica: ReplicaId);
 

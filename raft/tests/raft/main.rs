@@ -7,6 +7,7 @@ mod accounts;
 mod clocks;
 mod cluster;
 mod deposed_leader;
+mod diverged;
 mod failover;
 mod forwarding;
 mod history;

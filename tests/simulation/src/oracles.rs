@@ -6,6 +6,7 @@
 //!
 //! - Reads satisfy their consistency level and never show part of a statement.
 //! - A checker (`tests/src/isolation.rs`) finds a serial order that explains the transactions' results.
+//! - No append of a current leader contradicts a committed entry of its receiver.
 //! - No component exceeds its limits.
 //! - No write passes the reservations and then meets a claim. With reservations disabled, this must be the only failing
 //!   check.

@@ -118,7 +118,7 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
     register_logs(&weak, metrics);
 }
 
-/// Registers the reason why a member takes no part in its cluster.
+/// Registers the reason why a member takes no part in its cluster, and the number of members that it rejects.
 fn register_exclusion(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
     let weak = Weak::clone(watched);
     metrics.gauges(
@@ -130,6 +130,14 @@ fn register_exclusion(watched: &Weak<DatabaseHealth>, metrics: &Metrics) {
             let sample = |label| (format!("reason=\"{label}\""), f64::from(current == Some(label)));
             Exclusion::LABELS.iter().copied().map(sample).collect()
         },
+    );
+    metrics.gauge(
+        "rotabase_diverged_members",
+        "Members that this node rejects because their committed log entries differ from its own.",
+        reading(watched, |watched| {
+            let cluster = watched.database.shared().membership();
+            float(count(cluster.map_or(0, |it| it.divergences().len())))
+        }),
     );
 }
 

@@ -81,10 +81,10 @@ pub(crate) async fn open(
     let identity = net::Identity { cluster, shards, node_id };
     check_not_cloned(&config.path, &control, &identity, &address, &*peer.security).await?;
 
-    let network = Network::start(&identity, listener, Arc::clone(&peer.security));
-    network.keep_versions_in(&control.shard_log()).map_err(SqlError::from)?;
+    let (security, control_log) = (Arc::clone(&peer.security), control.shard_log());
+    let network =
+        Network::start_member(&identity, listener, security, &control_log, &store.shard_log())?;
     network.raise_level(level);
-    network.record_rollback_in(&control.shard_log()).map_err(SqlError::from)?;
     network.set_disk_reserve(Arc::clone(reserve));
 
     let options = ClusterOptions {

@@ -12,7 +12,7 @@ use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
 use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask, known_members};
-use rotabase_raft::net::{Identity, Security};
+use rotabase_raft::net::{Identity, Security, count_move};
 use tokio::net::TcpListener;
 
 use super::{CLUSTER_DIRECTORY, is_member};
@@ -34,7 +34,8 @@ const TRIAL_FILE: &str = ".write-test";
 const TRIAL_BYTES: usize = 1 << 20;
 
 /// Fails if this node also runs at its stored address, or did so at an earlier start. Without that memory, a supervisor
-/// would retry until the original restarts, and the peers would then adopt the clone.
+/// would retry until the original restarts, and the peers would then adopt the clone. Otherwise records
+/// the address, and counts a new one as a move.
 pub(super) async fn check_not_cloned(
     data: &Path,
     control: &DirectoryStore,
@@ -60,6 +61,10 @@ pub(super) async fn check_not_cloned(
         }
         format!("Node {node} is running at {stored}.")
     } else {
+        // The count is synced first, so a crash can count a move twice, but never omits one.
+        if stored != address {
+            count_move(&*control.shard_log()).await?;
+        }
         if recorded.as_deref() != Some(address) {
             write_meta(control.log_store(), LAST_ADDRESS, address.as_bytes())?;
         }

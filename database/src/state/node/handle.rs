@@ -316,11 +316,12 @@ impl Database {
         }
     }
 
-    /// Fails if this node must not accept statements: it is poisoned, its data directory was rolled back, or it runs at
-    /// the address of another cluster's member without that member's data.
+    /// Fails if this node must not accept statements: it is poisoned, its data directory was rolled back or is outdated,
+    /// or it runs at the address of another cluster's member without that member's data.
     pub(crate) fn check_data_directory(&self) -> Result<()> {
         self.shared.failures.check()?;
-        if let Some(exclusion) = self.exclusion().filter(Exclusion::rejects_statements) {
+        let exclusion = self.shared.membership().and_then(Cluster::final_exclusion);
+        if let Some(exclusion) = exclusion.filter(Exclusion::rejects_statements) {
             return Err(sqlstate::excluded(&exclusion));
         }
         match self.address_conflict() {

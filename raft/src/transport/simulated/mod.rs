@@ -6,6 +6,9 @@
 //! twice or never. A crashed node does not respond, and messages in flight to it do not reach it after a restart. Two
 //! nodes communicate only if each regards the other as a member, and if the sender has the receiver's address. A removed
 //! node is notified of its removal.
+//!
+//! The real network rejects a leader whose append contradicts a committed entry. No simulated fault may cause that, so
+//! here it is a panic.
 
 mod stream;
 
@@ -34,6 +37,7 @@ use crate::net::handshake::PROTOCOL_VERSION;
 use crate::net::{AddressConflict, AdminHandler, Members, Traffic};
 use crate::remote::codec::{pack, unpack};
 use crate::remote::deciding_shard;
+use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, ReplicaId, TypeConfig};
 use crate::transport::vote::PeerVoteRequest;
 use crate::transport::{
@@ -89,6 +93,8 @@ struct Attached {
     services: BTreeMap<u8, Arc<dyn Service>>,
     guests: Option<Arc<dyn AdminHandler>>,
     members: Members,
+    /// The logs with which the appends to the node's replicas are compared.
+    logs: BTreeMap<(u8, ShardId, ReplicaId), ReplicaLog>,
     /// The highest assigned node id that this node knows of.
     last: NodeId,
     removal_notice: watch::Sender<bool>,
@@ -119,6 +125,7 @@ impl SimulatedNetwork {
             services: BTreeMap::new(),
             guests: None,
             members: Members::new(),
+            logs: BTreeMap::new(),
             last: NodeId(0),
             removal_notice: watch::Sender::new(false),
             died: watch::Sender::new(false),
@@ -232,6 +239,18 @@ impl Attachment {
 
     fn replica(&self, route: &Route) -> Option<Replica> {
         self.network.replica((self.space, self.node_id), route)
+    }
+
+    /// Panics if an append that has just arrived contradicts a committed entry of its receiver.
+    fn check_append(&self, route: &Route, request: &AppendEntriesRequest<TypeConfig>) {
+        let (to, key) = (route.node_address.id, (self.space, route.shard, route.to));
+        let log = self.network.with(to, |attached| attached.logs.get(&key).cloned()).flatten();
+        if let Some(index) = log.and_then(|log| log.contradicted_by(request)) {
+            panic!(
+                "an append of node {} contradicts committed entry {} of shard {}/{} on node {to}",
+                self.node_id, index.0, self.space, route.shard
+            );
+        }
     }
 
     /// Sends a Raft RPC to a replica, subject to simulated delay, loss and duplication.
@@ -379,7 +398,14 @@ impl Transport for Attachment {
         self.network.state.lock().replicas.insert((self.space, shard, replica), hosted);
     }
 
+    fn guard(&self, shard: ShardId, replica: ReplicaId, log: ReplicaLog) {
+        let key = (self.space, shard, replica);
+        self.network.with(self.node_id, |attached| attached.logs.insert(key, log));
+    }
+
     fn leave(&self, shard: ShardId, replica: ReplicaId) {
+        let key = (self.space, shard, replica);
+        self.network.with(self.node_id, |attached| attached.logs.remove(&key));
         self.network.state.lock().replicas.remove(&(self.space, shard, replica));
     }
 
@@ -479,9 +505,12 @@ impl Transport for Attachment {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> BoxFuture<'static, Result<StreamAppendResult<TypeConfig>, CallError>> {
-        let what = (RPCTypes::AppendEntries, route);
-        self.ask(what, request, option, |replica, request| async move {
-            replica.append_entries(request).await.map(|response| response.map_err(Into::into))
+        let (here, what) = (self.clone(), (RPCTypes::AppendEntries, route.clone()));
+        self.ask(what, request, option, move |replica, request| {
+            here.check_append(&route, &request);
+            async move {
+                replica.append_entries(request).await.map(|response| response.map_err(Into::into))
+            }
         })
     }
 

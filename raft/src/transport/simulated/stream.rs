@@ -87,6 +87,7 @@ impl Attachment {
                 let task = async move {
                     tokio::time::sleep(delay).await;
                     if let Some(replica) = here.replica(&receiver) {
+                        here.check_append(&receiver, &again);
                         // The response to a duplicate is ignored.
                         let _ = replica.append_entries(again).await;
                     }
@@ -124,6 +125,8 @@ impl Attachment {
                 tokio::time::sleep_until(at).await;
                 network.admits(from, to).then_some((request, (network, arriving)))
             });
+        let (here, receiver) = (self.clone(), route.clone());
+        let requests = requests.inspect(move |request| here.check_append(&receiver, request));
         let mut given = std::pin::pin!(replica.stream_append(requests));
 
         let mut last = tokio::time::Instant::now();

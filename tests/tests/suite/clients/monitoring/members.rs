@@ -39,10 +39,15 @@ fn an_original_neither_writes_nor_votes_after_its_clone_has_taken_its_place() {
     let mut cluster = Cluster::start_with_shards(3, 1);
     let (original, address) = (cluster.directory().join("original"), cluster.peer(3).to_owned());
     // A killed node still knows its leaders after a restart.
-    cluster.kill(3);
+    (1..=3).for_each(|node| cluster.kill(node));
     copy_directory(&cluster.data(3), &original);
+
+    // Each directory changes its address twice, so their counts of moves do not show which is older.
+    for directory in [&original, &cluster.data(3)] {
+        Server::start_on(directory, &ANY_ADDRESS).kill();
+    }
     cluster.change_peer_address(3);
-    cluster.restart(3);
+    (1..=3).for_each(|node| cluster.restart(node));
     let reached = "SELECT address FROM rotabase.nodes WHERE node = 3 AND connected;";
     for peer in [1, 2] {
         cluster.node(peer).wait_for_output(reached, &format!("{}\n", cluster.peer(3)));
@@ -55,6 +60,10 @@ fn an_original_neither_writes_nor_votes_after_its_clone_has_taken_its_place() {
     let (status, reason) = original.http("/readyz");
     assert!(status.contains("503") && reason.contains("a clone at"), "{status}: {reason}");
     let insert = "INSERT INTO airports (code) VALUES ('FRA') ON CONFLICT DO NOTHING;";
+    for statement in [insert, "TABLE airports;"] {
+        let error = original.psql(statement).err;
+        assert!(error.contains("a clone has taken") && !error.contains("Retry"), "{error}");
+    }
 
     assert_eq!(cluster.node(3).run("SHOW transaction_read_only;"), "off\n");
     cluster.node(3).retry(insert);

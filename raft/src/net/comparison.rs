@@ -1,0 +1,400 @@
+//! Compares the data directories of two members, after the handshake of each connection.
+//!
+//! ```text
+//! both send   Summary   the counts of moves, the ends of each log, a difference that was found earlier
+//! both send   Marks     for each log that both have: the newest entry that both have applied
+//! ```
+//!
+//! Both sides decide from the same four messages, so they agree and neither sends a verdict. "Diverged members" in
+//! `docs/internals/replication.md` has the safety argument.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use rotabase_engine::domain::DecodeError;
+use rotabase_engine::entry::EntryReader;
+use rotabase_engine::log::RowKind;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::varint::Reader;
+use tokio::io::AsyncWriteExt as _;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, timeout_at};
+
+use super::divergence::{Difference, Divergence, LogName};
+use super::feature::Feature;
+use super::handshake::in_time;
+use super::moves::MoveCounts;
+use super::{Connection, NetworkState, frame};
+use crate::remote::codec::{Codec, pack, unpack};
+use crate::replica::records::leader_id_of;
+use crate::replica::type_config::{LeaderId, NodeId};
+use crate::storage::shard_log::{ShardLog, read_row};
+
+/// The size limit of a message. One for the most shards has less than 40 KiB.
+const MESSAGE_BYTES_MAX: usize = 64 << 10;
+
+/// The number of entries in which a [`Mark`] looks for a timestamp. It is part of the protocol, because nodes with
+/// different values would report different timestamps for the same log.
+const SEARCHED_ENTRIES: u64 = 16;
+
+/// The time in which a comparison reads its timestamps. It omits the rest, so that a slow disk prevents no connection.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The maximum number of concurrent reads, which keeps a stalled disk from occupying a thread for each attempt.
+const READS_MAX: u8 = 8;
+
+/// The first message.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Summary {
+    moves: MoveCounts,
+    /// The logs in which the sender has applied entries.
+    logs: BTreeMap<LogName, LogEnds>,
+    /// The reason for which the sender has rejected the receiver so far.
+    known: Option<Difference>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct LogEnds {
+    applied: LogIndex,
+    last: LogIndex,
+}
+
+/// The identity of an applied entry. A part that the sender could not read is `None`, and proves nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct Mark {
+    leader: Option<LeaderId>,
+    /// The timestamp of the newest entry with events up to this one, or 0 if none is within [`SEARCHED_ENTRIES`].
+    /// Restored nodes can elect the same leader in the same term again, so the log id alone is not enough.
+    timestamp: Option<u64>,
+}
+
+impl Mark {
+    fn contradicts(self, other: Self) -> bool {
+        self.leader.zip(other.leader).is_some_and(|(own, other)| own != other)
+            || self.timestamp.zip(other.timestamp).is_some_and(|(own, other)| own != other)
+    }
+
+    fn confirms(self, other: Self) -> bool {
+        self == other && self.leader.is_some() && self.timestamp.is_some()
+    }
+}
+
+/// The logs that a member compares, by network space.
+#[derive(Debug)]
+pub(super) struct ComparedLogs {
+    logs: BTreeMap<u8, Weak<dyn ShardLog>>,
+    reads: Arc<Semaphore>,
+}
+
+impl ComparedLogs {
+    pub(super) fn new(logs: &[(u8, &Arc<dyn ShardLog>)]) -> Self {
+        let logs = logs.iter().map(|(space, log)| (*space, Arc::downgrade(log))).collect();
+        Self { logs, reads: Arc::new(Semaphore::new(READS_MAX.into())) }
+    }
+
+    /// Waits for the running reads, which keep a log open, and starts no more.
+    pub(super) async fn close(&self) {
+        // An error means that an earlier call has closed the semaphore.
+        let _all = self.reads.acquire_many(READS_MAX.into()).await;
+        self.reads.close();
+    }
+
+    fn ends(&self) -> BTreeMap<LogName, LogEnds> {
+        let mut ends = BTreeMap::new();
+        for (space, log) in &self.logs {
+            let Some(log) = log.upgrade() else { continue };
+            for shard in (0..log.shards()).map(ShardId) {
+                if let (Some(applied), Some((last, _))) = (log.applied(shard), log.last(shard)) {
+                    ends.insert((*space, shard), LogEnds { applied: applied.index, last });
+                }
+            }
+        }
+        ends
+    }
+
+    async fn marks(&self, entries: &[(LogName, LogIndex)]) -> Vec<Mark> {
+        let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
+        let mut marks = Vec::new();
+        for &((space, shard), index) in entries {
+            let mark = match self.logs.get(&space).and_then(Weak::upgrade) {
+                Some(log) => self.mark(log, shard, index, deadline).await,
+                None => Mark::default(),
+            };
+            marks.push(mark);
+        }
+        marks
+    }
+
+    async fn mark(
+        &self,
+        log: Arc<dyn ShardLog>,
+        shard: ShardId,
+        index: LogIndex,
+        deadline: Instant,
+    ) -> Mark {
+        let applied_leader = || {
+            let is_applied = log.applied(shard).is_some_and(|applied| applied.index >= index);
+            log.leader_at(shard, index).filter(|_| is_applied).map(leader_id_of)
+        };
+        let leader = applied_leader();
+
+        let reading = async {
+            let permit = Arc::clone(&self.reads).acquire_owned().await.ok()?;
+            let log = Arc::clone(&log);
+            let read = move || {
+                let timestamp = newest_timestamp(&*log, shard, index);
+                drop((log, permit));
+                timestamp
+            };
+            crate::runtime::spawn_blocking(read).await.ok()?
+        };
+        let timestamp = timeout_at(deadline, reading).await.ok().flatten();
+
+        // A write node may have deleted the shard meanwhile, and received uncommitted entries for a new replica.
+        if leader.is_none() || applied_leader() != leader {
+            return Mark::default();
+        }
+        Mark { leader, timestamp }
+    }
+}
+
+/// Reads [`Mark::timestamp`]. Returns `None` if an entry is archived or unreadable.
+fn newest_timestamp(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Option<u64> {
+    let first = (index.0 + 1).saturating_sub(SEARCHED_ENTRIES);
+    for index in (first..=index.0).rev().map(LogIndex) {
+        if index < log.first_local(shard) {
+            return None;
+        }
+        let row = read_row(log, shard, index).ok()?;
+        if row.kind == RowKind::Events {
+            return Some(EntryReader::new(row.payload).ok()?.timestamp().0);
+        }
+    }
+    Some(0)
+}
+
+/// Returns the newest entry that both sides have applied in each of their common logs.
+fn common_entries(own: &Summary, other: &Summary) -> Vec<(LogName, LogIndex)> {
+    let common = |(name, ends): (&LogName, &LogEnds)| {
+        Some((*name, ends.applied.min(other.logs.get(name)?.applied)))
+    };
+    own.logs.iter().filter_map(common).collect()
+}
+
+/// Returns a difference between two members, from their summaries and their marks of the [`common_entries`].
+fn find_difference(summaries: [&Summary; 2], marks: [&[Mark]; 2]) -> Option<Difference> {
+    let entries = common_entries(summaries[0], summaries[1]);
+    let compared = || entries.iter().zip(marks[0].iter().zip(marks[1]));
+    if let Some((&(log, index), _)) = compared().find(|(_, (own, other))| own.contradicts(**other))
+    {
+        return Some(Difference { log, index });
+    }
+
+    // An earlier finding stands while both have the entry, unless the marks cover and confirm it. It can concern an
+    // entry that a leader has not applied yet, or whose timestamp was not read this time.
+    let stands = |known: &Difference| {
+        let has_entry =
+            |it: &&Summary| it.logs.get(&known.log).is_some_and(|ends| ends.last >= known.index);
+        let is_refuted = compared().any(|(&(log, index), (own, other))| {
+            log == known.log && index >= known.index && own.confirms(*other)
+        });
+        summaries.iter().all(has_entry) && !is_refuted
+    };
+    summaries.iter().filter_map(|summary| summary.known).find(stands)
+}
+
+/// Sends a message and receives the peer's. Both fit into the sockets' buffers, so the two writes do not block.
+async fn exchange<T: Codec + Sync>(connection: &mut Connection, own: &T) -> io::Result<T> {
+    in_time(async {
+        connection.write_all(&frame::end([frame::begin(), pack(own).to_vec()].concat())).await?;
+        connection.flush().await?;
+        let other = frame::read(connection, MESSAGE_BYTES_MAX).await?;
+        unpack(&other).map_err(|error| frame::malformed(&error.to_string()))
+    })
+    .await
+}
+
+impl NetworkState {
+    /// Fails unless this node and `peer` may use a connection whose handshake has agreed on `version`. Returns the
+    /// peer's count of moves, which an older release does not send.
+    pub(super) async fn compare_directories(
+        self: &Arc<Self>,
+        peer: NodeId,
+        version: u16,
+        connection: &mut Connection,
+    ) -> io::Result<Option<u64>> {
+        let moves = if version >= Feature::DirectoryComparison.version() {
+            Some(self.exchange_and_compare(peer, connection).await?)
+        } else {
+            None
+        };
+        self.check_peer(peer, moves)?;
+        Ok(moves)
+    }
+
+    /// Fails if a connection must close because of a finding about this node, or about the peer with this count of moves.
+    pub(super) fn check_peer(&self, peer: NodeId, moves: Option<u64>) -> io::Result<()> {
+        if let Some(exclusion) = self.exclusion() {
+            return Err(io::Error::other(exclusion.to_string()));
+        }
+        if let Some(divergence) = self.divergence(peer) {
+            return Err(io::Error::other(divergence));
+        }
+        if moves.is_some_and(|moves| moves < self.moves.counts(peer).receiver) {
+            return Err(io::Error::other(format!("node {peer} has an outdated data directory")));
+        }
+        Ok(())
+    }
+
+    /// Records the findings of a comparison, and returns the peer's count of moves.
+    async fn exchange_and_compare(
+        self: &Arc<Self>,
+        peer: NodeId,
+        connection: &mut Connection,
+    ) -> io::Result<u64> {
+        let known = self.divergence(peer).map(|divergence| divergence.difference);
+        let own = Summary { moves: self.moves.counts(peer), logs: self.logs.ends(), known };
+        let other = exchange(connection, &own).await?;
+
+        let own_marks = self.logs.marks(&common_entries(&own, &other)).await;
+        let other_marks = exchange(connection, &own_marks).await?;
+        if other_marks.len() != own_marks.len() {
+            return Err(frame::malformed("the peer has compared other logs"));
+        }
+
+        // The counts of a peer with another history are ignored, so that a diverged clone cannot stop its original.
+        if let Some(difference) = find_difference([&own, &other], [&own_marks, &other_marks]) {
+            let divergence = Divergence { peer, difference };
+            if other.moves.sender != own.moves.receiver && self.is_linked_to(peer) {
+                self.warn_of_directory(peer, other.moves.sender, "a clone, whose log differs");
+            } else {
+                self.note_divergence(divergence);
+            }
+            return Err(io::Error::other(divergence));
+        }
+        if let Some(refuted) = known {
+            self.forget_divergence(peer, refuted);
+        }
+
+        self.compare_moves(peer, other.moves);
+        Ok(other.moves.sender)
+    }
+}
+
+impl Codec for Summary {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.moves.put(out);
+        self.logs.len().put(out);
+        for ((space, shard), ends) in &self.logs {
+            out.push(*space);
+            shard.put(out);
+            (ends.applied, ends.last).put(out);
+        }
+        self.known.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        let moves = Codec::get(from)?;
+        let mut logs = BTreeMap::new();
+        for _ in 0..usize::get(from)? {
+            let name = (from.byte()?, Codec::get(from)?);
+            logs.insert(name, LogEnds { applied: Codec::get(from)?, last: Codec::get(from)? });
+        }
+        Ok(Self { moves, logs, known: Codec::get(from)? })
+    }
+}
+
+impl Codec for Mark {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.leader.put(out);
+        self.timestamp.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { leader: Codec::get(from)?, timestamp: Codec::get(from)? })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use rotabase_engine::entry::EntryBuilder;
+    use rotabase_engine::env::Timestamp;
+    use rotabase_engine::log::{Leader, LogRow};
+    use rotabase_engine::writer::WriteTask;
+
+    use super::*;
+    use crate::replica::type_config::ReplicaId;
+    use crate::storage::memory::MemoryLog;
+
+    const LOG: LogName = (0, ShardId(0));
+
+    fn summary(applied: u64, last: u64) -> Summary {
+        let ends = LogEnds { applied: LogIndex(applied), last: LogIndex(last) };
+        Summary { logs: BTreeMap::from([(LOG, ends)]), ..Summary::default() }
+    }
+
+    fn mark(term: u64, timestamp: Option<u64>) -> Mark {
+        Mark { leader: Some(LeaderId { term, node_id: ReplicaId(1) }), timestamp }
+    }
+
+    /// Returns the index of the difference, on which both sides must agree.
+    fn compare(one: (&Summary, Mark), other: (&Summary, Mark)) -> Option<u64> {
+        let found = find_difference([one.0, other.0], [&[one.1], &[other.1]]);
+        assert_eq!(found, find_difference([other.0, one.0], [&[other.1], &[one.1]]));
+        found.map(|difference| difference.index.0)
+    }
+
+    #[test]
+    fn only_parts_that_both_sides_have_read_can_differ() {
+        let (ahead, behind) = (summary(9, 12), summary(7, 8));
+        let against = |other| compare((&ahead, mark(2, Some(50))), (&behind, other));
+
+        assert_eq!(against(mark(2, Some(50))), None);
+        assert_eq!(against(mark(2, None)), None);
+        assert_eq!(against(Mark::default()), None);
+        assert_eq!(against(mark(2, Some(51))), Some(7));
+        assert_eq!(against(mark(3, None)), Some(7));
+    }
+
+    #[test]
+    fn earlier_finding_stands_until_the_entry_is_gone_or_confirmed() {
+        let known = Some(Difference { log: LOG, index: LogIndex(8) });
+        let (finder, whole) = (Summary { known, ..summary(9, 9) }, mark(2, Some(50)));
+        let against = |other: Summary, mark| compare((&finder, whole), (&other, mark));
+
+        assert_eq!(against(summary(7, 8), whole), Some(8));
+        assert_eq!(against(summary(8, 8), mark(2, None)), Some(8));
+        assert_eq!(against(summary(8, 8), whole), None);
+        assert_eq!(against(summary(7, 7), whole), None);
+        assert_eq!(against(Summary::default(), whole), None);
+    }
+
+    #[test]
+    fn timestamp_is_that_of_the_newest_nearby_entry_with_events() {
+        let memory = MemoryLog::new(1);
+        let (log, shard) = (memory.shard_log(), ShardId(0));
+        let row = |index| {
+            let (kind, payload) = match index {
+                1 => (RowKind::Events, EntryBuilder::new().finish(Timestamp(50), 0)),
+                _ => (RowKind::Blank, Bytes::new()),
+            };
+            LogRow { index: LogIndex(index), leader: Leader { term: 1, node: 1 }, kind, payload }
+        };
+        let rows = (0..=17).map(row).collect();
+        log.try_submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) }).unwrap();
+
+        let timestamps = [0, 1, 16, 17, 18].map(|it| newest_timestamp(&*log, shard, LogIndex(it)));
+        assert_eq!(timestamps, [Some(0), Some(50), Some(50), Some(0), None]);
+    }
+
+    #[test]
+    fn summary_round_trips() {
+        let known = Some(Difference { log: (1, ShardId(3)), index: LogIndex(8) });
+        let summary =
+            Summary { moves: MoveCounts { sender: 1, receiver: 2 }, known, ..summary(7, 9) };
+        assert_eq!(unpack::<Summary>(&pack(&summary)).unwrap(), summary);
+    }
+}

@@ -1,0 +1,129 @@
+//! Keeps members apart whose committed log entries differ.
+//!
+//! That happens only after a quorum has forgotten its log, as when two of three disks are restored from snapshots. The
+//! [comparison](super::comparison) of a new connection or the check of an append finds the difference. Neither member
+//! can know which history is right, so both only reject each other, and store nothing. The side with a quorum continues.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use openraft::raft::AppendEntriesRequest;
+use parking_lot::RwLock;
+use rotabase_engine::domain::DecodeError;
+use rotabase_engine::position::{LogIndex, ShardId};
+use rotabase_engine::varint::Reader;
+
+use super::message::Address;
+use super::{Network, NetworkState};
+use crate::cluster::CONTROL_SPACE;
+use crate::remote::codec::Codec;
+use crate::replica::type_config::{NodeId, TypeConfig};
+
+/// The network space and the number of a shard.
+pub(super) type LogName = (u8, ShardId);
+
+/// An entry at or before which the logs of two members differ.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Difference {
+    pub(super) log: LogName,
+    pub(super) index: LogIndex,
+}
+
+impl Codec for Difference {
+    fn put(&self, out: &mut Vec<u8>) {
+        out.push(self.log.0);
+        self.log.1.put(out);
+        self.index.put(out);
+    }
+
+    fn get(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
+        Ok(Self { log: (from.byte()?, Codec::get(from)?), index: Codec::get(from)? })
+    }
+}
+
+/// The finding that another member has committed other log entries than this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Divergence {
+    /// The other member.
+    pub peer: NodeId,
+    pub(super) difference: Difference,
+}
+
+impl fmt::Display for Divergence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Difference { log: (space, shard), index } = self.difference;
+        write!(f, "the logs of this node and node {} differ at or before ", self.peer)?;
+        if space == CONTROL_SPACE {
+            write!(f, "entry {} of the system shard", index.0)
+        } else {
+            write!(f, "entry {} of shard {shard}", index.0)
+        }
+    }
+}
+
+impl std::error::Error for Divergence {}
+
+/// The latest difference from each peer that this node rejects.
+#[derive(Debug, Default)]
+pub(super) struct Differences(RwLock<BTreeMap<NodeId, Difference>>);
+
+impl Network {
+    /// Returns the members that this node rejects because their logs differ from its own.
+    pub fn divergences(&self) -> Vec<Divergence> {
+        let peers: Vec<NodeId> = self.shared.differences.0.read().keys().copied().collect();
+        let members = peers.into_iter().filter(|peer| self.shared.is_member(*peer));
+        members.filter_map(|peer| self.shared.divergence(peer)).collect()
+    }
+}
+
+impl NetworkState {
+    pub(super) fn divergence(&self, peer: NodeId) -> Option<Divergence> {
+        let difference = *self.differences.0.read().get(&peer)?;
+        Some(Divergence { peer, difference })
+    }
+
+    /// Rejects a peer in all shards. If that is new, logs an error and closes the connections to the peer.
+    pub(super) fn note_divergence(self: &Arc<Self>, divergence: Divergence) {
+        let Divergence { peer, difference } = divergence;
+        if self.differences.0.write().insert(peer, difference).is_some() {
+            return;
+        }
+
+        tracing::error!(
+            "{divergence}, probably because disks were restored from snapshots or cloned. The two \
+             nodes reject each other, and only a side with a quorum continues. Keep the data \
+             directories of both sides: each can have acknowledged writes that the other lacks."
+        );
+        self.restart_links(peer, |_| true);
+    }
+
+    /// Accepts a peer again after a comparison has refuted a difference, unless another one was found meanwhile.
+    pub(super) fn forget_divergence(&self, peer: NodeId, refuted: Difference) {
+        let mut differences = self.differences.0.write();
+        if differences.get(&peer) == Some(&refuted) {
+            differences.remove(&peer);
+            tracing::info!("the log of node {peer} no longer differs from this node's");
+        }
+    }
+
+    /// Fails and rejects `leader` if its append contradicts a committed entry. The append must then get no response,
+    /// because a conflict would signal a rollback.
+    pub(super) fn check_append(
+        self: &Arc<Self>,
+        leader: NodeId,
+        to: Address,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> Result<(), Divergence> {
+        // A replica leaves before its log is deleted, so the lock keeps a successor's entries out of the comparison.
+        let logs = self.replica_logs.read();
+        let log = logs.get(&(to.space, to.shard, to.to));
+        let Some(index) = log.and_then(|log| log.contradicted_by(request)) else { return Ok(()) };
+        drop(logs);
+
+        let difference = Difference { log: (to.space, to.shard), index };
+        let divergence = Divergence { peer: leader, difference };
+        self.note_divergence(divergence);
+        Err(divergence)
+    }
+}

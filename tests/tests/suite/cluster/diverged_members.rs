@@ -1,0 +1,154 @@
+//! Members whose logs differ, because two of three were restored from disk snapshots.
+
+use std::fs;
+
+use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::files::copy_directory;
+use rotabase_tests::server::Server;
+
+const VERBOSE: [&str; 5] = ["-At", "-v", "ON_ERROR_STOP=1", "-v", "VERBOSITY=verbose"];
+const CODES: &str = "SELECT string_agg(code, ' ' ORDER BY code) FROM airports;";
+const DIFFER: &str = "differ at or before entry";
+const KEEP: &str = "Keep this node's data directory";
+
+fn insert(server: &Server, code: &str) {
+    server.retry(&format!("INSERT INTO airports (code) VALUES ('{code}') ON CONFLICT DO NOTHING;"));
+}
+
+fn term(server: &Server) -> u64 {
+    server.rows("SELECT term FROM rotabase.shards WHERE shard = 0;").parse().unwrap()
+}
+
+/// Starts three nodes, takes a snapshot of each, and then writes `AAA` to all.
+fn start_with_snapshots() -> Cluster {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    (1..=3).for_each(|node| cluster.stop(node));
+    for node in 1..=3 {
+        copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
+        cluster.restart(node);
+    }
+
+    insert(cluster.node(1), "AAA");
+    cluster.node(3).wait_for_output(CODES, "AAA");
+    cluster
+}
+
+fn restore(cluster: &Cluster, node: usize) {
+    let data = cluster.data(node);
+    fs::remove_dir_all(&data).unwrap();
+    fs::rename(data.with_extension("snapshot"), &data).unwrap();
+}
+
+/// Stops all nodes, restores the first two, and writes `BBB` to them.
+fn restore_quorum(cluster: &mut Cluster) {
+    [3, 2, 1].into_iter().for_each(|node| cluster.stop(node));
+    for node in [1, 2] {
+        restore(cluster, node);
+        cluster.restart(node);
+    }
+    insert(cluster.node(1), "BBB");
+    cluster.node(2).wait_for_output(CODES, "BBB");
+}
+
+fn wait_for_readiness(server: &Server, expected: &str) {
+    eventually(&format!("/readyz reports {expected}"), || {
+        let (status, reason) = server.http("/readyz");
+        let response = format!("{status} {reason}");
+        if response.contains(expected) { Ok(()) } else { Err(response) }
+    });
+}
+
+/// Checks that the restored nodes continue, and that the third serves only its own rows to `eventual` reads.
+fn check_split(cluster: &Cluster) {
+    let third = cluster.node(3);
+    wait_for_readiness(third, KEEP);
+    third.wait_for_log(DIFFER);
+    assert_eq!(third.rows(&format!("SET rotabase.consistency = eventual; {CODES}")), "AAA");
+
+    insert(cluster.node(2), "CCC");
+    for node in [1, 2].map(|node| cluster.node(node)) {
+        node.wait_for_log("the logs of this node and node 3 differ");
+        node.wait_for_output(CODES, "BBB CCC");
+        wait_for_readiness(node, "200");
+    }
+}
+
+#[test]
+fn a_restored_quorum_continues_without_the_member_that_has_the_lost_rows() {
+    let mut cluster = start_with_snapshots();
+    restore_quorum(&mut cluster);
+    cluster.restart(3);
+    check_split(&cluster);
+
+    let (first, third) = (cluster.node(1), cluster.node(3));
+    let error = third.psql_with(&VERBOSE, CODES).err;
+    assert!(error.contains("57P03") && error.contains(DIFFER) && error.contains(KEEP), "{error}");
+    third.wait_for_output(
+        "SET rotabase.consistency = eventual; SHOW transaction_read_only;",
+        "SET\non",
+    );
+    let excluded = "rotabase_member_excluded{reason=\"diverged\"}";
+    let metrics =
+        [third.metric(excluded), first.metric(excluded), first.metric("rotabase_diverged_members")];
+    assert_eq!(metrics.map(|it| it.to_string()), ["1", "0", "1"]);
+
+    // The manual's remedy replaces the node.
+    cluster.stop(3);
+    fs::remove_dir_all(cluster.data(3)).unwrap();
+    cluster.restart(3);
+    cluster.wait_for_voters(&[1, 2, 4]);
+    cluster.node(3).wait_for_output(CODES, "BBB CCC");
+    eventually("the alert ends", || {
+        let members = cluster.node(1).metric("rotabase_diverged_members");
+        if members < 1.0 { Ok(()) } else { Err(members.to_string()) }
+    });
+}
+
+#[test]
+fn a_diverged_member_with_the_highest_term_stops_no_other() {
+    let mut cluster = start_with_snapshots();
+    let raised = term(cluster.node(3)) + 10;
+    let mut leaders = ["1", "2", "3"].into_iter().cycle();
+    eventually("the term has risen", || {
+        cluster.command(1, &["transfer-leader", "0", leaders.next().unwrap()]);
+        let term = term(cluster.node(3));
+        if term >= raised { Ok(()) } else { Err(term.to_string()) }
+    });
+    restore_quorum(&mut cluster);
+
+    // The third node is there for the next election.
+    [2, 1].into_iter().for_each(|node| cluster.stop(node));
+    [3, 1, 2].into_iter().for_each(|node| cluster.restart(node));
+    check_split(&cluster);
+    assert!(term(cluster.node(1)) < raised);
+
+    // No node has stored the finding, and the others drop it once the third has their history.
+    cluster.stop(3);
+    restore(&cluster, 3);
+    cluster.restart(3);
+    cluster.node(3).wait_for_output(CODES, "BBB CCC");
+    cluster.node(1).wait_for_log("the log of node 3 no longer differs");
+}
+
+#[test]
+fn crashes_and_a_restore_of_all_members_stop_no_node() {
+    let mut cluster = start_with_snapshots();
+    restore_quorum(&mut cluster);
+    restore(&cluster, 3);
+    cluster.restart(3);
+
+    let mut logs = String::new();
+    for (node, code) in [(1, "CCC"), (2, "DDD"), (3, "EEE")] {
+        logs += &cluster.node(node).log();
+        cluster.kill(node);
+        insert(cluster.node(node % 3 + 1), code);
+        cluster.restart(node);
+    }
+
+    for node in (1..=3).map(|node| cluster.node(node)) {
+        node.wait_for_output(CODES, "BBB CCC DDD EEE");
+        wait_for_readiness(node, "200");
+        logs += &node.log();
+    }
+    assert!(!logs.contains(DIFFER), "{logs}");
+}
