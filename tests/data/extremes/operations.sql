@@ -7,6 +7,7 @@ SELECT * FROM changes_since(:start)
 SELECT * FROM violation_causes()
 SELECT * FROM violations_of_change(:change)
 SELECT * FROM overruled_edits(:change)
+SELECT * FROM affected_edits(:change)
 SELECT * FROM schedule_violations FOR SYSTEM_TIME AS OF :start
 SELECT * FROM scenario_changes('extremes')
 SELECT f.* FROM schedule_violations v, suggest_fixes(v.kind, v.leg_id, interval '3 hours') f

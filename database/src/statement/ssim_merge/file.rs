@@ -93,7 +93,7 @@ pub(crate) fn load(
     let report = merge_file(file, options, threads, snapshot, &mut sink, cancel)?;
     sink.finish(&report);
 
-    output.outcome(Outcome::Import(outcome(&report, summary.legs)));
+    output.outcome(Outcome::Import(outcome(&report, summary.legs, output)));
     warn(report, output);
     Ok(summary.legs)
 }

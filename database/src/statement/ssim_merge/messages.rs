@@ -49,7 +49,7 @@ pub(crate) fn apply_messages(
 
     let LegCounts { scheduled, retimed, changed, cancelled, .. } = merged.merge.counts;
     let affected = scheduled + retimed + changed + cancelled;
-    let summary = outcome(&merged.merge, affected);
+    let summary = outcome(&merged.merge, affected, output);
     notify(summary, &merged.report, &merged.ambiguous_dates, messages, output);
     warn(merged.merge, output);
     notify_restored(&merged.restored, output);

@@ -1,10 +1,11 @@
 //! Passes the commands and the report of a merge to its COPY statement.
 
-use rotabase_engine::schedule::{AggregateId, Leg, LegId, RotationId};
-use rotabase_queries::error::Result;
+use rotabase_engine::schedule::{AggregateId, Carrier, Leg, LegId, RotationId};
+use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_queries::planning::check::{block_time_text, is_implausibly_long};
-use rotabase_queries::planning::merge::{MergeReport, MergeSink};
+use rotabase_queries::planning::merge::{AffectedEdit, MergeReport, MergeSink};
 use rotabase_queries::tables::{CommandRequest, Target};
+use rotabase_queries::types::wording::{counted, first_lines, listed};
 use rotabase_raft::Request;
 
 use crate::state::node::leg_ids::LegIdSource;
@@ -12,6 +13,12 @@ use crate::state::roles::Privilege;
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::{ImportOutcome, Listed};
 use crate::statement::copy::{CommandSink, LegList};
+
+/// The maximum number of edits that a notice lists.
+const EDIT_LINES_MAX: usize = 20;
+
+/// The maximum number of carriers that a notice names.
+const CARRIERS_LISTED_MAX: usize = 20;
 
 /// The sink of one merge.
 pub(super) struct MergeOutput<'a> {
@@ -69,19 +76,22 @@ impl MergeSink for MergeOutput<'_> {
 }
 
 /// Returns the outcome of an import of `legs` legs.
-pub(super) fn outcome(report: &MergeReport, legs: u64) -> ImportOutcome {
+pub(super) fn outcome(report: &MergeReport, legs: u64, output: &CommandSink) -> ImportOutcome {
+    let may_read = output.effects.may_read(Target::Legs);
+    let edits = if may_read { report.affected_edits.clone() } else { Vec::new() };
     ImportOutcome {
         legs,
         counts: report.counts,
         released: Listed { items: report.released.clone(), count: report.released_count },
         unassigned_registrations: Listed::default(),
+        affected_edits: Listed { items: edits, count: report.affected_count },
     }
 }
 
 /// Sends the messages of a merge. A role that cannot read `legs` gets only the number of changes that ASMs suppress.
 pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
     if output.effects.may_read(Target::Legs) {
-        for notice in report.omissions.notices() {
+        for notice in report.omissions.notices().chain(edits_notice(&report)) {
             output.notice(Severity::Notice, notice);
         }
         for warning in report.warnings {
@@ -92,4 +102,37 @@ pub(super) fn warn(report: MergeReport, output: &mut CommandSink) {
         detail.push_str(" The details require the SELECT privilege on legs.");
         output.notice(Severity::Warning, warning);
     }
+}
+
+/// Names the carriers whose filed legs a complete sheet keeps in its period.
+pub(super) fn report_other_carriers(carriers: &[Carrier], output: &mut CommandSink) {
+    if carriers.is_empty() {
+        return;
+    }
+
+    let names = listed(carriers.iter(), CARRIERS_LISTED_MAX);
+    let mut notice = error!(
+        SUCCESSFUL_COMPLETION,
+        "the import keeps the filed legs of other carriers in the period: {names}"
+    );
+    notice.table = Some("legs".into());
+    notice.column = Some("carrier".into());
+    output.notice(Severity::Notice, notice);
+}
+
+/// Returns the notice that names the first affected edits, unless there are none.
+fn edits_notice(report: &MergeReport) -> Option<SqlError> {
+    if report.affected_count == 0 {
+        return None;
+    }
+
+    let legs = counted(report.affected_count, "leg", "legs");
+    let mut notice = error!(SUCCESSFUL_COMPLETION, "the import affects planners' edits of {legs}");
+    notice.table = Some("affected_edits".into());
+
+    let line =
+        |it: &AffectedEdit| format!("{}: {} {}", it.label, it.description(), it.outcome.name());
+    let lines = report.affected_edits.iter().take(EDIT_LINES_MAX).map(line).collect();
+    let hint = "After the commit, pass the id of this change to affected_edits() for their values.";
+    Some(notice.with_detail(first_lines(lines, report.affected_count)).with_hint(hint))
 }

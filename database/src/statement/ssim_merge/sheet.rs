@@ -13,7 +13,7 @@ use rotabase_queries::tables::Target;
 use rotabase_queries::types::wording::{counted, date, grouped};
 use rotabase_sheets::Discarded;
 
-use super::output::{MergeOutput, outcome, warn};
+use super::output::{MergeOutput, outcome, report_other_carriers, warn};
 use crate::state::session::api::Severity;
 use crate::state::session::outcome::Outcome;
 use crate::statement::copy::{CommandSink, SuspiciousLegs};
@@ -79,7 +79,10 @@ impl CompleteFlights {
         sink.finish(&report);
         self.check_cancellations(&report.omissions.cancelled, cancel_limit, may_read)?;
 
-        output.outcome(Outcome::Import(outcome(&report, legs)));
+        output.outcome(Outcome::Import(outcome(&report, legs, output)));
+        if may_read {
+            report_other_carriers(&merge.other_carriers()?, output);
+        }
         warn(report, output);
         Ok(legs)
     }

@@ -1,5 +1,5 @@
-//! Table functions over the schedule's history: `violations_of_change`, `violation_causes`, `changes_since` and
-//! `overruled_edits`.
+//! Table functions over the schedule's history: `violations_of_change`, `violation_causes`, `changes_since`,
+//! `overruled_edits` and `affected_edits`.
 //!
 //! A call in FROM is planned as a scan of a relation whose first columns are the arguments. The function therefore reads
 //! the statement's snapshot, supports time travel and requires table privileges.
@@ -78,7 +78,12 @@ static SETS: &[SetFunction] = &[
     rows(16901, "violation_causes", &[Uuid], CAUSES, |_, _| only_in_from()),
     rows(16902, "violation_causes", &[], CAUSES, |_, _| only_in_from()),
     rows(16903, "changes_since", &[TimestampTz], SINCE, |_, _| only_in_from()),
-    rows(16909, "overruled_edits", &[Uuid], overruled_edits::COLUMNS, |_, _| only_in_from()),
+    rows(16909, "overruled_edits", &[Uuid], overruled_edits::OVERRULED_COLUMNS, |_, _| {
+        only_in_from()
+    }),
+    rows(16914, "affected_edits", &[Uuid], overruled_edits::AFFECTED_COLUMNS, |_, _| {
+        only_in_from()
+    }),
 ];
 
 /// The implementation in the function registry of a function that is planned as a relation.
@@ -91,7 +96,7 @@ type Read = fn(&ExecContext, &[Datum], Limits) -> Result<RowIterator>;
 
 /// Returns the relation that implements `function`, if it is one of these table functions.
 pub fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
-    static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 4]> = LazyLock::new(|| {
+    static RELATIONS: LazyLock<[(&str, Arc<FunctionRelation>); 5]> = LazyLock::new(|| {
         let of = |name, argument, columns, read| {
             (name, FunctionRelation::of(name, &[argument], columns, read))
         };
@@ -99,7 +104,8 @@ pub fn function_relation(function: &SetFunction) -> Option<Arc<dyn Relation>> {
             of("violations_of_change", Uuid, EFFECTS, effects),
             of("violation_causes", Uuid, CAUSES, causes_of),
             of("changes_since", TimestampTz, SINCE, since),
-            of("overruled_edits", Uuid, overruled_edits::COLUMNS, overruled),
+            of("overruled_edits", Uuid, overruled_edits::OVERRULED_COLUMNS, overruled),
+            of("affected_edits", Uuid, overruled_edits::AFFECTED_COLUMNS, affected),
         ]
     });
     let known = RELATIONS.iter().find(|(name, _)| *name == function.name)?;
@@ -293,8 +299,21 @@ fn with_causes(
 }
 
 fn overruled(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIterator> {
+    edits(context, id, overruled_edits::Edits::Overruled, limits.reservation())
+}
+
+fn affected(context: &ExecContext, id: &[Datum], limits: Limits) -> Result<RowIterator> {
+    edits(context, id, overruled_edits::Edits::Affected, limits.reservation())
+}
+
+fn edits(
+    context: &ExecContext,
+    id: &[Datum],
+    wanted: overruled_edits::Edits,
+    memory: Reservation,
+) -> Result<RowIterator> {
     let [Datum::Uuid(id)] = id else { return Ok(Box::new(std::iter::empty())) };
-    let mut scan = overruled_edits::OverruledScan::new(context, *id, limits.reservation())?;
+    let mut scan = overruled_edits::EditScan::new(context, *id, wanted, memory)?;
     Ok(batches(move || {
         let rows = scan.next_batch()?;
         Ok(rows.map(|rows| -> RowIterator { Box::new(rows.into_iter().map(Ok)) }))

@@ -4,6 +4,7 @@
 //! An index omits rows that have a null in an indexed column. For example, open legs are not in the index by rotation,
 //! and unnamed rotations are not in the index by name.
 
+pub mod affected_edits;
 pub mod airplane_rotations;
 mod airplanes;
 mod airports;
@@ -29,7 +30,7 @@ pub mod legs;
 mod local_time;
 mod maintenance_violations;
 pub mod order;
-pub mod overruled_edits;
+mod overruled_edits;
 pub mod references;
 pub mod rotations;
 mod scenarios;

@@ -276,7 +276,6 @@ impl AdHocDays {
             let Some(day) = self.new_days.get(&row.leg.id) else { continue };
             let mut leg = row.leg;
             leg.designator.day_of_origin = *day;
-            merge.tally.count_overruled(stored.refiled.get(&leg.id), &row.leg, Some(&leg));
             merge.changes.push((0, LegChange::Rescheduled(*row, leg)));
         }
 

@@ -9,6 +9,7 @@ use rotabase_projection::Snapshot;
 use rotabase_values::error::Result;
 
 use super::counts::ImportCounts;
+use super::edits::Writes;
 use super::flight::LegChange;
 use super::import::MergedFlight;
 use super::rotation::{RotationLegChange, replan};
@@ -35,12 +36,13 @@ pub(super) struct ImportState {
     pub(super) tally: ImportCounts,
     /// The changes to legs in rotations, which are applied after all flights are merged.
     in_rotations: BTreeMap<RotationId, Vec<RotationLegChange>>,
+    writes: Writes,
 }
 
 impl ImportState {
-    /// Applies the changes to legs in rotations and counts their effect on violations. This needs the changes of all
-    /// flights.
-    pub(super) fn rotations(
+    /// Completes the steps that need the changes of all flights: applies those to legs in rotations, counts their effect
+    /// on violations, and finds the affected edits.
+    pub(super) fn finish(
         &mut self,
         snapshot: &Snapshot,
         cancel: &Cancel,
@@ -61,7 +63,9 @@ impl ImportState {
                 self.tally.released(leg);
             }
         }
-        violations.finish(&mut self.tally)
+        violations.finish(&mut self.tally)?;
+
+        std::mem::take(&mut self.writes).report(snapshot, cancel, &mut self.tally)
     }
 
     /// Sends the commands for a flight's open legs and its filing, and defers the changes to legs in rotations.
@@ -71,6 +75,8 @@ impl ImportState {
         of: MergedFlight,
         output: &mut dyn MergeSink,
     ) -> Result<()> {
+        self.writes.add(flight, &of)?;
+
         let MergedFlight { compared, before, filing } = of;
         let id = AggregateId::Flight(flight);
         for row in compared.confirmed {

@@ -4,14 +4,13 @@ use std::collections::BTreeSet;
 
 use rotabase_engine::schedule::{FieldGroup, FlightDesignator, Leg, LegField, LegId};
 use rotabase_engine::sort::SharedSort as _;
-use rotabase_executor::tables::overruled_edits::{overruled_fields, overwritten_fields};
 use rotabase_projection::LegRow;
 use rotabase_values::error::{SqlError, error};
 use rotabase_values::wording::{counted, grouped};
 
 use super::flight::{LegChange, designated};
 use super::omissions::Omissions;
-use super::report::{LegCounts, MergeReport};
+use super::report::{AffectedEdit, LegCounts, MergeReport};
 use super::warnings::{Input, LegWarnings};
 use crate::describe;
 
@@ -26,6 +25,9 @@ pub(super) struct ImportCounts {
     pub(super) released: Vec<Leg>,
     /// The total number of legs that became open.
     pub(super) released_count: u64,
+    /// The first legs that `affected_edits()` will list, and their total number. Only the whole import has them.
+    pub(super) affected_edits: Vec<AffectedEdit>,
+    pub(super) affected_count: u64,
     /// The number of legs in the file that stay deleted.
     pub(super) deleted: u64,
     /// Whether an export has turned a planner's edit or one of its own options into filed values.
@@ -59,20 +61,6 @@ impl ImportCounts {
         })
     }
 
-    /// Returns a warning if an export has ended the protection of planners' edits.
-    pub(super) fn filed_edits_warning(&self) -> Option<SqlError> {
-        self.files_edits.then(|| {
-            error!(WARNING, "the edits and options in this export now count as filed values")
-                .with_detail(
-                    "The next file that lacks these edits reverts them, \
-                     and overruled_edits() will not list them. \
-                     Its seats and terminals take precedence over the options \
-                     CONFIGURATIONS and TERMINALS of later exports.",
-                )
-                .with_hint("To keep them as edits and options, roll back or undo this import.")
-        })
-    }
-
     /// Counts a matched leg that the merge changes from `before` to `after`.
     pub(super) fn merge_matched(
         &mut self,
@@ -90,21 +78,6 @@ impl ImportCounts {
         self.counts.kept += u64::from(difference(after, file) != Difference::None);
         self.counts.unknown +=
             u64::from(!was_filed && difference(before, after) != Difference::None);
-    }
-
-    /// Counts a leg if changing it from `before` to `after` overrules a planner's edit of the `filed` leg, or a leg that is
-    /// not filed.
-    pub(super) fn count_overruled(
-        &mut self,
-        filed: Option<&Leg>,
-        before: &Leg,
-        after: Option<&Leg>,
-    ) {
-        let field = match filed {
-            Some(filed) => overruled_fields(filed, before, after).next(),
-            None => after.and_then(|after| overwritten_fields(before, after).next()),
-        };
-        self.counts.overruled += u64::from(field.is_some());
     }
 
     /// Counts a leg that had to leave its rotation.
@@ -163,11 +136,25 @@ impl ImportCounts {
             counts: self.counts,
             released: self.released.iter().map(describe).collect(),
             released_count: self.released_count,
+            affected_edits: self.affected_edits,
+            affected_count: self.affected_count,
             suppression_summary: self.warnings.suppression_summary(input),
             warnings: self.warnings.into_errors(input).collect(),
             omissions: Omissions::default(),
         }
     }
+}
+
+/// Returns the warning for an export that has ended the protection of planners' edits.
+pub(super) fn filed_edits_warning() -> SqlError {
+    error!(WARNING, "the edits and options in this export now count as filed values")
+        .with_detail(
+            "The next file that lacks these edits reverts them, \
+             and overruled_edits() will not list them. \
+             Its seats and terminals take precedence over the options \
+             CONFIGURATIONS and TERMINALS of later exports.",
+        )
+        .with_hint("To keep them as edits and options, roll back or undo this import.")
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -124,6 +124,12 @@ impl Period {
         (self.from..=self.to).contains(&if self.utc { date.utc } else { date.day })
     }
 
+    /// Returns the date, in the period's time mode, of a flight that begins with `leg`.
+    pub(super) fn date_of(self, leg: &Leg) -> i32 {
+        let date = FlightDate::of(leg);
+        if self.utc { date.utc } else { date.day }
+    }
+
     /// Returns whether the period would include a flight that begins with `leg`.
     pub(super) fn includes_departure(self, leg: &Leg) -> bool {
         self.includes(FlightDate::of_departure(leg))
@@ -144,6 +150,8 @@ pub(super) struct Coverage {
     pub(super) utc: bool,
     /// Whether Rotabase has written the file.
     pub(super) is_export: bool,
+    /// Whether the file is a sheet with the headings of an export. Unlike `is_export`, this changes no match.
+    pub(super) has_export_headings: bool,
     /// Whether the file lacks the legs that SSIM cannot represent.
     pub(super) omits_unwritable: bool,
     /// Whether a flight outside the periods can lack legs, as the rows of a sheet can.
@@ -172,6 +180,11 @@ impl Coverage {
             }
         }
         carriers
+    }
+
+    /// Returns whether the file probably comes from the plan, so that its agreement with an edit is not the carrier's.
+    pub(super) fn may_contain_edits(&self) -> bool {
+        self.is_export || self.has_export_headings
     }
 
     /// Returns whether a period includes the date.

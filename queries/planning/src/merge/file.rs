@@ -9,6 +9,7 @@ use rotabase_ssim::{CarrierBlock, SsimRecord};
 use rotabase_values::error::{Result, SqlError};
 
 use super::commands::{ImportState, MergeSink};
+use super::counts::filed_edits_warning;
 use super::import::{Import, MergedFlight};
 use super::omissions::Omissions;
 use super::options::FileOptions;
@@ -70,9 +71,10 @@ pub(super) fn merge_flights(
             state.take(*flight, merged, output)?;
         }
     }
-    state.rotations(snapshot, cancel, output)?;
+    state.finish(snapshot, cancel, output)?;
 
-    let about_file = [state.tally.deleted_warning(legs), state.tally.filed_edits_warning()];
+    let about_file =
+        [state.tally.deleted_warning(legs), state.tally.files_edits.then(filed_edits_warning)];
     let mut report = state.tally.into_report(Input::File);
     report.warnings.splice(0..0, about_file.into_iter().flatten());
     Ok(MergeReport { omissions, ..report })

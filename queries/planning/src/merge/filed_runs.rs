@@ -174,6 +174,6 @@ pub(super) fn has_same_route(one: &Leg, other: &Leg) -> bool {
     route(one) == route(other)
 }
 
-fn route(leg: &Leg) -> [AirportCode; 2] {
+pub(super) fn route(leg: &Leg) -> [AirportCode; 2] {
     [leg.designator.departure_airport, leg.arrival_airport]
 }

@@ -82,7 +82,6 @@ pub(super) fn compare(
     // A leg that has followed its flight to another day keeps its filed day unless it matches.
     result.filed.sort_by_key(FileLeg::day);
     result.tally.count_designators(&stored.legs, &result.changes);
-    result.count_overruled(stored);
 
     let has_boundary = !options.coverage.periods.is_empty() && !options.coverage.is_export;
     if has_boundary && !result.tally.warnings.concern_boundary() {
@@ -222,7 +221,7 @@ impl Merger<'_> {
                 was_filed,
                 has_new_attributes,
             );
-            self.result.tally.files_edits |= self.options.coverage.is_export
+            self.result.tally.files_edits |= self.options.coverage.may_contain_edits()
                 && known.filed.map_or(!known.is_imported && leg == now.leg, |filed| {
                     agrees_with_edit(&filed.leg, &now.leg, &file.leg)
                         || (has_new_attributes && file.adds_seats_or_terminal_to(filed))
@@ -315,7 +314,7 @@ impl Merger<'_> {
             self.result.tally.counts.cancelled += 1;
             self.result.changes.push((0, LegChange::Cancelled(*now)));
         } else {
-            self.result.tally.files_edits |= self.options.coverage.is_export;
+            self.result.tally.files_edits |= self.options.coverage.may_contain_edits();
         }
     }
 }
@@ -366,41 +365,6 @@ impl FlightMerge {
             {
                 self.tally.warnings.push(&LegWarning::Revived { deleted: *deleted, new: *new });
             }
-        }
-    }
-
-    /// Counts the changes that `overruled_edits()` will list.
-    fn count_overruled(&mut self, stored: &StoredFlight) {
-        if self.changes.is_empty() || (stored.filed.is_empty() && stored.legs.is_empty()) {
-            return;
-        }
-        let filed: FxHashMap<LegId, &Leg> =
-            stored.filed.iter().map(|it| (it.leg.id, &it.leg)).collect();
-        let existing = stored.legs.iter().map(|row| &row.leg).chain(stored.moved.values());
-        let continued: FxHashSet<LegId> =
-            existing.chain(self.filed.iter().map(|it| &it.leg)).map(|leg| leg.id).collect();
-        let deleted: FxHashSet<FlightDesignator> = filed
-            .values()
-            .filter(|leg| !continued.contains(&leg.id))
-            .map(|leg| leg.designator)
-            .collect();
-
-        for (_, change) in &self.changes {
-            let (row, after) = match change {
-                LegChange::Scheduled(leg) => {
-                    if filed.contains_key(&leg.id) || deleted.contains(&leg.designator) {
-                        self.tally.counts.overruled += 1;
-                    }
-                    continue;
-                }
-                LegChange::Rescheduled(row, leg) => (row, Some(leg)),
-                LegChange::Cancelled(row) => (row, None),
-            };
-            // The filed legs lack the ad hoc days, from which a leg can have moved.
-            let origin =
-                stored.origins.get(&row.leg.id).filter(|it| it.flight() == row.leg.flight());
-            let own = stored.refiled.get(&row.leg.id).or_else(|| filed.get(&row.leg.id).copied());
-            self.tally.count_overruled(own.or(origin), &row.leg, after);
         }
     }
 

@@ -78,7 +78,6 @@ pub fn merge_messages(
         snapshot,
         filings: BTreeMap::new(),
         stored: FxHashMap::default(),
-        unfiled: FxHashSet::default(),
         renumbered: FiledAttributes::new(snapshot, cancel),
     };
     let with_zones = snapshot.time_zone_names()?.into_iter().map(|(airport, _)| airport);
@@ -128,7 +127,7 @@ pub fn merge_messages(
         let filing = Some(filing::of(&compared.filed)).filter(|it| *it != before);
         state.take(flight, MergedFlight { compared, before, filing }, output)?;
     }
-    state.rotations(snapshot, cancel, output)?;
+    state.finish(snapshot, cancel, output)?;
 
     state.tally.counts.superseded = report.superseded;
     let ambiguous_dates = std::mem::take(&mut findings.ambiguous_dates);
@@ -257,8 +256,6 @@ struct MessageMerge<'a> {
     snapshot: &'a Snapshot,
     filings: BTreeMap<FlightId, Filing>,
     stored: FxHashMap<LegId, LegRow>,
-    /// The stored legs that the filing of their flight lacks.
-    unfiled: FxHashSet<LegId>,
     renumbered: FiledAttributes,
 }
 
@@ -306,7 +303,6 @@ impl MessageMerge<'_> {
                 let filed = run.map(|it| (it.first_leg(), &it.attributes));
                 let attributes = ExportDefaults::default().resolve(&row.leg, filed);
                 schedule.add(Leg { revision: 1, ..row.leg }, attributes, None, None);
-                self.unfiled.insert(row.leg.id);
             }
             self.stored.insert(row.leg.id, row);
         }
@@ -340,14 +336,9 @@ impl MessageMerge<'_> {
         self.stored.get(&source.leg.id).filter(|row| row.leg.flight() == source.leg.flight())
     }
 
-    fn filed<'s>(&self, source: &'s SourceLeg) -> Option<&'s Leg> {
-        (!self.unfiled.contains(&source.leg.id)).then_some(&source.leg)
-    }
-
     fn cancel(&self, source: &SourceLeg, merge: &mut FlightMerge) {
         let Some(now) = self.stored(source) else { return };
         merge.tally.counts.cancelled += 1;
-        merge.tally.count_overruled(self.filed(source), &now.leg, None);
         merge.changes.push((0, LegChange::Cancelled(*now)));
     }
 
@@ -364,7 +355,6 @@ impl MessageMerge<'_> {
         for stated in legs.iter_mut().filter(|it| it.is_stated) {
             if let Some(source) = stated.source.take_if(|it| self.stored(&sources[*it]).is_none()) {
                 stated.leg.id = sources[source].leg.id;
-                merge.tally.counts.overruled += 1;
                 restored.push(stated.leg);
             }
         }
@@ -450,7 +440,6 @@ impl MessageMerge<'_> {
         if result == now.leg {
             merge.confirmed.push(*now);
         } else {
-            merge.tally.count_overruled(self.filed(source), &now.leg, Some(&result));
             merge.changes.push((0, LegChange::Rescheduled(*now, result)));
         }
         result

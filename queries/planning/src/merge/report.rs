@@ -1,5 +1,6 @@
 //! The results of a merge, apart from its commands.
 
+use rotabase_executor::tables::affected_edits::{Edit, EditOutcome};
 use rotabase_values::error::SqlError;
 use serde::Serialize;
 
@@ -14,12 +15,51 @@ pub struct MergeReport {
     pub released: Vec<String>,
     /// The number of all such legs.
     pub released_count: u64,
+    /// The first legs that `affected_edits()` will list: the kept edits, then the ended ones, then the overruled ones.
+    /// They reveal stored legs.
+    pub affected_edits: Vec<AffectedEdit>,
+    /// The number of all such legs.
+    pub affected_count: u64,
     /// The results that a planner should review. They reveal stored legs.
     pub warnings: Vec<SqlError>,
     /// A substitute for `warnings` that reveals only the number of changes that ASMs suppress, if there are any.
     pub suppression_summary: Option<SqlError>,
     /// The stored legs that the file lacks, if it replaces the schedule.
     pub omissions: Omissions,
+}
+
+/// A planner's edit or deletion that an import has affected.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct AffectedEdit {
+    /// The id of the leg.
+    pub leg_id: String,
+    /// The leg before the import, such as `RB100/02NOV26 FRA-MUC`.
+    pub label: String,
+    /// The overruled columns, or else all edited ones. A deletion has none.
+    pub fields: Vec<&'static str>,
+    /// The effect of the import.
+    pub outcome: EditOutcome,
+}
+
+impl AffectedEdit {
+    pub(super) fn of(edit: &Edit) -> Self {
+        let fields = if edit.before.is_some() { edit.fields.as_slice() } else { &[] };
+        Self {
+            leg_id: edit.id.to_string(),
+            label: edit.leg().label().to_string(),
+            fields: fields.iter().map(|it| it.name()).collect(),
+            outcome: edit.outcome,
+        }
+    }
+
+    /// Describes the planner's change, as `deletion` or `edit of arrival_time`.
+    pub fn description(&self) -> String {
+        if self.fields.is_empty() {
+            return "deletion".to_owned();
+        }
+        format!("edit of {}", self.fields.join(", "))
+    }
 }
 
 /// The numbers of legs and violations that an import has affected.

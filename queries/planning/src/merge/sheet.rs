@@ -10,10 +10,10 @@
 //! A baseline is the same merge without its leg commands, and also matches a row by the id that an ordinary sheet gave
 //! its leg. It skips a workbook's other tables, because their old rows would revert later work.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 
-use rotabase_engine::schedule::{FlightDesignator, FlightId, Leg, LegId};
+use rotabase_engine::schedule::{Carrier, FlightDesignator, FlightId, Leg, LegId};
 use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
 use rotabase_values::error::{Result, SqlError};
@@ -21,7 +21,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::attributes::FiledAttributes;
 use super::commands::{MergeSink, file_flight};
-use super::counts::differs;
+use super::counts::{differs, filed_edits_warning};
 use super::coverage::{Coverage, Period, dates_of, flight_dates};
 use super::file::merge_flights;
 use super::filing::{self, FileLeg, on_day};
@@ -31,7 +31,10 @@ use super::known::movement;
 use super::omissions::FlightList;
 use super::options::FileOptions;
 use super::report::MergeReport;
-use super::sheet_doubts::{warn_of_cut_legs, warn_of_new_legs};
+use super::sheet_doubts::{
+    other_carriers, warn_of_cut_legs, warn_of_earlier_legs, warn_of_inherited_values,
+    warn_of_new_legs,
+};
 use super::sheet_flight::{SheetFlight, SheetLeg, without_attributes};
 use super::warnings::{Input, LegWarnings};
 
@@ -46,6 +49,8 @@ pub struct CompleteSheet {
     pub period: (i32, i32),
     /// Whether these are UTC dates. Otherwise they are days of origin.
     pub utc: bool,
+    /// Whether a sheet has the headings of an export, and so probably contains planners' edits.
+    pub has_export_headings: bool,
     /// Returns the id that an ordinary sheet gives to a new leg.
     pub ordinary_id: fn(&FlightDesignator) -> LegId,
 }
@@ -70,6 +75,11 @@ pub struct SheetMerge<'a> {
     import: Import<'a>,
     period: Period,
     ordinary_id: fn(&FlightDesignator) -> LegId,
+    carriers: BTreeSet<Carrier>,
+    /// The earliest date of the sheet's flights, in the period's time mode.
+    first_date: i32,
+    /// The warnings about the values that rows take from stored legs.
+    inherited: LegWarnings,
     /// The facts that a caller checks before it merges the sheet.
     pub survey: SheetSurvey,
 }
@@ -86,16 +96,26 @@ impl<'a> SheetMerge<'a> {
         let coverage = Coverage {
             periods: vec![period],
             utc: sheet.utc,
+            has_export_headings: sheet.has_export_headings,
             is_partial_outside: true,
             ..Coverage::default()
         };
         let flights = || sheet.legs.chunk_by(|one, next| one.leg.flight() == next.leg.flight());
-        let coverages = flights().map(|it| (it[0].leg.carrier(), coverage.clone())).collect();
+        let carriers: BTreeSet<Carrier> = flights().map(|it| it[0].leg.carrier()).collect();
+        let coverages = carriers.iter().map(|it| (*it, coverage.clone())).collect();
 
         let options = FileOptions { overwrite, replace: true };
         let import = Import::covering(snapshot, cancel, options, coverages)?;
-        let mut this =
-            Self { import, period, ordinary_id: sheet.ordinary_id, survey: SheetSurvey::default() };
+        let mut this = Self {
+            import,
+            period,
+            ordinary_id: sheet.ordinary_id,
+            carriers,
+            first_date: i32::MAX,
+            inherited: LegWarnings::default(),
+            survey: SheetSurvey::default(),
+        };
+
         let mut attributes = FiledAttributes::new(snapshot, cancel);
         for legs in flights() {
             cancel.check()?;
@@ -117,7 +137,13 @@ impl<'a> SheetMerge<'a> {
         let mut legs = rows.legs(&|row, nearest| sources.get(&row).or(nearest).cloned());
 
         for (date, leg) in dates_of(&legs).into_iter().zip(&mut legs) {
-            leg.record = rows.line_of(leg);
+            let (row, nearest) = rows.row_of(leg);
+            if let Some(source) = sources.get(&leg.record).or(nearest) {
+                warn_of_inherited_values(row, leg, &source.leg, &mut self.inherited);
+            }
+
+            leg.record = row.line;
+            self.first_date = self.first_date.min(self.period.date_of(&leg.leg));
             self.survey.legs += 1;
             if !self.period.includes(date) {
                 self.survey.outside.add(&leg.leg);
@@ -200,13 +226,20 @@ impl<'a> SheetMerge<'a> {
         let mut inspect = |flight: FlightId, merged: &MergedFlight| {
             merged.cancelled().try_for_each(check_cancelled)?;
             warn_of_cut_legs(self.period, merged, &mut doubts);
+            warn_of_earlier_legs(self.period, self.first_date, merged, &mut doubts);
             warn_of_new_legs(self.import.snapshot, self.period, flight, merged, &mut doubts)
         };
 
         let mut report =
             merge_flights(&self.import, self.survey.legs, threads, output, &mut inspect)?;
+        doubts.add(self.inherited.clone());
         report.warnings.splice(0..0, doubts.into_errors(Input::File));
         Ok(report)
+    }
+
+    /// Returns the carriers that have filed legs in the period, but no row in the sheet.
+    pub fn other_carriers(&self) -> Result<Vec<Carrier>> {
+        other_carriers(self.import.snapshot, self.import.cancel, self.period, &self.carriers)
     }
 
     /// Sends only the filings of the merge. Returns the legs that then count as edited, deleted or entered by a planner,
@@ -216,11 +249,15 @@ impl<'a> SheetMerge<'a> {
         output: &mut dyn MergeSink,
     ) -> Result<(FlightList, Vec<SqlError>)> {
         let (mut edited, mut doubts) = (FlightList::default(), LegWarnings::default());
+        let mut files_edits = false;
         for flight in self.import.flights()? {
             self.import.cancel.check()?;
             let mut merged = self.import.flight(flight)?;
             self.match_by_id(&mut merged)?;
             warn_of_new_legs(self.import.snapshot, self.period, flight, &merged, &mut doubts)?;
+
+            // Without an earlier filing, no leg counts as edited yet.
+            files_edits |= merged.compared.tally.files_edits && !merged.before.is_empty();
 
             merged.cancelled().for_each(|leg| edited.add(leg));
             for leg in self.import.unfiled_legs(flight, &merged)? {
@@ -238,7 +275,9 @@ impl<'a> SheetMerge<'a> {
                 output.send(0, file_flight(flight, &merged.before, filing))?;
             }
         }
-        Ok((edited, doubts.into_errors(Input::File).collect()))
+
+        let warnings = files_edits.then(filed_edits_warning).into_iter();
+        Ok((edited, warnings.chain(doubts.into_errors(Input::File)).collect()))
     }
 
     /// Files each unmatched row of a baseline for the leg that it once created, whose airports a planner has edited since.

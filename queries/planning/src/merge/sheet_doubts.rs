@@ -1,16 +1,21 @@
-//! Finds the legs that a complete sheet probably doubles, or cuts from their through flight. The merge stays as it is.
+//! Finds the legs that a complete sheet probably doubles, cuts from their through flight, or gives the values of another
+//! flight. The merge stays as it is.
 
-use rotabase_engine::schedule::{FlightId, Leg, LegId};
+use std::collections::BTreeSet;
+
+use rotabase_engine::schedule::{Carrier, FiledLegs, Filing, FlightId, Leg, LegField, LegId};
+use rotabase_executor::exec::Cancel;
 use rotabase_projection::Snapshot;
-use rotabase_ssim::is_far_apart;
+use rotabase_ssim::{SsimDetails, is_far_apart};
 use rotabase_values::datetime::HOUR;
 use rotabase_values::error::Result;
 use rustc_hash::FxHashSet;
 
 use super::coverage::Period;
 use super::filed_runs::has_same_route;
-use super::filing::on_day;
+use super::filing::{FileLeg, malformed, on_day};
 use super::import::MergedFlight;
+use super::sheet_flight::SheetLeg;
 use super::warnings::{LegWarning, LegWarnings};
 
 /// The longest stop across which the reader of sheets joins two rows into a through flight.
@@ -27,6 +32,18 @@ pub(super) fn warn_of_cut_legs(period: Period, merged: &MergedFlight, warnings: 
         if let Some(previous) = previous.filter(|it| period.includes_departure(it)) {
             warnings.push(&LegWarning::CutOff { cancelled: *cancelled, previous });
         }
+    }
+}
+
+/// Warns about the cancelled legs before the `first` date of a sheet, which may only omit the days that have passed.
+pub(super) fn warn_of_earlier_legs(
+    period: Period,
+    first: i32,
+    merged: &MergedFlight,
+    warnings: &mut LegWarnings,
+) {
+    for cancelled in merged.cancelled().filter(|it| period.date_of(it) < first) {
+        warnings.push(&LegWarning::BeforeFirstDate { cancelled: *cancelled, first });
     }
 }
 
@@ -62,6 +79,79 @@ pub(super) fn warn_of_new_legs(
         }
     }
     Ok(())
+}
+
+/// Warns if a `row` has become `leg` with values that belong to the other route of its `source`.
+pub(super) fn warn_of_inherited_values(
+    row: &SheetLeg,
+    leg: &FileLeg,
+    source: &Leg,
+    warnings: &mut LegWarnings,
+) {
+    if has_same_route(&leg.leg, source) {
+        return;
+    }
+
+    let mut values = Vec::new();
+    // A new leg would get the type J too.
+    if row.lacks(LegField::ServiceType) && source.service_type.as_str() != "J" {
+        values.push(format!("the service type {}", source.service_type));
+    }
+    if row.lacks(LegField::OperatingCarrier)
+        && let Some(carrier) = source.operating_carrier
+    {
+        values.push(format!("the operating carrier {carrier}"));
+    }
+    let code_shares = leg.decoded().map(|it| SsimDetails::of(&it).code_shares).unwrap_or_default();
+    if !code_shares.is_empty() {
+        values.push(format!("the code shares {}", code_shares.join(", ")));
+    }
+
+    if !values.is_empty() {
+        warnings.push(&LegWarning::Inherited { leg: leg.leg, source: *source, values });
+    }
+}
+
+/// Returns the carriers other than the `stated` ones that have filed legs in a period. One of them can be a typing error
+/// of the previous version, whose flights this one does not cancel.
+pub(super) fn other_carriers(
+    snapshot: &Snapshot,
+    cancel: &Cancel,
+    period: Period,
+    stated: &BTreeSet<Carrier>,
+) -> Result<Vec<Carrier>> {
+    let mut filed = BTreeSet::new();
+    let mut visit = |carrier: Carrier, filing: &Filing| -> Result<()> {
+        cancel.check()?;
+        if stated.contains(&carrier) || filed.contains(&carrier) {
+            return Ok(());
+        }
+
+        let runs = filing.effective_legs().map_err(malformed)?;
+        let mut dates = runs.iter().flat_map(FiledLegs::dated).map(|leg| period.date_of(&leg));
+        if dates.any(|it| (period.from..=period.to).contains(&it)) {
+            filed.insert(carrier);
+        }
+        Ok(())
+    };
+
+    let mut visited = Ok(());
+    snapshot.each_filing(&mut |flight, filing| {
+        if visited.is_ok() {
+            visited = visit(flight.carrier, filing);
+        }
+    })?;
+    visited?;
+
+    // Deleting the mistyped flights leaves their filings, but must end the notice.
+    let margin = i32::from(period.utc);
+    let mut carriers = Vec::new();
+    for carrier in filed {
+        if snapshot.has_legs_between(carrier, period.from - margin, period.to + margin)? {
+            carriers.push(carrier);
+        }
+    }
+    Ok(carriers)
 }
 
 fn resembles(one: &Leg, other: &Leg) -> bool {

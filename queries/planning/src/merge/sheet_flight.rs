@@ -34,7 +34,7 @@ pub struct SheetLeg {
 }
 
 impl SheetLeg {
-    fn lacks(&self, field: LegField) -> bool {
+    pub(super) fn lacks(&self, field: LegField) -> bool {
         self.missing.contains(&field)
     }
 
@@ -259,9 +259,10 @@ impl<'a> SheetFlight<'a> {
         legs
     }
 
-    /// Returns the line of one of [`Self::legs`].
-    pub(super) fn line_of(&self, leg: &FileLeg) -> u64 {
-        self.row(leg).read.line
+    /// Returns the row of one of [`Self::legs`], and its nearest filed leg.
+    pub(super) fn row_of(&self, leg: &FileLeg) -> (&'a SheetLeg, Option<&'a FileLeg>) {
+        let row = self.row(leg);
+        (row.read, row.nearest.map(|it| it.own))
     }
 
     fn row(&self, leg: &FileLeg) -> &Row<'a> {

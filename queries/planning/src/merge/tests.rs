@@ -136,13 +136,7 @@ fn planner_edits_are_kept_where_the_file_is_unchanged() {
         compared.tally,
         ImportCounts {
             deleted: 1,
-            ..tally(LegCounts {
-                same: 1,
-                retimed: 3,
-                kept: 2,
-                overruled: 1,
-                ..LegCounts::default()
-            })
+            ..tally(LegCounts { same: 1, retimed: 3, kept: 2, ..LegCounts::default() })
         }
     );
     assert_eq!(legs, [file[0], Leg { aircraft_type: now[1].aircraft_type, ..file[2] }, file[3]]);

@@ -82,6 +82,12 @@ pub(super) enum LegWarning {
     Displaced { leg: Leg, new: Leg, carried: Carried },
     /// The file has the flight of a deleted leg's night on another day of origin.
     Revived { deleted: Leg, new: Leg },
+    /// An edited or deleted leg matches a `new` one with another route.
+    OtherRoute { leg: Leg, new: Leg, carried: Carried },
+    /// The input cancels a deleted leg, and adds a `new` one that flies its route within a day.
+    Returning { deleted: Leg, new: Leg },
+    /// A row of a sheet takes the described `values` from a leg with another route.
+    Inherited { leg: Leg, source: Leg, values: Vec<String> },
     /// An ASM adds a flight that already departs on the other side of local midnight.
     DoubledByAsm { added: Leg, other: Leg },
     /// A retiming has put a leg and the ASM of another flight on one day of origin.
@@ -92,6 +98,8 @@ pub(super) enum LegWarning {
     Split { previous: Leg, next: Leg },
     /// A sheet omits only the part of a through flight that departs after its period.
     CutOff { cancelled: Leg, previous: Leg },
+    /// A sheet cancels a leg before its `first` date.
+    BeforeFirstDate { cancelled: Leg, first: i32 },
     /// A sheet adds a leg that departs outside its period, where another file has already filed it.
     InBothPeriods { added: Leg, outside: Leg },
     /// An ASM takes precedence over a change.
@@ -106,11 +114,15 @@ enum Topic {
     Deletion,
     Midnight,
     Displacement,
+    OtherRoute,
+    Returning,
+    Inherited,
     Doubling,
     Precedence,
     Unmatched,
     ThroughFlight,
     BothPeriods,
+    LateStart,
 }
 
 impl LegWarning {
@@ -130,10 +142,14 @@ impl LegWarning {
             Self::Incomplete { .. } => Topic::Deletion,
             Self::Redated { .. } | Self::SharesAdHocDay(_) => Topic::Midnight,
             Self::Displaced { .. } | Self::Revived { .. } => Topic::Displacement,
+            Self::OtherRoute { .. } => Topic::OtherRoute,
+            Self::Returning { .. } => Topic::Returning,
+            Self::Inherited { .. } => Topic::Inherited,
             Self::DoubledByAsm { .. } => Topic::Doubling,
             Self::Suppressed(_) => Topic::Precedence,
             Self::Unmatched { .. } => Topic::Unmatched,
             Self::Split { .. } | Self::CutOff { .. } => Topic::ThroughFlight,
+            Self::BeforeFirstDate { .. } => Topic::LateStart,
             Self::InBothPeriods { .. } => Topic::BothPeriods,
         }
     }
@@ -188,6 +204,15 @@ impl LegWarning {
             Self::Revived { deleted, new } => {
                 (deleted, format!("is deleted, but {} operates that night", without_id(new)))
             }
+            Self::OtherRoute { leg, new, carried } => {
+                (leg, format!("{} as {}", carried.as_kept(), without_id(new)))
+            }
+            Self::Returning { deleted, new } => {
+                (deleted, format!("was deleted, and {} is new", without_id(new)))
+            }
+            Self::Inherited { leg, source, values } => {
+                (leg, format!("inherits {} from {}", values.join(" and "), source.label()))
+            }
             Self::DoubledByAsm { added, other } => {
                 (added, format!("is new, and {} operates too", without_id(other)))
             }
@@ -204,6 +229,9 @@ impl LegWarning {
                 cancelled,
                 format!("is cancelled, because the file ends with {}", previous.label()),
             ),
+            Self::BeforeFirstDate { cancelled, first } => {
+                (cancelled, format!("is cancelled, and the file begins on {}", date(*first)))
+            }
             Self::Suppressed(change) => return change.to_string(),
         };
 
@@ -219,6 +247,8 @@ impl LegWarning {
                 | Self::Doubled { .. }
                 | Self::Incomplete { .. }
                 | Self::DoubledByAsm { .. }
+                | Self::Inherited { .. }
+                | Self::Returning { .. }
                 | Self::Split { .. }
                 | Self::InBothPeriods { .. }
                 | Self::Displaced { carried: Carried::Asm, .. }
@@ -297,6 +327,22 @@ impl Topic {
                 "These stay with the day of origin, which can now be the flight of another night. \
                  Check these days and the adjacent ones.",
             ),
+            Self::OtherRoute => (
+                "edits or deletions pass to flights with another route",
+                "They stay with the flight number and day. If the number now denotes another flight, \
+                 give these legs the values in filed_legs, and insert the deleted ones.",
+            ),
+            Self::Returning => (
+                "deleted flights may operate again under another number or day",
+                "A deletion ends when the carrier cancels the leg, and does not pass to a new leg. \
+                 Delete the new legs if they are the same flights.",
+            ),
+            Self::Inherited => (
+                "rows inherit values from legs with another route",
+                "A missing column repeats the values of the flight number and day. \
+                 If the number now denotes another flight, add the columns Service type and \
+                 Operating carrier, and change the code shares with an SSIM file or a message.",
+            ),
             Self::Doubling => (
                 "an ASM adds a flight that already departs on the other side of local midnight",
                 "If the ASM was meant as a retiming, delete one of the legs, \
@@ -311,6 +357,11 @@ impl Topic {
                 "the boundary of the period cuts through flights",
                 "If these flights still continue, undo the import. Put all legs of a flight \
                  into the file that has its first leg, even if they depart after the period.",
+            ),
+            Self::LateStart => (
+                "the import cancels legs before the file's earliest date",
+                "If the file only omits past days, \
+                 undo the import and begin the period on the file's earliest date.",
             ),
             Self::BothPeriods => (
                 "the file adds legs that the adjacent period already has",

@@ -6,7 +6,7 @@ mod season;
 mod text;
 
 #[doc(inline)]
-pub use rotabase_queries::planning::merge::LegCounts;
+pub use rotabase_queries::planning::merge::{AffectedEdit, EditOutcome, LegCounts};
 use serde::Serialize;
 
 pub(crate) use self::season::Remedies;
@@ -315,6 +315,9 @@ pub struct ImportOutcome {
     pub released: Listed<String>,
     /// The registrations that messages name. An import does not assign them.
     pub unassigned_registrations: Listed<String>,
+    /// The legs that `affected_edits()` lists after the commit: the kept edits, then the ended ones, then the overruled
+    /// ones. A role that cannot read `legs` gets only their number.
+    pub affected_edits: Listed<AffectedEdit>,
 }
 
 /// The days of origin of one flight that an export of schedule messages changes.
@@ -353,6 +356,7 @@ mod tests {
             counts,
             released: Listed::default(),
             unassigned_registrations: Listed::default(),
+            affected_edits: Listed::default(),
         };
 
         assert_eq!(

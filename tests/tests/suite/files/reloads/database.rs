@@ -25,6 +25,8 @@ pub(super) type Legs = BTreeMap<String, Leg>;
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Report {
     pub(super) overruled: usize,
+    /// The number of all affected edits.
+    pub(super) affected: usize,
     /// The detail of the warning about moved legs.
     pub(super) moves: String,
     /// The detail of the warning about the boundary of the period.
@@ -82,6 +84,10 @@ impl Database {
         let notices = self.client.notices();
         let mut clauses = notices.iter().flat_map(|it| it.message().split("; "));
         let count = clauses.find_map(|it| it.strip_suffix(" with planners' edits overruled"));
+        let prefix = "the import affects planners' edits of ";
+        let affected = notices.iter().find_map(|it| it.message().strip_prefix(prefix));
+        let affected = affected.and_then(|it| it.split(' ').next());
+
         let topics = [
             "moved to another day",
             "across the boundary",
@@ -97,6 +103,7 @@ impl Database {
         });
         Report {
             overruled: count.map_or(0, |it| it.parse().unwrap()),
+            affected: affected.map_or(0, |it| it.replace(',', "").parse().unwrap()),
             moves,
             boundary,
             midnight,
@@ -122,6 +129,10 @@ impl Database {
     /// Returns the filed legs. Two flights can file the same id.
     pub(super) async fn filed(&self) -> Vec<(String, Leg)> {
         self.client.0.query(&self.filed, &[]).await.unwrap().iter().map(leg_of).collect()
+    }
+
+    pub(super) async fn last_change(&self) -> String {
+        self.client.rows(LAST_CHANGE).await.concat()
     }
 
     /// Returns the ids of the legs whose edits the latest change has overruled.

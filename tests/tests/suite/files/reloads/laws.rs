@@ -109,7 +109,7 @@ impl Airline {
             self.correct_days_of_origin(&edited).await;
         }
         let file = self.file_around(days);
-        self.database.load(&file, "(REPLACE)").await;
+        self.load_and_check(&file, "(REPLACE)").await;
 
         let agreed = self.database.legs().await;
         let [was, is] = [&edited, &agreed].map(|legs| {
@@ -190,7 +190,7 @@ impl Airline {
 
         let periods = if gap == 0 { vec![(first.0, second.1)] } else { parts.to_vec() };
         let file = self.file(mode, &periods);
-        let counted = self.database.load(&file, options).await;
+        let counted = self.load_and_check(&file, options).await;
         let after = self.database.legs().await;
         self.check_outside(&before, &after, mode, &periods);
         self.check_added(&before, &after, mode, &periods);
@@ -234,7 +234,7 @@ impl Airline {
         let legs = self.database.legs().await;
         self.database.run("ROLLBACK").await;
 
-        self.database.load(&utc, "(REPLACE)").await;
+        self.load_and_check(&utc, "(REPLACE)").await;
         self.require_legs("law 6: UTC equals local time", &legs).await;
     }
 
@@ -242,7 +242,7 @@ impl Airline {
     async fn check_same_file(&mut self, file: &str, options: &str) {
         self.steps.push("the same file again".to_owned());
         let before = Before::read(&self.database).await;
-        let counted = self.database.load(file, options).await;
+        let counted = self.load_and_check(file, options).await;
         let after = self.database.legs().await;
         self.check_edits(&before, &after, counted).await;
 
@@ -376,7 +376,10 @@ impl Airline {
         let firsts = Before::read(&self.database).await.firsts.into_iter();
         self.hidden.extend(firsts.flat_map(BTreeMap::into_values).filter(|it| it.number == number));
         self.steps.push(format!("{message:?}"));
-        self.database.send(message, "(ON_ERROR ignore)").await;
+
+        let before = self.baseline().await;
+        let report = self.database.send(message, "(ON_ERROR ignore)").await;
+        self.check_affected_edits(&before, &report).await;
     }
 
     pub(super) async fn edit(&mut self, edit: &Edit) {

@@ -1,6 +1,7 @@
 //! The laws of SSIM reloads in `docs/reference/ssim.md`, on generated schedules and on real seasons.
 
 mod absences;
+mod affected_edits;
 mod cases;
 mod database;
 mod edit;

@@ -159,7 +159,7 @@ async fn two_files_that_agree_with_a_series_keep_its_other_edits() {
                 leg.day = leg.local_date();
             }
             assert_eq!(it.legs().await, expected, "{action:?} {periods:?}");
-            assert_eq!(later, Report::default());
+            assert_eq!(later, Report { affected: 4, ..Report::default() });
         }
     }
 }

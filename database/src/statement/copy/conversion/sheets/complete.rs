@@ -64,12 +64,14 @@ pub(crate) fn take_flights(
     cancel: &Cancel,
 ) -> Result<CompleteSheet> {
     let (mut legs, mut utc) = (Vec::new(), true);
+    let mut has_export_headings = false;
     for sheet in &mut report.sheets {
         let Some(rows) = import.sheets.iter().find(|it| it.sheet == sheet.index) else { continue };
         let name = sheet.name.as_deref();
         if rows.table.has_legs() {
             read_legs(rows, &mut legs, cancel).map_err(|error| in_sheet(name, error))?;
             utc &= rows.has_utc_dates;
+            has_export_headings |= rows.export.has_headings;
             sheet.counts = Counts::stored(u64::try_from(rows.count()).unwrap_or(u64::MAX), 0, 0);
         } else if period.is_baseline {
             let notice = error!(SUCCESSFUL_COMPLETION, "a baseline does not store this table");
@@ -94,6 +96,7 @@ pub(crate) fn take_flights(
         legs,
         period: (day(from)?, day(to)?),
         utc,
+        has_export_headings,
         ordinary_id: |designator| LegId(leg_id(designator, 0)),
     })
 }
