@@ -1,11 +1,12 @@
 //! Complete schedules in workbooks, in the import form and through its routes.
 
 use rotabase_tests::browser::Browser;
+use rotabase_tests::http;
 
 use super::files::{assert_rejected, upload};
 use super::import_page::choose;
 use super::sheets::workbook;
-use super::{asked, empty, enter, keep_picture};
+use super::{CLOSE, asked, empty, enter, keep_picture};
 
 const HEADINGS: &str = "Flight,Date,From,To,STD (local),STA (local)";
 const COMPLETE: &str = "complete=2027-11-01/2027-11-07";
@@ -75,6 +76,32 @@ fn a_save_without_a_preview_has_the_cancellation_limit() {
     assert_rejected(&load("", &[1]), "22P04", "would cancel");
     assert_eq!(load("cancel_limit=2", &[1]).status, 200);
     assert_eq!(asked(&server, "SELECT flight_number FROM legs"), "1");
+}
+
+#[test]
+fn a_preview_lists_the_affected_edits_and_the_other_carriers() {
+    let (server, client) = empty();
+    let first = sheet(&[1, 2, 3]) + "LH1,2027-11-01,FRA,MUC,08:00,09:00";
+    assert_eq!(upload(&client, COMPLETE, first.as_bytes()).status, 200);
+    asked(&server, "DELETE FROM legs WHERE flight_number = 2");
+    asked(&server, "UPDATE legs SET aircraft_type = '321' WHERE flight_number = 3");
+
+    let next = sheet(&[1]) + "RB3,2027-11-03,FRA,MUC,08:30,09:30";
+    let headers = [("Cookie", client.cookie.as_str()), ("Sec-Fetch-Site", "same-origin"), CLOSE];
+    let path = format!("/data/load?format=auto&preview=true&{COMPLETE}");
+    let page = http::ask(client.port, "POST", &path, &headers, next.as_bytes()).body;
+
+    // The page folds the remarks about the reading away.
+    let visible = page.split("How the file was read").next().unwrap();
+    assert!(visible.contains("other carriers in the period: LH"), "{page}");
+    for expected in [
+        "2 edited or deleted legs",
+        "RB2/02NOV27 FRA-MUC</b></td><td>deletion</td><td>Ended",
+        "RB3/03NOV27 FRA-MUC</b></td><td>edit of aircraft type</td><td>Kept",
+    ] {
+        assert!(page.contains(expected), "{expected}: {page}");
+    }
+    assert!(!page.contains("affected_edits()"), "{page}");
 }
 
 /// Sets an option of the form, once the previous preview is complete.

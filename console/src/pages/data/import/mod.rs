@@ -1,5 +1,6 @@
 //! Previews or saves a file import from the Data page, and renders the result.
 
+mod affected_edits;
 mod columns;
 mod flights;
 mod overruled;
@@ -13,7 +14,7 @@ use axum::extract::Query;
 use axum::response::{IntoResponse, Response};
 use maud::{Markup, html};
 use rotabase_database::session::inspection::Side;
-use rotabase_database::session::outcome::{Figure, Outcome};
+use rotabase_database::session::outcome::{Figure, ImportOutcome, Outcome};
 use rotabase_database::session::{Cause, Session, Severity, TypedNotice};
 use rotabase_queries::error::{Remedy, SqlError, SqlState};
 use rotabase_sheets::tables::Table;
@@ -301,7 +302,8 @@ async fn apply(
     upload.check_connected()?;
     let (flights, notices) = (before.zip(after), session.take_typed_notices());
     let series = flights.as_ref().map(|(before, after)| flights::changes(before, after));
-    let checksum = checksum(&(rows, &effects.counts, series, &overruled, &violations));
+    let affected = import_outcome(&notices).map(|it| &it.affected_edits);
+    let checksum = checksum(&(rows, &effects.counts, series, &overruled, affected, &violations));
     let preview = Preview {
         departed: effects.departed,
         violations,
@@ -318,6 +320,13 @@ async fn apply(
             preview.breaches = breaches;
         }
     }))
+}
+
+fn import_outcome(notices: &[TypedNotice]) -> Option<&ImportOutcome> {
+    notices.iter().find_map(|it| match it.outcome.as_deref() {
+        Some(Outcome::Import(import)) => Some(import),
+        _ => None,
+    })
 }
 
 /// Renders the result. `board` is the page that the script opens next.
@@ -362,6 +371,7 @@ fn render(
             @if summary.is_some() { (other_tables(report)) }
             @if let Some(preview) = preview { (missing_airports::form(&preview.missing_airports)) }
             (render_notices(notices, report, preview))
+            @if let Some(import) = import_outcome(notices) { (affected_edits::render(import)) }
             @if let Some(Preview { violations, breaches, flights, overruled, checksum, .. }) = preview {
                 input type="hidden" name="seen" value=(checksum);
                 (overruled::render(overruled))
@@ -409,13 +419,18 @@ fn render_notices(notices: &[TypedNotice], report: &Report, preview: Option<&Pre
         |it: &TypedNotice| it.notice.error.table.as_deref() == Some("unregistered_airports");
     // These notices recommend SQL statements, for which the console has pages.
     let is_for_sql = |it: &TypedNotice| {
-        matches!(it.notice.error.table.as_deref(), Some("schedule_findings" | "known_airports"))
+        matches!(
+            it.notice.error.table.as_deref(),
+            Some("schedule_findings" | "known_airports" | "affected_edits")
+        )
     };
-    // The figures and the columns repeat most notices about sheets. One with a hint needs attention.
+    // The figures and the columns repeat most notices about sheets. One with a hint needs attention, and so
+    // does the one about other carriers.
     let is_harmless = |it: &&TypedNotice| {
         let is_about_sheets = !report.sheets.is_empty() && it.outcome.is_none();
-        let is_plain_notice =
-            it.notice.severity != Severity::Warning && it.notice.error.hint.is_none();
+        let is_plain_notice = it.notice.severity != Severity::Warning
+            && it.notice.error.hint.is_none()
+            && it.notice.error.column.as_deref() != Some("carrier");
         Topic::Reading.is_of(&it.notice.error) || (is_about_sheets && is_plain_notice)
     };
     let (readings, shown): (Vec<_>, Vec<_>) = notices
