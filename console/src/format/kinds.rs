@@ -2,23 +2,36 @@
 
 use std::sync::LazyLock;
 
+use rotabase_database::unstable::{TURN_RULES, TurnRule};
 use serde::Serialize;
 
 /// All kinds, in the order in which pages list them.
 pub(crate) static KINDS: LazyLock<Vec<ViolationKind>> = LazyLock::new(|| {
+    let mut kinds = kinds_with_own_marks();
+    for rule in TURN_RULES {
+        if kinds.iter().all(|it| it.kind != rule.kind) {
+            kinds.push(ViolationKind::of_turn(rule));
+        }
+    }
+    kinds
+});
+
+/// Returns the kinds that have their own wording and mark. A turn rule needs no entry here.
+fn kinds_with_own_marks() -> Vec<ViolationKind> {
     vec![
         ViolationKind {
             title: "Below minimum ground time",
             nouns: ["short turn", "short turns"].map(String::from),
-            is_turn: true,
+            sign: '▲',
             has_fixes: true,
-            ..ViolationKind::new("ground_time", "Ground time", '▲', Colour::Orange)
+            ..ViolationKind::of_turn(&TurnRule::GROUND_TIME)
         },
         ViolationKind {
             nouns: ["station mismatch", "station mismatches"].map(String::from),
-            is_turn: true,
+            sign: '≠',
+            colour: Colour::Red,
             has_fixes: true,
-            ..ViolationKind::new("continuity", "Station mismatch", '≠', Colour::Red)
+            ..ViolationKind::of_turn(&TurnRule::CONTINUITY)
         },
         ViolationKind {
             title: "Duplicate flight number",
@@ -39,7 +52,7 @@ pub(crate) static KINDS: LazyLock<Vec<ViolationKind>> = LazyLock::new(|| {
             ..ViolationKind::new("maintenance", "Maintenance", '×', Colour::Red)
         },
     ]
-});
+}
 
 /// The wording and the mark of one kind of violation.
 #[derive(Debug, Serialize)]
@@ -78,6 +91,10 @@ impl ViolationKind {
             is_turn: false,
             has_fixes: false,
         }
+    }
+
+    fn of_turn(rule: &TurnRule) -> Self {
+        Self { is_turn: true, ..Self::new(rule.kind, rule.label, '!', Colour::Orange) }
     }
 
     pub(crate) fn find(kind: &str) -> Option<&'static Self> {
