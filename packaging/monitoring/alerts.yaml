@@ -127,6 +127,12 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanize1024 }}B of disk left"
+      - alert: RotabaseDiskHangs
+        expr: rotabase_sync_wait_seconds >= 10
+        labels: { severity: critical }
+        annotations:
+          summary: "A write of {{ $labels.instance }} has waited {{ $value | humanizeDuration }} for its sync"
+          description: Check the node's disk or volume. Follow "Hung disk" in the manual's recovery page.
       - alert: RotabaseBackupMissing
         # A node reports only the backups that it has served since its start, so the rule searches the stored samples of
         # all nodes for a recent backup. The absence of one counts once a node reports an old backup, or once the job has

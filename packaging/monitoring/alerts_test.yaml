@@ -180,6 +180,18 @@ tests:
       - { expr: *firing, eval_time: 20m, exp_samples: [] }
       - { expr: *firing, eval_time: 26m, exp_samples: [{ labels: '{alertname="RotabaseArchiveFailing"}', value: 1 }] }
 
+  - name: One disk hangs for five minutes, and another is only slow
+    interval: 1m
+    input_series:
+      - { series: 'rotabase_sync_wait_seconds{job="hangs", instance="a"}', values: "0x4 30+60x4 0x10" }
+      - { series: 'rotabase_sync_wait_seconds{job="slow", instance="a"}', values: "3x20" }
+    promql_expr_test:
+      - expr: 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - { labels: '{alertname="RotabaseDiskHangs", job="hangs"}', value: 1 }
+      - { expr: *firing, eval_time: 12m, exp_samples: [] }
+
   - name: Elections repeat in one cluster, and two nodes of another crash
     interval: 1m
     input_series:

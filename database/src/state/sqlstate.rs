@@ -163,6 +163,7 @@ pub(crate) fn excluded(exclusion: &Exclusion) -> SqlError {
         Exclusion::Outdated(_) => "node cannot accept statements: its data directory is outdated",
         Exclusion::Diverged(_) => "node is out of service: its log differs from another member's",
         Exclusion::Displaced(_) => "node is out of service: a clone has taken its place",
+        Exclusion::HungDisk => "node is out of service: its disk hangs",
     };
     SqlError::new(SqlState::CANNOT_CONNECT_NOW, message)
         .with_detail(sentence(&exclusion.to_string()))

@@ -27,6 +27,7 @@
 //! 0 . "moves"                          in cluster/: the number of changes of that address, as a varint
 //! 0 . "peer_moves"                     in cluster/: count, then each node and its highest number of moves, as varints
 //! 0 . "rolled_back", "outdated"        in cluster/: the address of the peer that revealed this state of the directory
+//! 0 . "test_sync"                      empty: written to show a peer that this node's disk works
 //! 0 . "node_type"                      2: this is the log of a write node
 //! shard u16 . "placed_replica"         on a write node that stores the shard: replica id . index of a committed
 //!                                      membership that includes it, as varints

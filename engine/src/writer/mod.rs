@@ -143,6 +143,15 @@ pub enum SubmitError {
     Failed(StoreError),
 }
 
+/// The numbers of tasks with a callback since the writer was created. They complete in the order of their submission.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SyncProgress {
+    /// The tasks that the writer has accepted.
+    pub submitted: u64,
+    /// The tasks that have become durable or have failed.
+    pub completed: u64,
+}
+
 /// The group-commit writer of a log store.
 pub struct LogWriter {
     shared: Arc<WriterState>,
@@ -195,6 +204,7 @@ struct Queue {
     /// The number of tasks accepted so far. `rested` is its value at the last idle flush.
     accepted: u64,
     rested: u64,
+    progress: SyncProgress,
     /// These three flags show whether a thread is writing a batch, syncing, or writing derived data.
     writing: bool,
     syncing: bool,
@@ -339,6 +349,11 @@ impl LogWriter {
         self.shared.syncs.load(Ordering::Relaxed)
     }
 
+    /// Returns the progress of the tasks that wait for a sync.
+    pub fn progress(&self) -> SyncProgress {
+        self.shared.queue.lock().progress
+    }
+
     /// Returns the error that poisoned the store, if any.
     pub fn failure(&self) -> Option<StoreError> {
         self.shared.queue.lock().failed.clone()
@@ -414,6 +429,7 @@ impl WriterState {
         queue.bytes += pending.bytes;
         let is_due =
             pending.done.is_some() || queue.bytes - queue.derived.bytes >= derived_bytes_max();
+        queue.progress.submitted += u64::from(pending.done.is_some());
         queue.tasks.push_back(pending);
         queue.accepted += 1;
         queue.due |= is_due;
@@ -543,7 +559,7 @@ impl WriterState {
         }
 
         // Mark the entries as durable before their callbacks run, so that a notified caller sees the new marks.
-        let mut released = 0;
+        let (mut released, mut completed) = (0, 0);
         let mut derived = Derived::default();
         for written in batches {
             released += written.bytes;
@@ -553,12 +569,14 @@ impl WriterState {
             }
             for done in written.done {
                 done(result.clone());
+                completed += 1;
             }
         }
 
         // Derived data becomes writable only now, so that it never reaches the disk before its log entries.
         let mut queue = self.queue.lock();
         queue.derived.append(derived);
+        queue.progress.completed += completed;
         self.release(queue, released);
         true
     }

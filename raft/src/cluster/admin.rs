@@ -79,6 +79,8 @@ pub enum AdminRequest {
     },
     /// Return the node's clock reading and whether its disk is full. Older nodes reject this request.
     Condition,
+    /// Write and sync a record in each store, for a member whose own disk hangs. Older nodes reject this request.
+    TestSync,
     /// Return entries of a shard's log, for a member that is repairing its own.
     Rows {
         /// The shard to read.
@@ -311,6 +313,7 @@ impl Inner {
             }
             AdminRequest::Status => Ok(AdminResponse::Status(self.status())),
             AdminRequest::Condition => Ok(AdminResponse::Condition(self.condition())),
+            AdminRequest::TestSync => self.disks.test_sync().await.map(|()| AdminResponse::Done),
             AdminRequest::Report => self.report().map(AdminResponse::Report),
             AdminRequest::ExchangeMembers(known) => {
                 self.learn_members(known)?;
@@ -480,6 +483,7 @@ impl Codec for AdminRequest {
                 to.put(out);
             }
             Self::Condition => out.push(9),
+            Self::TestSync => out.push(30),
             Self::Report => out.push(20),
             Self::ExchangeMembers(known) => {
                 out.push(21);
@@ -514,6 +518,7 @@ impl Codec for AdminRequest {
                 token: Codec::get(from)?,
                 node_type: Codec::get(from)?,
             },
+            30 => Self::TestSync,
             20 => Self::Report,
             21 => Self::ExchangeMembers(Codec::get(from)?),
             kind => return Err(from.error(format!("unknown request type {kind}"))),

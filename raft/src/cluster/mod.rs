@@ -25,6 +25,7 @@ mod catalog;
 pub mod control;
 mod current_state;
 mod discovery;
+mod disk_watch;
 pub(crate) mod early_election;
 mod exclusion;
 pub mod fitness;
@@ -64,6 +65,7 @@ pub use self::admin::{
 pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};
 pub use self::discovery::KnownMembers;
+use self::disk_watch::DiskWatch;
 use self::fitness::LeaderFitness;
 use self::health_poll::Conditions;
 pub use self::log_repair::{LoggedRows, RepairSource, known_members};
@@ -136,6 +138,7 @@ struct Inner {
     /// This node's clock and disk health relative to its peers. `conditions` holds their last reports.
     fitness: Arc<LeaderFitness>,
     conditions: Mutex<Conditions>,
+    disks: DiskWatch,
     /// The data node, once it is open.
     data: Mutex<Option<Arc<dyn ManagedNode>>>,
     tasks: Mutex<Vec<JoinHandle<()>>>,
@@ -187,6 +190,7 @@ impl Cluster {
             control,
             fitness,
             conditions: Mutex::default(),
+            disks: DiskWatch::default(),
             data: Mutex::default(),
             tasks: Mutex::default(),
             removed: watch::Sender::new(false),

@@ -27,11 +27,13 @@ pub enum Exclusion {
     /// The node rejects a voter whose log differs, and reaches no quorum without it. The cluster derives this from the
     /// current connections. The links stay open, because more members that agree with the node can appear.
     Diverged(Divergence),
+    /// A write waits for its sync, while another member's disk works. The exclusion ends when the sync returns.
+    HungDisk,
 }
 
 impl Exclusion {
     /// All results of [`Self::label`].
-    pub const LABELS: &[&str] = &["rolled_back", "clone", "outdated", "diverged"];
+    pub const LABELS: &[&str] = &["rolled_back", "clone", "outdated", "diverged", "hung_disk"];
 
     /// Returns the steps that the operator should take, in full sentences.
     pub fn remedy(&self) -> String {
@@ -43,6 +45,9 @@ impl Exclusion {
                 connect to them, and copy the missing rows from this node with \
                 rotabase.consistency = eventual. Then replace this node."
                 .to_owned(),
+            Self::HungDisk => {
+                "Connect to another node. This one rejoins when its disk responds.".to_owned()
+            }
             Self::Displaced(_) => {
                 "Connect to another node. Stop this one, whose data directory is outdated."
                     .to_owned()
@@ -57,6 +62,7 @@ impl Exclusion {
             Self::Displaced(_) => "clone",
             Self::Outdated(_) => "outdated",
             Self::Diverged(_) => "diverged",
+            Self::HungDisk => "hung_disk",
         }
     }
 
@@ -80,6 +86,7 @@ impl fmt::Display for Exclusion {
                 write!(f, "{divergence}, and this node reaches no quorum that shares its log")
             }
             Self::Displaced(clone) => write!(f, "a clone at {clone} has taken this node's place"),
+            Self::HungDisk => f.write_str("the node's disk hangs, so its log cannot be synced"),
         }
     }
 }

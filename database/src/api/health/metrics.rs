@@ -112,6 +112,14 @@ pub(super) fn register(watched: &Arc<DatabaseHealth>, metrics: &Metrics) {
             "Highest version of the peer protocol that all nodes support.",
             read(|watched| f64::from(watched.database.node().protocol_level())),
         );
+        metrics.gauge(
+            "rotabase_sync_wait_seconds",
+            "Seconds for which a write to the log has waited while no sync has completed.",
+            read(|watched| {
+                let cluster = watched.database.shared().membership();
+                cluster.map_or(0.0, |it| it.sync_wait().as_secs_f64())
+            }),
+        );
         register_voters(&weak, metrics);
         register_exclusion(&weak, metrics);
     }

@@ -95,8 +95,10 @@ pub(crate) async fn open(
     };
     let clock = Arc::clone(&config.clock);
     let random = Arc::clone(&config.random);
-    let cluster = Cluster::open(options, Arc::new(network), control, clock, random).await;
+    let system = Arc::clone(&control);
+    let cluster = Cluster::open(options, Arc::new(network), system, clock, random).await;
     let cluster = cluster.map_err(|error| SqlError::new(SqlState::IO_ERROR, error.to_string()))?;
+    cluster.watch_disks(&[&store, &control]);
 
     if let Some(seed) = &peer.join {
         cluster.set_seed(seed.clone());

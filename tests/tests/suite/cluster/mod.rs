@@ -6,6 +6,7 @@ mod cluster_writes;
 mod demo_cluster;
 mod diverged_members;
 pub(super) mod freshness;
+mod hung_disk;
 mod idle;
 mod interrupted_creation;
 mod lost_disk;
