@@ -215,7 +215,17 @@ pub async fn ask(
     security: &dyn Security,
     request: &AdminRequest,
 ) -> io::Result<Result<AdminResponse, String>> {
-    let response = ask_as_guest(address, security, &pack(request), DEADLINE + GRACE).await?;
+    ask_within(address, security, request, DEADLINE + GRACE).await
+}
+
+/// Like [`ask`], but with a timeout, which begins after the lookup of the host name.
+pub async fn ask_within(
+    address: &str,
+    security: &dyn Security,
+    request: &AdminRequest,
+    timeout: Duration,
+) -> io::Result<Result<AdminResponse, String>> {
+    let response = ask_as_guest(address, security, &pack(request), timeout).await?;
     unpack(&response).map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
 }
 

@@ -59,7 +59,7 @@ use tokio::task::JoinHandle;
 
 use self::address_book::{AddressBook, MemberList};
 pub use self::admin::{
-    AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, join,
+    AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, ask_within, join,
     join_as,
 };
 pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};

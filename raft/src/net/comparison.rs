@@ -264,13 +264,15 @@ impl NetworkState {
             return Err(frame::malformed("the peer has compared other logs"));
         }
 
-        // The counts of a peer with another history are ignored, so that a diverged clone cannot stop its original.
+        // A diverged clone must not stop its original, so its count is not accepted. Nor is the difference recorded
+        // under their common number, because an original that restarts may be unable to refute it.
         if let Some(difference) = find_difference([&own, &other], [&own_marks, &other_marks]) {
             let divergence = Divergence { peer, difference };
-            if other.moves.sender != own.moves.receiver && self.is_linked_to(peer) {
-                self.warn_of_directory(peer, other.moves.sender, "a clone, whose log differs");
-            } else {
+            if other.moves.sender == own.moves.receiver {
                 self.note_divergence(divergence);
+            } else {
+                let directory = format!("a copied directory, because {divergence}");
+                self.warn_of_directory(peer, other.moves.sender, &directory);
             }
             return Err(io::Error::other(divergence));
         }

@@ -542,10 +542,6 @@ impl NetworkState {
         }
     }
 
-    fn is_linked_to(self: &Arc<Self>, peer: NodeId) -> bool {
-        self.live(peer, Purpose::Control).is_some()
-    }
-
     fn live(self: &Arc<Self>, node_id: NodeId, purpose: Purpose) -> Option<Arc<OpenConnection>> {
         self.link(node_id, purpose)?.live()
     }

@@ -11,7 +11,7 @@ use rotabase_engine::log::{LogStore, write_meta};
 use rotabase_engine::position::ShardId;
 use rotabase_queries::error::{Result, SqlError, error};
 use rotabase_raft::DirectoryStore;
-use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask, known_members};
+use rotabase_raft::cluster::{AdminRequest, AdminResponse, ask_within, known_members};
 use rotabase_raft::net::{Identity, Security, count_move};
 use tokio::net::TcpListener;
 
@@ -86,9 +86,8 @@ pub(super) async fn check_not_cloned(
 
 /// Returns whether the process at `address` has this identity.
 async fn runs_at(address: &str, identity: &Identity, security: &dyn Security) -> bool {
-    let response =
-        tokio::time::timeout(PROBE_TIMEOUT, ask(address, security, &AdminRequest::Status)).await;
-    let Ok(Ok(Ok(AdminResponse::Status(status)))) = response else { return false };
+    let response = ask_within(address, security, &AdminRequest::Status, PROBE_TIMEOUT).await;
+    let Ok(Ok(AdminResponse::Status(status))) = response else { return false };
     (status.cluster, status.node_id) == (identity.cluster, identity.node_id)
 }
 
