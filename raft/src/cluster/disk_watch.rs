@@ -22,6 +22,7 @@ use tokio::sync::oneshot;
 use super::admin::{AdminRequest, AdminResponse};
 use super::{Cluster, Inner};
 use crate::net::Exclusion;
+use crate::node_type::NodeType;
 use crate::remote::codec::{pack, unpack};
 use crate::replica::type_config::NodeId;
 use crate::runtime;
@@ -187,11 +188,15 @@ impl Inner {
         tracing::info!("the delayed sync has returned");
     }
 
-    /// Requests test syncs from the connected members until one completes, and returns that member.
+    /// Requests test syncs from the connected full nodes until one completes, and returns that node. A write node cannot
+    /// take over the clients, so its disk is no reason to leave.
     async fn find_working_peer(&self) -> NodeId {
         loop {
             let members = self.addresses.lock().members();
-            let peers = members.into_iter().filter(|(peer, _)| self.network.reaches(*peer));
+            let state = self.view.state();
+            let peers = members.into_iter().filter(|(peer, _)| {
+                state.node_type(*peer) == NodeType::Full && self.network.reaches(*peer)
+            });
             let mut tests: FuturesUnordered<_> =
                 peers.map(|(peer, address)| self.request_test_sync(peer, address)).collect();
 
