@@ -109,7 +109,9 @@ pub(crate) fn prepare(data: &Path, config: Option<&Config>) -> Result<(), CliErr
 
 /// Returns whether the directory contains a database, or the beginning of one that its next start completes.
 pub(crate) fn is_database(data: &Path) -> bool {
-    Db::exists(&data.join(LOG_DIRECTORY)) || data.join(CREATION_MARKER).exists()
+    // A crash can leave the marker empty, and no step has followed it then.
+    let has_marker = data.join(CREATION_MARKER).metadata().is_ok_and(|it| it.len() > 0);
+    Db::exists(&data.join(LOG_DIRECTORY)) || has_marker
 }
 
 /// Fails if the directory contains an unfinished restore or unrelated files, and no database.

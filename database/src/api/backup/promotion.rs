@@ -20,6 +20,7 @@ use super::restore::{io_error, sync_directory};
 use crate::state::cluster::{CLUSTER_DIRECTORY, is_member, logged_catalog, newest_catalog};
 use crate::state::node::archive_options::ArchiveOptions;
 use crate::state::node::completeness::CompletenessRecord;
+use crate::state::node::creation::CREATION_MARKER;
 use crate::state::node::files::{
     PROJECTIONS_DIRECTORY, PROMOTION_MARKER, RECOVERY_MARKER, check_projections,
 };
@@ -213,6 +214,13 @@ pub async fn convert_with_archive(
 /// Deletes the system shard. It is renamed first, so that a repeated conversion never reads a part of it.
 fn remove_cluster_state(data: &Path) -> std::io::Result<()> {
     let (cluster, removed) = (data.join(CLUSTER_DIRECTORY), data.join("cluster.removed"));
+    // The next start would otherwise complete a system shard with the former cluster ID.
+    let marker = data.join(CREATION_MARKER);
+    if marker.exists() {
+        std::fs::remove_file(&marker)?;
+        sync_directory(data)?;
+    }
+
     if cluster.exists() {
         std::fs::rename(&cluster, &removed)?;
         sync_directory(data)?;

@@ -29,7 +29,7 @@ data:
     if [ "$number" = 0 ]; then
         join=
         # Without data, this pod either is new or has lost its disk. The server completes a store that it was creating.
-        while [ ! -e "$ROTABASE_DATA/log/CURRENT" ] && [ ! -e "$ROTABASE_DATA/CREATING" ]; do
+        while [ ! -e "$ROTABASE_DATA/log/CURRENT" ] && ! grep -qs shards "$ROTABASE_DATA/CREATING"; do
             join=$(responding_node)
             if [ -n "$join" ] || may_bootstrap; then break; fi
             echo "waiting for another node or for the bootstrap job: see \`found\` in values.yaml" >&2
