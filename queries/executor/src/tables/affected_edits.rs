@@ -285,14 +285,16 @@ fn surviving_in(
     Ok(edits)
 }
 
-/// Returns the needed legs that a change adds to the filing of a flight.
+/// Returns the needed legs that a change adds to the filing of a flight, or files with another route.
 pub fn newly_filed_legs(change: &dyn Change, is_needed: &dyn Fn(&Leg) -> bool) -> Result<Vec<Leg>> {
     let mut legs = Vec::new();
     for flights in change.refiled_flights().chunks(FLIGHTS_TOGETHER) {
         let after = filed_legs(change, Side::After, &flights.iter().copied().collect(), is_needed)?;
         let flights = after.keys().map(|(flight, _)| *flight).collect();
         let before = filed_legs(change, Side::Before, &flights, &|_| true)?;
-        legs.extend(after.into_values().filter(|leg| !before.contains_key(&filed_key(leg))));
+        let route = |leg: &Leg| (leg.designator.departure_airport, leg.arrival_airport);
+        let is_new = |leg: &Leg| before.get(&filed_key(leg)).map(route) != Some(route(leg));
+        legs.extend(after.into_values().filter(is_new));
     }
     Ok(legs)
 }

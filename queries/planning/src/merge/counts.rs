@@ -151,7 +151,7 @@ pub(super) fn filed_edits_warning() -> SqlError {
         .with_detail(
             "The next file that lacks these edits reverts them, \
              and overruled_edits() will not list them. \
-             Its seats and terminals take precedence over the options \
+             The seats and terminals of an SSIM export take precedence over the options \
              CONFIGURATIONS and TERMINALS of later exports.",
         )
         .with_hint("To keep them as edits and options, roll back or undo this import.")

@@ -123,7 +123,8 @@ fn warn_of_other_route(edit: &Edit, warnings: &mut LegWarnings) {
     }
 }
 
-/// Warns of each ended deletion whose route a new leg flies within a day, as when a file renumbers the flight.
+/// Warns of each ended deletion whose route a new leg flies within a day, as when a file renumbers the flight. A
+/// leg that changes to that route counts as new, because the file may reuse the number of another flight.
 fn warn_of_returning_flights(
     change: &PendingChange<'_>,
     edits: &[Edit],
@@ -140,7 +141,8 @@ fn warn_of_returning_flights(
     let candidates = newly_filed_legs(change, &is_candidate)?;
     let ids: Vec<LegId> = candidates.iter().map(|leg| leg.id).collect();
     let existing = change.legs(Side::Before, &ids)?;
-    let added = candidates.into_iter().filter(|leg| !existing.contains_key(&leg.id));
+    let is_new = |leg: &Leg| existing.get(&leg.id).is_none_or(|it| !has_same_route(it, leg));
+    let added = candidates.into_iter().filter(is_new);
     let added: BTreeMap<([AirportCode; 2], UtcTime), Leg> =
         added.map(|leg| ((route(&leg), leg.block.departure()), leg)).collect();
 
