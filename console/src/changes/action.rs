@@ -70,6 +70,7 @@ pub(crate) struct Preview {
 }
 
 /// The result of running an [`Action`].
+#[expect(clippy::large_enum_variant, reason = "a request has only one outcome")]
 pub(crate) enum Outcome {
     Previewed(Preview),
     /// The id of the committed change, or an empty string if the statements changed nothing.

@@ -144,6 +144,9 @@ async fn of_flight(
     Ok(request.query::<Option<String>>(sql, parameters).await?.into_iter().flatten().collect())
 }
 
+/// A change's time and id, whether it concerns a maintenance period, and the state after it.
+type AirplaneChange = (String, Option<String>, Option<bool>, Option<Value>);
+
 /// Returns the changes of an airplane, and those of its rotations and their legs while they were assigned to it.
 async fn of_airplane(
     request: &AuthenticatedRequest,
@@ -157,8 +160,7 @@ async fn of_airplane(
 
     let mut changes = BTreeSet::new();
     let mut assigned_since: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
-    let own: Vec<(String, Option<String>, Option<bool>, Option<Value>)> =
-        request.rows(OWN, &[registration]).await?;
+    let own: Vec<AirplaneChange> = request.rows(OWN, &[registration]).await?;
     for (at, change, is_period, state) in own {
         changes.extend(change);
         if is_period != Some(true) {

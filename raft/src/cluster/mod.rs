@@ -59,8 +59,8 @@ use tokio::task::JoinHandle;
 
 use self::address_book::{AddressBook, MemberList};
 pub use self::admin::{
-    AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, ask_within, join,
-    join_as,
+    AdminRequest, AdminResponse, Admission, ClusterStatus, MemberStatus, ask, ask_time, ask_within,
+    join, join_as,
 };
 pub use self::catalog::{CatalogReader, CatalogRecord, CatalogReservation, replay_catalog};
 use self::control::{ClusterId, ClusterState, Command, Control, Member};

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_engine::schedule::FlightId;
 
-use super::days::{FlightDays, PlannedLeg, departures, first_leg, inherit_sources};
+use super::days::{FlightDay, FlightDays, PlannedLeg, departures, first_leg, inherit_sources};
 use super::retiming::{is_far_apart, is_retimed_across_midnight};
 use super::schedule::SourceLeg;
 
@@ -43,7 +43,7 @@ pub(super) fn follow_ad_hoc_nights(
         // In a series, each departure must leave its day before the previous one arrives.
         let moved: BTreeSet<usize> =
             continued.iter().flat_map(|it| &it.1).filter_map(|it| it.source).collect();
-        for planned in days.values_mut().flat_map(|it| it.effective_mut()) {
+        for planned in days.values_mut().flat_map(FlightDay::effective_mut) {
             planned.source.take_if(|at| moved.contains(at));
         }
         for (day, former) in continued {

@@ -80,7 +80,8 @@ impl Writes {
         let mut listed = Vec::new();
 
         let mut overruled = BTreeSet::new();
-        for ids in Vec::from_iter(change.writes.edited.keys().copied()).chunks(LEGS_TOGETHER) {
+        let edited: Vec<LegId> = change.writes.edited.keys().copied().collect();
+        for ids in edited.chunks(LEGS_TOGETHER) {
             for edit in overruled_edits(&change, ids)? {
                 tally.counts.overruled += 1;
                 overruled.extend(edit.ids());

@@ -154,6 +154,7 @@ impl LegWarning {
         }
     }
 
+    #[expect(clippy::too_many_lines, reason = "one short arm for each warning")]
     fn line(&self) -> String {
         let (leg, result) = match self {
             Self::CancellationSkipped { now, filed } => {
@@ -290,6 +291,7 @@ impl Topic {
         warning
     }
 
+    #[expect(clippy::too_many_lines, reason = "one short arm for each topic")]
     fn message_and_hint(self, input: Input) -> (&'static str, &'static str) {
         match self {
             Self::Move => (

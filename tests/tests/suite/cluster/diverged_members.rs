@@ -41,7 +41,9 @@ fn restore(cluster: &Cluster, node: usize) {
 
 /// Stops all nodes, restores the first two, and writes `BBB` to them.
 fn restore_quorum(cluster: &mut Cluster) {
-    [3, 2, 1].into_iter().for_each(|node| cluster.stop(node));
+    for node in [3, 2, 1] {
+        cluster.stop(node);
+    }
     for node in [1, 2] {
         restore(cluster, node);
         cluster.restart(node);
@@ -117,8 +119,12 @@ fn a_diverged_member_with_the_highest_term_stops_no_other() {
     restore_quorum(&mut cluster);
 
     // The third node is there for the next election.
-    [2, 1].into_iter().for_each(|node| cluster.stop(node));
-    [3, 1, 2].into_iter().for_each(|node| cluster.restart(node));
+    for node in [2, 1] {
+        cluster.stop(node);
+    }
+    for node in [3, 1, 2] {
+        cluster.restart(node);
+    }
     check_split(&cluster);
     assert!(term(cluster.node(1)) < raised);
 

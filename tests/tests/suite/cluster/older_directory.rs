@@ -42,7 +42,9 @@ fn an_older_directory_forms_no_quorum_with_a_member_that_knew_of_the_move() {
     let older = move_third(&mut cluster);
     cluster.stop(2);
     cluster.node(1).retry(INSERT);
-    [3, 1].into_iter().for_each(|node| cluster.stop(node));
+    for node in [3, 1] {
+        cluster.stop(node);
+    }
 
     cluster.restart(2);
     let mut stopped = Server::start_on(&older, &["--peer", &address]);
@@ -74,12 +76,18 @@ fn moves_crashes_and_a_refused_clone_stop_no_node() {
     Server::try_start_on(&clone, &ANY_ADDRESS).unwrap_err();
 
     // Node 1 misses the second move, and every quorum then needs node 3.
-    [1, 3].into_iter().for_each(|node| cluster.kill(node));
+    for node in [1, 3] {
+        cluster.kill(node);
+    }
     cluster.change_peer_address(3);
     cluster.restart(3);
     cluster.node(3).retry(INSERT);
-    [2, 3].into_iter().for_each(|node| cluster.kill(node));
-    [1, 3].into_iter().for_each(|node| cluster.restart(node));
+    for node in [2, 3] {
+        cluster.kill(node);
+    }
+    for node in [1, 3] {
+        cluster.restart(node);
+    }
     cluster.node(1).wait_for_output(CODES, "FRA");
 
     cluster.restart(2);
