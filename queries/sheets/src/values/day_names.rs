@@ -16,6 +16,9 @@ const FILLERS: &str = "-–—._*·";
 /// The maximum number of [`FILLERS`] for one day, as in `Mon---Wed`.
 const FILLERS_PER_DAY_MAX: usize = 3;
 
+/// The maximum number of full stops in an ellipsis, with that of an abbreviation.
+const ELLIPSIS_STOPS_MAX: usize = 4;
+
 /// The days on which a week can begin: Monday and Sunday.
 const FIRST_DAYS: [usize; 2] = [0, 6];
 
@@ -33,6 +36,8 @@ enum Link {
     Range,
     /// Two full stops, which are a range more often than fillers or a typing error.
     TwoStops,
+    /// Full stops that replace the days between two names, as in `Mo....Th`.
+    Fillers,
     /// A sign such as `÷`, or a dash in the wrong encoding.
     Unknown,
 }
@@ -151,19 +156,62 @@ impl<'t> Words<'t> {
         FILLERS.contains(filler) && (1..=FILLERS_PER_DAY_MAX).any(has_width)
     }
 
+    /// Returns the length of a gap that has only one of the [`FILLERS`] and spaces, and that filler.
+    fn run(&self, at: usize) -> Option<(usize, char)> {
+        let mut signs = self.gaps[at].chars().filter(|it| !it.is_whitespace());
+        let filler = signs.clone().next().filter(|it| FILLERS.contains(*it))?;
+        let length = signs.clone().count();
+        signs.all(|it| it == filler).then_some((length, filler))
+    }
+
+    /// Returns the number of days between the names around an inner gap.
+    fn skipped(&self, at: usize) -> usize {
+        (self.days[at] + 6 - self.days[at - 1]) % 7
+    }
+
+    /// Returns whether an inner gap has `width` fillers for each skipped day, perhaps after a name's full stop.
+    fn is_filled(&self, at: usize, width: usize) -> bool {
+        let fillers = self.skipped(at) * width;
+        self.run(at).is_some_and(|(length, filler)| {
+            fillers > 1 && (length == fillers || filler == '.' && length == fillers + 1)
+        })
+    }
+
+    /// Returns whether the sign of a range before the first name or after the last can have no other meaning.
+    fn is_half_range(&self, edge: usize) -> bool {
+        let encloses = self.gaps[0].trim() == self.gaps[self.days.len()].trim();
+        let is_filler = match self.run(edge) {
+            // Three full stops can replace a Monday or a Sunday.
+            Some((3, '.')) if self.days.len() == 1 => self.days[0] == if edge == 0 { 1 } else { 5 },
+            run => run.is_some_and(|(length, _)| length > 1),
+        };
+        !encloses && !is_filler && !self.gaps[edge].contains(|it| SEPARATORS.contains(it))
+    }
+
     /// Returns the named days and those within their ranges, or `None` if a range lacks one of its ends.
     fn with_ranges(&self) -> Option<NamedDays> {
-        let links: Vec<Link> = self.gaps.iter().map(|it| Link::of(it)).collect::<Option<_>>()?;
+        let mut links: Vec<Link> =
+            self.gaps.iter().map(|it| Link::of(it)).collect::<Option<_>>()?;
         let last = self.days.len();
+        let length = |at: usize| self.run(at).map_or(0, |(length, _)| length);
+        // One full stop for each day, as in `Mon...Fri`, is more often an ellipsis.
+        for (at, link) in links.iter_mut().enumerate().take(last).skip(1) {
+            if self.gaps[at].contains('.')
+                && (2..=FILLERS_PER_DAY_MAX).any(|it| self.is_filled(at, it))
+            {
+                *link = Link::Fillers;
+            }
+        }
+
         let is_inner = |at: usize| (1..last).contains(&at);
         let joins = |at: usize| is_inner(at) && matches!(links[at], Link::Range | Link::TwoStops);
         let mut named = NamedDays { days: self.listed(), is_doubtful: false };
 
         for (edge, next) in [(0, 1), (last, last - 1)] {
             match links[edge] {
-                Link::Range if !joins(next) => return None,
+                Link::Range if !joins(next) && self.is_half_range(edge) => return None,
                 Link::Range | Link::TwoStops => named.is_doubtful = true,
-                Link::List | Link::Unknown => {}
+                Link::List | Link::Fillers | Link::Unknown => {}
             }
         }
 
@@ -174,11 +222,14 @@ impl<'t> Words<'t> {
                 Link::List => {}
                 // `Mon-Wed-Fri` is a list, but `Mon-Wed - Fri` may have a range.
                 _ if is_repeated => {}
+                Link::Fillers => named.is_doubtful |= length(at) <= ELLIPSIS_STOPS_MAX,
                 Link::Unknown => named.is_doubtful = true,
                 _ if joins(at - 1) || joins(at + 1) => named.is_doubtful = true,
                 link => {
                     named.days |= range(self.days[at - 1], self.days[at]);
-                    named.is_doubtful |= link == Link::TwoStops;
+                    named.is_doubtful |= link == Link::TwoStops
+                        || length(at) > ELLIPSIS_STOPS_MAX
+                        || (1..=FILLERS_PER_DAY_MAX).any(|it| self.is_filled(at, it));
                 }
             }
         }
@@ -242,7 +293,7 @@ mod tests {
     #[test]
     fn a_dash_tilde_arrow_or_ellipsis_is_a_range() {
         let dashes = ["Mon.-Fri.", "Mo.-Fr.", "Mon -Fri", "Mon- Fri", "Mon—Fri", "Mon--Fri"];
-        let others = ["Mon~Fri", "mon ～ fri", "Mon→Fri", "Mon -> Fri", "Mon…Fri", "Mon...Fri"];
+        let others = ["Mon~Fri", "mon ～ fri", "Mon→Fri", "Mon -> Fri", "Mon…Fri"];
         let worded = ["Mon. to Fri.", "Mon, ..., Fri", "Mon-Fri*", "(Mon-Fri)", "Mon\u{a0}-\nFri"];
         let foreign = ["lun.-ven.", "lun. – vie.", "seg.~sex.", "Mo.-Mi., Do.-Fr.", "Mo-DoFr"];
         for texts in [&dashes[..], &others, &worded, &foreign] {
@@ -252,8 +303,32 @@ mod tests {
     }
 
     #[test]
+    fn full_stops_that_fill_the_skipped_days_are_no_range() {
+        assert_all(&["Mo......Fr", "Mon.........Fri", "Mo .. .. .. Fr"], Some("Mon Fri"));
+        assert_all(&["Mo....Do"], Some("Mon Thu?"));
+        assert_all(&["Mo..We", "Mon...Wed"], Some("Mon Wed?"));
+        assert_all(&["Mo.Di...Do.Fr."], Some("Mon Tue Thu Fri?"));
+        assert_all(&["Mon...Sat"], Some("Mon Tue Wed Thu Fri Sat"));
+    }
+
+    #[test]
+    fn a_range_whose_signs_can_be_fillers_is_doubtful() {
+        assert_all(&["Mo -- We", "Mo--We"], Some("Mon Tue Wed?"));
+        assert_all(&["Mon...Fri", "Mon..Fri", "Mo.....Fr"], Some("Mon Tue Wed Thu Fri?"));
+    }
+
+    #[test]
+    fn other_signs_around_the_names_are_no_half_range() {
+        assert_all(&["-Sat-", "Sat--", "Sat..."], Some("Sat?"));
+        assert_all(&["Mon,Wed,Fri,..."], Some("Mon Wed Fri?"));
+    }
+
+    #[test]
     fn half_a_range_is_invalid() {
-        assert_all(&["-Sat", "Sat-", "Mon, -Sat", "Mon-, Sat", "~Sa.", "Fri…", "to Sat"], None);
+        assert_all(
+            &["-Sat", "Sat-", "Mon, -Sat", "Mon-, Sat", "~Sa.", "Fri…", "Fri...", "to Sat"],
+            None,
+        );
     }
 
     #[test]
@@ -271,7 +346,7 @@ mod tests {
     fn an_unknown_sign_between_two_days_is_doubtful() {
         assert_all(&["Mon÷Fri", "Mon\u{fffd}Fri", "Mon_Fri", "Mon : Fri"], Some("Mon Fri?"));
         assert_all(&["Mon*, Fri", "Mon/Fri", "Mon. Fri.", "['Mon', 'Fri']"], Some("Mon Fri"));
-        assert_all(&["Mon..Wed", "Mon-Wed-"], Some("Mon Tue Wed?"));
+        assert_all(&["Mon-Wed-"], Some("Mon Tue Wed?"));
         assert_all(&["Mon-Wed - Fri"], Some("Mon Wed Fri?"));
     }
 }
