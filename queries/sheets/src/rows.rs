@@ -77,7 +77,7 @@ pub struct Rows {
     pub export: Export,
     /// Whether the dates of all legs are written in UTC.
     pub has_utc_dates: bool,
-    /// The columns of a complete schedule that could have further legs, but that an assumed answer ignores.
+    /// The columns of a complete schedule that could have further legs, but that are ignored.
     pub discarded: Option<Discarded>,
     /// The line of each row of the sheet.
     pub(crate) lines: Vec<u32>,

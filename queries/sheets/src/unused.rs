@@ -147,6 +147,7 @@ impl Sheet<'_> {
     pub(crate) fn check_unused(&self) {
         let is_export = self.has(ColumnId::Revision) || self.has(ColumnId::ExportStamp);
         let asked = || self.findings.borrow().questions.len();
+        self.check_repeated_weekdays();
         for field in self.fields.iter().filter(|it| !it.is_empty()) {
             let reason = match field.role {
                 Role::Used(column) if column.is_imported() => continue,
@@ -243,6 +244,27 @@ impl Sheet<'_> {
         );
         self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Customary);
         true
+    }
+
+    /// Asks about a repeated heading in the place of a missing weekday, or warns of it if the column may be a copy.
+    fn check_repeated_weekdays(&self) {
+        for repeat in self.repeated_weekdays() {
+            let Some(column) = self.table.get(WEEKDAY_COLUMNS[repeat.day]) else { continue };
+            let (name, letters) = (repeat.misplaced.name(), column_letters(repeat.misplaced.at));
+            let text = format!(
+                "{name} is repeated, and column {letters} is in the place of {}",
+                column.title()
+            );
+            if repeat.is_clear {
+                let choices = vec![
+                    self.choice_to_ignore(repeat.twin),
+                    self.choice_to_use(repeat.misplaced, column),
+                ];
+                self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Compatible);
+            } else {
+                self.doubt(|| text);
+            }
+        }
     }
 
     /// Asks about a column that marks a missing weekday. Returns whether it has asked.

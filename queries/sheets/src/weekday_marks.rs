@@ -2,7 +2,7 @@
 //!
 //! A timetable without weekend flights needs no such columns, so a missing one is no fault by itself.
 
-use crate::field::Field;
+use crate::field::{Field, Role};
 use crate::sheet::Sheet;
 use crate::tables::{ColumnId, WEEKDAY_COLUMNS};
 use crate::values::days::{LANGUAGES, Names, day_named, mark};
@@ -42,7 +42,73 @@ fn abbreviates(text: &str, name: &str) -> bool {
         && text.chars().all(|own| letters.any(|it| it == own))
 }
 
+/// Two columns under the heading of one weekday, of which one is in the place of a missing weekday.
+pub(crate) struct RepeatedWeekday<'s> {
+    /// The one that is not read.
+    pub(crate) twin: &'s Field<'s>,
+    pub(crate) misplaced: &'s Field<'s>,
+    /// The missing weekday.
+    pub(crate) day: usize,
+    /// Whether the other headings exclude a mere copy of a column.
+    pub(crate) is_clear: bool,
+}
+
+/// Returns the weekday that the heading of a field names.
+fn weekday_of(field: &Field<'_>) -> Option<usize> {
+    let (Role::Used(column) | Role::Twin(column)) = field.role else { return None };
+    WEEKDAY_COLUMNS.iter().position(|it| *it == column.id)
+}
+
+fn has_flights(field: &Field<'_>, day: usize) -> bool {
+    field.texts().any(|it| mark(it.text(), day) != Some(false))
+}
+
 impl Sheet<'_> {
+    /// Returns the weekdays that belong in the place of a field, according to its left and its right neighbour.
+    fn places_of(&self, field: &Field<'_>) -> [Option<usize>; 2] {
+        let day_at = |at: usize| weekday_of(self.fields.iter().find(|it| it.at == at)?);
+        let before = field.at.checked_sub(1).and_then(day_at);
+        [before.map(|it| (it + 1) % 7), day_at(field.at + 1).map(|it| (it + 6) % 7)]
+    }
+
+    /// Returns the repeated headings that may be mistyped. More repetitions than missing days are a second week.
+    pub(crate) fn repeated_weekdays(&self) -> Vec<RepeatedWeekday<'_>> {
+        let missing = self.missing_weekdays();
+        let twins = self.fields.iter().filter(|it| matches!(it.role, Role::Twin(_)));
+        let twins: Vec<_> = twins.filter_map(|it| Some((it, weekday_of(it)?))).collect();
+        if twins.len() > missing.len() || self.has(ColumnId::DaysOfOperation) {
+            return Vec::new();
+        }
+
+        let fills_week = twins.len() == missing.len();
+        let repeats = twins.into_iter().filter_map(|(twin, named)| {
+            let pair = [twin, self.field(WEEKDAY_COLUMNS[named])?];
+            let (misplaced, day) = pair.into_iter().find_map(|field| {
+                let mut places = self.places_of(field).into_iter().flatten();
+                Some((field, places.find(|it| missing.contains(it))?))
+            })?;
+            let is_clear = fills_week || self.places_of(misplaced) == [Some(day); 2];
+            has_flights(misplaced, day).then_some(RepeatedWeekday {
+                twin,
+                misplaced,
+                day,
+                is_clear,
+            })
+        });
+        repeats.collect()
+    }
+
+    /// Returns whether a field has marks between the neighbours of a day, or under its initial beside one of them.
+    fn has_place_of(&self, field: &Field<'_>, day: usize) -> bool {
+        let places = self.places_of(field);
+        let is_initial = places.contains(&Some(day)) && Style::Initial.marks(field.heading, day);
+        let is_mark = |text: &str| text.eq_ignore_ascii_case("x") || self.is_weekday_mark(text);
+
+        (places == [Some(day); 2] || is_initial)
+            && has_flights(field, day)
+            && field.texts().all(|it| is_mark(it.text()) || mark(it.text(), day) == Some(false))
+    }
+
     /// Returns the columns of weekdays, each with its day.
     fn weekday_fields(&self) -> impl Iterator<Item = (usize, &Field<'_>)> {
         let ids = WEEKDAY_COLUMNS.into_iter().enumerate();
@@ -66,7 +132,7 @@ impl Sheet<'_> {
         self.weekday_fields().any(|(_, field)| field.texts().any(|it| it.text() == text))
     }
 
-    /// Returns the missing weekdays that a field's own marks or its heading identify.
+    /// Returns the missing weekdays that a field's own marks, its heading or its place identify.
     pub(crate) fn weekdays_marked_by(&self, field: &Field<'_>) -> Vec<usize> {
         let mut days = self.missing_weekdays();
         if days.is_empty() || self.has(ColumnId::DaysOfOperation) {
@@ -77,6 +143,7 @@ impl Sheet<'_> {
         days.retain(|day| {
             styles.iter().any(|style| self.has_marks_of(field, *style, *day))
                 || self.has_heading_of(field, *day)
+                || self.has_place_of(field, *day)
         });
         days
     }
@@ -85,7 +152,7 @@ impl Sheet<'_> {
     fn has_style(&self, style: Style) -> bool {
         let (mut marked, mut styled) = (0, 0);
         for (day, field) in self.weekday_fields() {
-            marked += usize::from(field.texts().any(|it| mark(it.text(), day) != Some(false)));
+            marked += usize::from(has_flights(field, day));
             styled += usize::from(field.texts().any(|it| style.marks(it.text(), day)));
         }
         2 * styled > marked

@@ -36,7 +36,8 @@ const NAMES: [Week; 9] = [
 ];
 
 /// Headings of which the reader knows only some.
-const OTHER_HEADINGS: [Week; 6] = [
+const OTHER_HEADINGS: [Week; 7] = [
+    ["Lu", "Ma", "X", "Ju", "Vi", "Sa", "Do"],
     ["M", "Tu", "W", "Th", "F", "Sa", "Su"],
     ["Mon", "Tues", "Weds", "Thr", "Fri", "Sat", "Sun"],
     ["Mn", "Tue", "Wd", "Thurs", "Fr", "St", "Sn"],
@@ -110,6 +111,26 @@ fn marks() -> impl Strategy<Value = Sheet> {
     )
 }
 
+/// Sheets in which one weekday has the heading of another, or its own mark as the heading.
+fn mistyped_marks() -> impl Strategy<Value = Sheet> {
+    let rows = prop::collection::vec(prop_oneof![Just(127), 1..128_u8], 1..3);
+    let typo = (0..7_usize, prop::option::of(0..7_usize));
+    (select(&NAMES[..]), typo, select(&["", "."][..]), rows).prop_map(
+        |(mut headings, (day, other), blank, rows)| {
+            match other {
+                Some(other) => headings[day] = headings[other],
+                None => headings[day.clamp(1, 5)] = "X",
+            }
+            let cells = |days: u8| {
+                let cell = |day: usize| if days >> day & 1 == 1 { "X" } else { blank };
+                (days, (0..7).map(|day| cell(day).to_owned()).collect())
+            };
+            let headings = headings.map(str::to_owned).to_vec();
+            Sheet { headings, rows: rows.into_iter().map(cells).collect() }
+        },
+    )
+}
+
 impl Sheet {
     /// Writes a timetable for one week, in which each row is the flight with its position as the number.
     fn file(&self) -> String {
@@ -164,8 +185,8 @@ impl Sheet {
     }
 }
 
-/// Checks the `sheets`, and that the reader loads at least a third of them without any doubt.
-fn check(sheets: impl Strategy<Value = Sheet>) {
+/// Checks the `sheets`, and that the reader loads more than one in `one_in` without any doubt.
+fn check(sheets: impl Strategy<Value = Sheet>, one_in: u32) {
     let cases = sized(150, 5_000);
     let config = Config { cases, failure_persistence: None, ..Config::default() };
     let mut runner =
@@ -180,15 +201,20 @@ fn check(sheets: impl Strategy<Value = Sheet>) {
         Ok(())
     });
     assert!(outcome.is_ok(), "{outcome:?}");
-    assert!(loaded.get() > cases / 3, "only {} sheets were loaded", loaded.get());
+    assert!(loaded.get() > cases / one_in, "only {} sheets were loaded", loaded.get());
 }
 
 #[test]
 fn a_list_of_days_is_read_as_written_or_reported() {
-    check(lists());
+    check(lists(), 3);
 }
 
 #[test]
 fn columns_of_weekdays_are_read_as_written_or_reported() {
-    check(marks());
+    check(marks(), 3);
+}
+
+#[test]
+fn a_mistyped_heading_loses_no_weekday_in_silence() {
+    check(mistyped_marks(), 20);
 }

@@ -1,14 +1,15 @@
-//! Stops a complete schedule from cancelling the legs that an assumed answer may have discarded.
+//! Stops a complete schedule from cancelling the legs that ignored columns may have.
 //!
-//! The reader cannot know every spelling, so it ignores some columns that matter, with only a warning. Only the merge
+//! The reader cannot know every spelling, so it ignores some columns that matter, even in silence. Only the merge
 //! knows the cancelled legs. The reader therefore keeps the traces of legs in such columns, for the merge to compare.
 
 use std::collections::BTreeMap;
 
-use rotabase_engine::schedule::{AirportCode, FlightNumber, Leg};
+use rotabase_engine::schedule::{AirportCode, Carrier, FlightNumber, Leg};
 use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{Result, SqlError};
 
+use super::further::Further;
 use super::timing::TimeColumns;
 use super::weekdays::Weekdays;
 use crate::field::{Field, Role, any_moment};
@@ -20,7 +21,7 @@ use crate::parsed::{Parsed, names};
 use crate::report::{Answer, Question};
 use crate::sheet::Sheet;
 use crate::tables::{ColumnId, Kind, WEEKDAY_COLUMNS};
-use crate::values::dates::weekday;
+use crate::values::dates::{Calendar, weekday};
 use crate::values::days::{DAYS, mark};
 use crate::values::times::TIMES;
 use crate::values::{codes, is_placeholder};
@@ -29,7 +30,7 @@ use crate::{Budget, bad_file, in_sheet};
 /// The memory of one trace in its map, with a few airports.
 const TRACE_BYTES: usize = 128;
 
-/// The traces of legs in the columns that a sheet's assumed answers ignore.
+/// The traces of legs in the columns that a sheet ignores, unless its layout states so.
 #[derive(Debug)]
 pub struct Discarded {
     sheet: Option<String>,
@@ -39,15 +40,19 @@ pub struct Discarded {
     questions: Vec<Question>,
     /// The layout of the statement.
     given: Layout,
+    /// The layout that ignores the columns about which there is no question.
+    unasked: Layout,
     /// The traces of each flight, with the first line of each.
     traces: BTreeMap<FlightNumber, BTreeMap<Trace, u32>>,
 }
 
 /// The legs of one flight that a row could have besides its own.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Trace {
+pub(super) enum Trace {
     /// The row's own route, on further weekdays.
     Weekdays { airports: [AirportCode; 2], days: u8 },
+    /// Exactly this route.
+    Route([AirportCode; 2]),
     /// Any route between these airports, except one that the row explains.
     Routes { airports: Vec<AirportCode>, except: Option<[AirportCode; 2]> },
 }
@@ -64,6 +69,7 @@ impl Trace {
                 let dates = [utc.div_euclid(DAY), local.div_euclid(DAY), origin];
                 *airports == route && dates.iter().any(|it| days >> weekday(*it) & 1 == 1)
             }
+            Self::Route(airports) => *airports == route,
             Self::Routes { airports, except } => {
                 route.iter().all(|it| airports.contains(it)) && *except != Some(route)
             }
@@ -84,7 +90,10 @@ impl Discarded {
         let is_discarded = |field: &&Field<'_>| questions.iter().any(|it| discards(it, field));
         let discarded: Vec<&Field<'_>> = sheet.fields.iter().filter(is_discarded).collect();
         let columns = Columns::parse(sheet, &discarded, weekdays);
-        if columns.suspects.is_empty() {
+        let is_unasked = |it: &&Field<'_>| is_unread(it) && !is_discarded(it);
+        let unasked: Vec<&Field<'_>> = sheet.fields.iter().filter(is_unasked).collect();
+        let mut further = Further::parse(sheet, &unasked, weekdays);
+        if columns.suspects.is_empty() && further.is_empty() {
             return Ok(None);
         }
         questions.retain(|question| columns.suspects.iter().any(|it| discards(question, it)));
@@ -97,17 +106,31 @@ impl Discarded {
             else {
                 continue;
             };
-            let own =
-                OwnLeg { number: flight.number, airports: cells.places.map(|it| it.airport), days };
-            for (number, trace) in columns.traces(row, &own) {
+            let airports = cells.places.map(|it| it.airport);
+            let own = OwnLeg { carrier: flight.carrier, number: flight.number, airports, days };
+            let found = columns.traces(row, &own).into_iter().chain(further.traces(row, &own));
+            for (number, trace) in found {
                 budget.charge(TRACE_BYTES)?;
                 traces.entry(number).or_default().entry(trace).or_insert(sheet.grid.lines[row]);
             }
         }
 
-        Ok(Some(Self {
+        further.warn(sheet);
+
+        let mut suspects = columns.suspects;
+        let mut unasked = Layout::default();
+        for field in sheet.fields.iter().filter(|it| further.suspects.contains(&it.at)) {
+            if suspects.iter().all(|it| it.at != field.at) {
+                suspects.push(field);
+                let choice = sheet.choice_to_ignore(field);
+                unasked.merge(choice.answer.layout().unwrap_or(&Layout::default()));
+            }
+        }
+
+        Ok((!traces.is_empty()).then(|| Self {
             sheet: sheet.name.map(str::to_owned),
-            columns: names(&columns.suspects),
+            columns: names(&suspects),
+            unasked,
             questions,
             given: sheet.options.layout.clone(),
             traces,
@@ -128,6 +151,7 @@ impl Discarded {
     /// Returns the error that refuses the file. `example` is a sentence about a cancelled leg, if the role may see it.
     pub fn refusal(&self, example: Option<String>) -> SqlError {
         let mut confirmation = self.given.clone();
+        confirmation.merge(&self.unasked);
         let mut lines: Vec<String> = example.into_iter().collect();
         for question in &self.questions {
             confirmation.merge(assumed_layout(question).unwrap_or(&Layout::default()));
@@ -137,12 +161,17 @@ impl Discarded {
 
         let message =
             format!("the file would cancel legs that may be in the ignored {}", self.columns);
+        let advice =
+            if self.questions.is_empty() { "Give" } else { "Select another choice, or give" };
         let hint = format!(
-            "Nothing was stored. Select another choice, or give each leg its own row. \
+            "Nothing was stored. {advice} each leg its own row. \
              If the legs no longer operate, confirm the reading with {}",
             Answer::Layout(Box::new(confirmation))
         );
-        let error = bad_file(message).with_detail(lines.join("\n")).with_hint(hint);
+        let mut error = bad_file(message).with_hint(hint);
+        if !lines.is_empty() {
+            error = error.with_detail(lines.join("\n"));
+        }
         in_sheet(self.sheet.as_deref(), error)
     }
 }
@@ -159,10 +188,16 @@ fn discards(question: &Question, field: &Field<'_>) -> bool {
 }
 
 /// The values that the reader takes from a row.
-struct OwnLeg {
-    number: FlightNumber,
-    airports: [AirportCode; 2],
-    days: u8,
+pub(super) struct OwnLeg {
+    pub(super) carrier: Carrier,
+    pub(super) number: FlightNumber,
+    pub(super) airports: [AirportCode; 2],
+    pub(super) days: u8,
+}
+
+/// Returns whether a field is ignored, although the layout does not state so.
+fn is_unread(field: &Field<'_>) -> bool {
+    !matches!(field.role, Role::Used(_) | Role::Ignored)
 }
 
 /// The values of legs in the columns that are not read.
@@ -199,8 +234,7 @@ impl<'s> Columns<'s> {
         }
 
         // The flight and the airports beside discarded times raise no question of their own.
-        let is_unread = |it: &&Field<'_>| !matches!(it.role, Role::Used(_) | Role::Ignored);
-        for field in sheet.fields.iter().filter(is_unread) {
+        for field in sheet.fields.iter().filter(|it| is_unread(it)) {
             if has_flights(field) {
                 let number = |text| codes::flight(text).map(|it| it.number);
                 columns.flights.push(Parsed::new(sheet, Some(field), "", number));
@@ -247,9 +281,7 @@ fn parse_days<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Option<Parsed<'
     let mut days = sheet.weekdays_marked_by(field);
     match field.role {
         Role::Used(column) | Role::Twin(column) if column.kind == Kind::Days => {
-            let list =
-                |text| (DAYS.plain)(text, calendar).or_else(|| DAYS.read_as(MIXED, text, calendar));
-            return Some(Parsed::new(sheet, Some(field), "", list));
+            return Some(Parsed::new(sheet, Some(field), "", |text| day_list(text, calendar)));
         }
         // A repeated heading is often a mistyped one.
         Role::Twin(column) if column.kind == Kind::Mark => {
@@ -262,6 +294,19 @@ fn parse_days<'s>(sheet: &'s Sheet<'s>, field: &'s Field<'s>) -> Option<Parsed<'
         _ => {}
     }
 
+    weekday_marks(sheet, field, &days)
+}
+
+pub(super) fn day_list(text: &str, calendar: &Calendar) -> Option<u8> {
+    (DAYS.plain)(text, calendar).or_else(|| DAYS.read_as(MIXED, text, calendar))
+}
+
+/// Parses a field whose marks can mean any of the `days`, if there are some.
+pub(super) fn weekday_marks<'s>(
+    sheet: &'s Sheet<'s>,
+    field: &'s Field<'s>,
+    days: &[usize],
+) -> Option<Parsed<'s, u8>> {
     let first = *days.first()?;
     let days = days.iter().fold(0, |all, day| all | 1 << day);
     let marked = |text| (!is_placeholder(text) && mark(text, first) != Some(false)).then_some(days);
@@ -293,6 +338,94 @@ fn has_flights(field: &Field<'_>) -> bool {
 }
 
 /// Parses an airport or a route.
-fn airports(text: &str) -> Option<Vec<AirportCode>> {
+pub(super) fn airports(text: &str) -> Option<Vec<AirportCode>> {
     codes::route(text).map(Vec::from).or_else(|| codes::airport(text).map(|it| vec![it]))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Format, Input, Options, Report, Stored};
+
+    const RETURN: &str = "Days,Return flight,Return from,Return to,Return STD,Return STA";
+
+    /// Reads one flight with further columns as a complete schedule. Returns its traces, and the warnings.
+    fn read(headings: &str, cells: &str, layout: Layout) -> (Option<Discarded>, String) {
+        let file = format!(
+            "Flight,From,To,STD,STA,Period from,Period to,{headings}\n\
+             ZZ1,FRA,MUC,08:00,09:00,2027-09-06,2027-09-12,{cells}"
+        );
+        let options = Options {
+            time_mode: Some(crate::options::TimeMode::Utc),
+            layout,
+            assumes_answers: true,
+            is_complete: true,
+            ..Options::default()
+        };
+        let (input, report) = (Input::Csv(&mut file.as_bytes()), &mut Report::new(Format::Csv));
+        let mut import = crate::read(input, &options, Stored::default(), &mut |_| Ok(()), report)
+            .expect("a valid file");
+
+        let details = import.messages.iter().filter_map(|it| it.detail.clone()).collect();
+        (import.sheets[0].discarded.take(), details)
+    }
+
+    fn route(from: &str, to: &str) -> [AirportCode; 2] {
+        [from, to].map(|it| codes::airport(it).expect("an airport"))
+    }
+
+    /// Checks that a file has a trace of a flight, and none after its reading is confirmed.
+    #[track_caller]
+    fn assert_traced(headings: &str, cells: &str, flight: &str, trace: &Trace) {
+        let found = read(headings, cells, Layout::default()).0.expect(headings);
+        let number = codes::flight(flight).expect("a flight").number;
+        assert!(found.traces[&number].contains_key(trace), "{found:?}");
+
+        let mut layout = found.unasked;
+        found.questions.iter().filter_map(assumed_layout).for_each(|it| layout.merge(it));
+        assert!(read(headings, cells, layout).0.is_none(), "{headings}");
+    }
+
+    #[test]
+    fn a_flight_with_its_airports_is_traced() {
+        for headings in [RETURN, "Days,Inbound,Orig,Dest,Dep,Arr"] {
+            let trace = Trace::Route(route("MUC", "FRA"));
+            assert_traced(headings, "1234567,ZZ2,MUC,FRA,10:00,11:00", "ZZ2", &trace);
+        }
+    }
+
+    #[test]
+    fn further_weekdays_are_traced() {
+        for (headings, cells, days) in [
+            ("Days,Extra days", "12345,67", 0b110_0000),
+            ("Days,Extra days", "12345,6", 0b10_0000),
+            ("Mon,Tue,Wed,Tue,Fri,Sat,Sun", "X,X,X,X,X,X,X", 0b1000),
+            ("Mon,Tue,Wed,Tue,Fri,Sat,Sun", "M,T,W,T,F,S,S", 0b1000),
+            ("Mon,Wed,Wed,Thu,Fri", "X,X,X,X,X", 0b10),
+            ("Mon,Tue,Wed,Thu,Thu", "X,X,X,X,X", 0b1_0000),
+            ("Lu,Ma,Ma,Ju,Vi,Sa,Do", "X,X,X,X,X,X,X", 0b100),
+            ("Lu,Ma,X,Ju,Vi,Sa,Do", "X,X,X,X,X,X,X", 0b100),
+        ] {
+            let trace = Trace::Weekdays { airports: route("FRA", "MUC"), days };
+            assert_traced(headings, cells, "ZZ1", &trace);
+        }
+    }
+
+    #[test]
+    fn other_columns_are_at_most_a_warning() {
+        for (headings, cells, warns) in [
+            ("Days,Terminal,Status,Previous flight", "23456,1,OK,ZZ2", false),
+            ("Days,Flights per week", "12345,5", false),
+            ("Days,Seats,Alternate,Fuel stop", "12345,180,NUE,STR", false),
+            ("Mon,Tue,Wed,Thu,Fri,Mon,Tue,Wed,Thu,Fri", "X,X,X,X,X,X,X,X,X,X", false),
+            ("Days,Previous days", "12345,1234567", true),
+            ("Days,Excluded days", "12345,67", true),
+            ("Days,Week", "12,36", false),
+            ("Days,Previous flight,Previous from,Previous to", "12345,ZZ2,MUC,FRA", true),
+        ] {
+            let (found, warnings) = read(headings, cells, Layout::default());
+            assert!(found.is_none(), "{found:?}");
+            assert_eq!(warnings.contains("may have further"), warns, "{headings}: {warnings}");
+        }
+    }
 }

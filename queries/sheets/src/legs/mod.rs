@@ -5,6 +5,7 @@ mod checks;
 mod dates;
 mod discarded;
 mod fitting_mode;
+mod further;
 mod leg_order;
 mod through_rows;
 mod timing;
