@@ -20,23 +20,22 @@ pub(crate) async fn log_out(request: AuthenticatedRequest) -> Response {
 /// Handles `/api/me`: returns the current role, its privileges and the server version.
 pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Value>> {
     const SQL: &str = concat!(
-        "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), \
-            current_setting('server_version'),
-        current_setting('default_transaction_read_only') = 'on', has_table_privilege('legs', 'SELECT'),
-        ",
+        "SELECT current_user, (SELECT rolsuper FROM pg_roles WHERE rolname = current_user), ",
+        "current_setting('server_version'), ",
+        "current_setting('default_transaction_read_only') = 'on', ",
+        "has_table_privilege('legs', 'SELECT'), ",
         may_write!("'legs'", "INSERT"),
         ", ",
         may_write!("'legs'", "UPDATE"),
         ", ",
         may_write!("'legs'", "DELETE"),
-        ",
-        ",
+        ", ",
         may_write!("'airplane_rotations'", "INSERT"),
         ", ",
         may_write!("'maintenance_periods'", "INSERT"),
-        ", has_table_privilege('scenarios', 'UPDATE'), \
-            has_table_privilege('leg_history', 'SELECT'),
-        has_table_privilege('rotations', 'SELECT')"
+        ", has_table_privilege('scenarios', 'UPDATE')",
+        ", has_table_privilege('leg_history', 'SELECT')",
+        ", has_table_privilege('rotations', 'SELECT')"
     );
     let read = request.work(Settings::new(), |session| Box::pin(fetch(session, SQL, &[])));
     Ok(read.await?.map(|mut rows: Vec<Role>| json!(rows.pop())))

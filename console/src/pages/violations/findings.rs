@@ -284,6 +284,8 @@ pub(super) async fn series(
                 to_char({arrival}, 'HH24:MI') || '–' || to_char({arrival} + ground * interval '1 minute', 'HH24:MI') END))"
     );
     let each = if lists_each { ", leg_id, other_leg_id, registration" } else { "" };
+    let order = listing::order(&COLUMNS, &filter.sort, "1, 2, 7");
+    let limit = listing::limit(filter.page);
     let sql = format!(
         "SELECT {nearest} AS nearest, concat_ws('-', {PATTERN}) AS series, count(*),
             min({date}) AS first_date, max({date}) AS last_date,
@@ -292,9 +294,7 @@ pub(super) async fn series(
             min(rotation_name) AS first_rotation, count(DISTINCT rotation_id) AS rotations, {PATTERN},
             min(ground) AS least_ground, min(minimum) AS least_minimum,
             max(ground) AS most_ground, max(minimum) AS most_minimum
-        {source} GROUP BY {PATTERN}{each} ORDER BY {} {}",
-        listing::order(&COLUMNS, &filter.sort, "1, 2, 7"),
-        listing::limit(filter.page),
+        {source} GROUP BY {PATTERN}{each} ORDER BY {order} {limit}"
     );
     request.query(sql, parameters).await
 }
