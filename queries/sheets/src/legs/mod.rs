@@ -118,9 +118,7 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
         rows.discarded = Discarded::find(sheet, &flights, &times, &dates.weekdays, budget)?;
     }
     warn_of_missing_zones(sheet, &without_zone);
-    known.flight_numbers.extend(flights.numbers());
-    known.has_numbered |= sheet.rows.iter().any(|row| flights.is_unnumbered(*row));
-    unnumbered::number(sheet, &flights, &mut legs, &rows, &mut known.flight_numbers)?;
+    number_flights(sheet, &flights, &mut legs, &rows, known)?;
     check_airplanes(sheet, &rows);
     rows.export.series = stamps::series(sheet, &stamps, &rows.lines);
     rows.export.has_headings = stamps::has_export_headings(sheet);
@@ -130,9 +128,27 @@ pub(crate) fn read(sheet: &Sheet<'_>, known: &mut Known, budget: &mut Budget<'_>
     let movements = legs.iter().flat_map(|leg| leg.airports.into_iter().zip(leg.times));
     StatedZones::read(sheet).check(&times.zones, &known.zones, movements);
 
+    Ok(with_legs(sheet, rows, legs))
+}
+
+/// Gives a flight number to each leg that lacks one, and keeps the sheet's numbers from the later sheets.
+fn number_flights(
+    sheet: &Sheet<'_>,
+    flights: &Flights<'_>,
+    legs: &mut [DatedLeg],
+    rows: &Rows,
+    known: &mut Known,
+) -> Result<()> {
+    known.flight_numbers.extend(flights.numbers());
+    known.has_numbered |= sheet.rows.iter().any(|row| flights.is_unnumbered(*row));
+    unnumbered::number(sheet, flights, legs, rows, &mut known.flight_numbers)
+}
+
+/// Completes the rows with their legs, in the order of their flights.
+fn with_legs(sheet: &Sheet<'_>, rows: Rows, mut legs: Vec<DatedLeg>) -> Rows {
     arrange(&mut legs, &rows, numbering(sheet));
     leg_order::check(sheet, &legs, &rows);
-    Ok(Rows { order: Order::Legs(legs), ..rows })
+    Rows { order: Order::Legs(legs), ..rows }
 }
 
 fn check_count(legs: usize) -> Result<()> {

@@ -194,9 +194,11 @@ impl<'t> Words<'t> {
             self.gaps.iter().map(|it| Link::of(it)).collect::<Option<_>>()?;
         let last = self.days.len();
         let length = |at: usize| self.run(at).map_or(0, |(length, _)| length);
-        // One full stop for each day, as in `Mon...Fri`, is more often an ellipsis.
+        // One full stop for each day, as in `Mon...Fri`, is more often an ellipsis. So are three between just two days.
+        let is_ellipsis = last == 2 && self.run(1) == Some((3, '.'));
         for (at, link) in links.iter_mut().enumerate().take(last).skip(1) {
             if self.gaps[at].contains('.')
+                && !is_ellipsis
                 && (2..=FILLERS_PER_DAY_MAX).any(|it| self.is_filled(at, it))
             {
                 *link = Link::Fillers;
@@ -215,10 +217,10 @@ impl<'t> Words<'t> {
             }
         }
 
-        for at in 1..last {
+        for (at, link) in links.iter().enumerate().take(last).skip(1) {
             let repeats = |other: usize| is_inner(other) && self.gaps[other] == self.gaps[at];
             let is_repeated = repeats(at - 1) || repeats(at + 1);
-            match links[at] {
+            match *link {
                 Link::List => {}
                 // `Mon-Wed-Fri` is a list, but `Mon-Wed - Fri` may have a range.
                 _ if is_repeated => {}
@@ -306,7 +308,8 @@ mod tests {
     fn full_stops_that_fill_the_skipped_days_are_no_range() {
         assert_all(&["Mo......Fr", "Mon.........Fri", "Mo .. .. .. Fr"], Some("Mon Fri"));
         assert_all(&["Mo....Do"], Some("Mon Thu?"));
-        assert_all(&["Mo..We", "Mon...Wed"], Some("Mon Wed?"));
+        assert_all(&["Mo..We"], Some("Mon Wed?"));
+        assert_all(&["Mon...Wed"], Some("Mon Tue Wed?"));
         assert_all(&["Mo.Di...Do.Fr."], Some("Mon Tue Thu Fri?"));
         assert_all(&["Mon...Sat"], Some("Mon Tue Wed Thu Fri Sat"));
     }
