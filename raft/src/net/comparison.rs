@@ -5,11 +5,12 @@
 //! both send   Marks     for each log that both have: the newest entry that both have applied
 //! ```
 //!
-//! Both sides decide from the same four messages, so they agree and neither sends a verdict. "Diverged members" in
+//! The [unapplied tails](super::tails) follow. Both sides decide from the same messages, so they agree and neither sends a verdict. "Diverged members" in
 //! `docs/internals/replication.md` has the safety argument.
 
 use std::collections::BTreeMap;
 use std::io;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -26,21 +27,22 @@ use super::divergence::{Difference, Divergence, LogName};
 use super::feature::Feature;
 use super::handshake::in_time;
 use super::moves::MoveCounts;
+use super::tails::Uncompared;
 use super::{Connection, NetworkState, frame};
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::records::leader_id_of;
 use crate::replica::type_config::{LeaderId, NodeId};
 use crate::storage::shard_log::{ShardLog, read_row};
 
-/// The size limit of a message. One for the most shards has less than 40 KiB.
-const MESSAGE_BYTES_MAX: usize = 64 << 10;
+/// The size limit of a message. One for the most shards usually has less than 40 KiB.
+const MESSAGE_BYTES_MAX: usize = 256 << 10;
 
 /// The number of entries in which a [`Mark`] looks for a timestamp. It is part of the protocol, because nodes with
 /// different values would report different timestamps for the same log.
 const SEARCHED_ENTRIES: u64 = 16;
 
 /// The time in which a comparison reads its timestamps. It omits the rest, so that a slow disk prevents no connection.
-const READ_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The maximum number of concurrent reads, which keeps a stalled disk from occupying a thread for each attempt.
 const READS_MAX: u8 = 8;
@@ -49,7 +51,7 @@ const READS_MAX: u8 = 8;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Summary {
     moves: MoveCounts,
-    /// The logs in which the sender has applied entries.
+    /// The logs in which the sender has entries.
     logs: BTreeMap<LogName, LogEnds>,
     /// The reason for which the sender has rejected the receiver so far.
     known: Option<Difference>,
@@ -57,7 +59,7 @@ pub(super) struct Summary {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LogEnds {
-    applied: LogIndex,
+    applied: Option<LogIndex>,
     last: LogIndex,
 }
 
@@ -79,6 +81,14 @@ impl Mark {
     fn confirms(self, other: Self) -> bool {
         self == other && self.leader.is_some() && self.timestamp.is_some()
     }
+}
+
+/// The result of a comparison that has found no difference.
+#[derive(Debug, Default)]
+pub(super) struct Compared {
+    /// The peer's count of moves, if its release sends one.
+    pub(super) moves: Option<u64>,
+    pub(super) uncompared: Uncompared,
 }
 
 /// The logs that a member compares, by network space.
@@ -106,51 +116,62 @@ impl ComparedLogs {
         for (space, log) in &self.logs {
             let Some(log) = log.upgrade() else { continue };
             for shard in (0..log.shards()).map(ShardId) {
-                if let (Some(applied), Some((last, _))) = (log.applied(shard), log.last(shard)) {
-                    ends.insert((*space, shard), LogEnds { applied: applied.index, last });
+                let applied = log.applied(shard).map(|it| it.index);
+                if let Some((last, _)) = log.last(shard) {
+                    ends.insert((*space, shard), LogEnds { applied, last });
                 }
             }
         }
         ends
     }
 
+    /// Returns the last index of each log that has entries.
+    pub(super) fn held(&self) -> BTreeMap<LogName, LogIndex> {
+        self.ends().into_iter().map(|(name, ends)| (name, ends.last)).collect()
+    }
+
+    pub(super) fn log(&self, space: u8) -> Option<Arc<dyn ShardLog>> {
+        self.logs.get(&space)?.upgrade()
+    }
+
+    /// Runs a blocking read of a log. Returns `None` if it fails, or has not returned by the deadline.
+    pub(super) async fn read<T: Send + 'static>(
+        &self,
+        space: u8,
+        deadline: Instant,
+        read: impl FnOnce(&dyn ShardLog) -> Option<T> + Send + 'static,
+    ) -> Option<T> {
+        let reading = async {
+            let permit = Arc::clone(&self.reads).acquire_owned().await.ok()?;
+            let log = self.log(space)?;
+            let read = move || {
+                let value = read(&*log);
+                drop((log, permit));
+                value
+            };
+            crate::runtime::spawn_blocking(read).await.ok()?
+        };
+        timeout_at(deadline, reading).await.ok()?
+    }
+
     async fn marks(&self, entries: &[(LogName, LogIndex)]) -> Vec<Mark> {
         let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
         let mut marks = Vec::new();
-        for &((space, shard), index) in entries {
-            let mark = match self.logs.get(&space).and_then(Weak::upgrade) {
-                Some(log) => self.mark(log, shard, index, deadline).await,
-                None => Mark::default(),
-            };
-            marks.push(mark);
+        for &(name, index) in entries {
+            marks.push(self.mark(name, index, deadline).await);
         }
         marks
     }
 
-    async fn mark(
-        &self,
-        log: Arc<dyn ShardLog>,
-        shard: ShardId,
-        index: LogIndex,
-        deadline: Instant,
-    ) -> Mark {
+    async fn mark(&self, (space, shard): LogName, index: LogIndex, deadline: Instant) -> Mark {
+        let Some(log) = self.log(space) else { return Mark::default() };
         let applied_leader = || {
             let is_applied = log.applied(shard).is_some_and(|applied| applied.index >= index);
             log.leader_at(shard, index).filter(|_| is_applied).map(leader_id_of)
         };
         let leader = applied_leader();
-
-        let reading = async {
-            let permit = Arc::clone(&self.reads).acquire_owned().await.ok()?;
-            let log = Arc::clone(&log);
-            let read = move || {
-                let timestamp = newest_timestamp(&*log, shard, index);
-                drop((log, permit));
-                timestamp
-            };
-            crate::runtime::spawn_blocking(read).await.ok()?
-        };
-        let timestamp = timeout_at(deadline, reading).await.ok().flatten();
+        let timestamp =
+            self.read(space, deadline, move |log| newest_timestamp(log, shard, index)).await;
 
         // A write node may have deleted the shard meanwhile, and received uncommitted entries for a new replica.
         if leader.is_none() || applied_leader() != leader {
@@ -178,9 +199,32 @@ fn newest_timestamp(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Opti
 /// Returns the newest entry that both sides have applied in each of their common logs.
 fn common_entries(own: &Summary, other: &Summary) -> Vec<(LogName, LogIndex)> {
     let common = |(name, ends): (&LogName, &LogEnds)| {
-        Some((*name, ends.applied.min(other.logs.get(name)?.applied)))
+        Some((*name, ends.applied.min(other.logs.get(name)?.applied)?))
     };
     own.logs.iter().filter_map(common).collect()
+}
+
+/// Returns the entries after the [`common_entries`] that both sides hold.
+fn common_tails(own: &Summary, other: &Summary) -> Vec<(LogName, RangeInclusive<LogIndex>)> {
+    let tail = |(name, ends): (&LogName, &LogEnds)| {
+        let others = other.logs.get(name)?;
+        let tail = after(ends.applied.min(others.applied))..=ends.last.min(others.last);
+        (!tail.is_empty()).then_some((*name, tail))
+    };
+    own.logs.iter().filter_map(tail).collect()
+}
+
+/// Returns the entries among those `held` that the `other` side lacks.
+fn uncompared(held: BTreeMap<LogName, LogIndex>, other: &Summary) -> Uncompared {
+    let lacked = |(name, last): (LogName, LogIndex)| {
+        let lacked = after(other.logs.get(&name).map(|it| it.last))..=last;
+        (!lacked.is_empty()).then_some((name, lacked))
+    };
+    Uncompared(held.into_iter().filter_map(lacked).collect())
+}
+
+fn after(index: Option<LogIndex>) -> LogIndex {
+    LogIndex(index.map_or(0, |it| it.0 + 1))
 }
 
 /// Returns a difference between two members, from their summaries and their marks of the [`common_entries`].
@@ -206,7 +250,10 @@ fn find_difference(summaries: [&Summary; 2], marks: [&[Mark]; 2]) -> Option<Diff
 }
 
 /// Sends a message and receives the peer's. Both fit into the sockets' buffers, so the two writes do not block.
-async fn exchange<T: Codec + Sync>(connection: &mut Connection, own: &T) -> io::Result<T> {
+pub(super) async fn exchange<T: Codec + Sync>(
+    connection: &mut Connection,
+    own: &T,
+) -> io::Result<T> {
     in_time(async {
         connection.write_all(&frame::end([frame::begin(), pack(own).to_vec()].concat())).await?;
         connection.flush().await?;
@@ -217,21 +264,23 @@ async fn exchange<T: Codec + Sync>(connection: &mut Connection, own: &T) -> io::
 }
 
 impl NetworkState {
-    /// Fails unless this node and `peer` may use a connection whose handshake has agreed on `version`. Returns the
-    /// peer's count of moves, which an older release does not send.
+    /// Fails unless this node and `peer` may use a connection whose handshake has agreed on `version`. The side that
+    /// receives appends passes the entries that it [held](ComparedLogs::held) before the handshake.
     pub(super) async fn compare_directories(
         self: &Arc<Self>,
         peer: NodeId,
         version: u16,
+        held: BTreeMap<LogName, LogIndex>,
         connection: &mut Connection,
-    ) -> io::Result<Option<u64>> {
-        let moves = if version >= Feature::DirectoryComparison.version() {
-            Some(self.exchange_and_compare(peer, connection).await?)
-        } else {
-            None
-        };
-        self.check_peer(peer, moves)?;
-        Ok(moves)
+    ) -> io::Result<Compared> {
+        let mut compared = Compared::default();
+        if version >= Feature::DirectoryComparison.version() {
+            let other = self.exchange_and_compare(peer, connection).await?;
+            compared =
+                Compared { moves: Some(other.moves.sender), uncompared: uncompared(held, &other) };
+        }
+        self.check_peer(peer, compared.moves)?;
+        Ok(compared)
     }
 
     /// Fails if a connection must close because of a finding about this node, or about the peer with this count of moves.
@@ -248,12 +297,12 @@ impl NetworkState {
         Ok(())
     }
 
-    /// Records the findings of a comparison, and returns the peer's count of moves.
+    /// Records the findings of a comparison, and returns the peer's summary.
     async fn exchange_and_compare(
         self: &Arc<Self>,
         peer: NodeId,
         connection: &mut Connection,
-    ) -> io::Result<u64> {
+    ) -> io::Result<Summary> {
         let known = self.divergence(peer).map(|divergence| divergence.difference);
         let own = Summary { moves: self.moves.counts(peer), logs: self.logs.ends(), known };
         let other = exchange(connection, &own).await?;
@@ -264,9 +313,13 @@ impl NetworkState {
             return Err(frame::malformed("the peer has compared other logs"));
         }
 
+        let in_tails = self.logs.compare_tails(&common_tails(&own, &other), connection).await?;
+
         // A diverged clone must not stop its original, so its count is not accepted. Nor is the difference recorded
         // under their common number, because an original that restarts may be unable to refute it.
-        if let Some(difference) = find_difference([&own, &other], [&own_marks, &other_marks]) {
+        if let Some(difference) =
+            find_difference([&own, &other], [&own_marks, &other_marks]).or(in_tails)
+        {
             let divergence = Divergence { peer, difference };
             if other.moves.sender == own.moves.receiver {
                 self.note_divergence(divergence);
@@ -281,7 +334,7 @@ impl NetworkState {
         }
 
         self.compare_moves(peer, other.moves);
-        Ok(other.moves.sender)
+        Ok(other)
     }
 }
 
@@ -334,7 +387,7 @@ mod tests {
     const LOG: LogName = (0, ShardId(0));
 
     fn summary(applied: u64, last: u64) -> Summary {
-        let ends = LogEnds { applied: LogIndex(applied), last: LogIndex(last) };
+        let ends = LogEnds { applied: Some(LogIndex(applied)), last: LogIndex(last) };
         Summary { logs: BTreeMap::from([(LOG, ends)]), ..Summary::default() }
     }
 

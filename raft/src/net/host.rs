@@ -21,6 +21,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::task::JoinSet;
 
+use super::comparison::Compared;
 use super::frame::{self, FRAME_BYTES_MAX, ReceivedMessage, kind, malformed};
 use super::handshake::{Purpose, welcome};
 use super::link::{HEARTBEAT_WINDOW, SILENCE_MAX, STREAM_WINDOW, write_frames};
@@ -85,13 +86,15 @@ pub(super) async fn accept(shared: Arc<NetworkState>, listener: TcpListener) {
 async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> {
     socket.set_nodelay(true)?;
     let mut connection = shared.secure(socket).await?;
+    // The peer reports its logs after the handshake, so a leader's report includes its entries among these.
+    let held = shared.logs.held();
     let examine = |hello: &_, version| shared.examine(hello, version);
     let (hello, version) = welcome(&mut connection, shared.versions, examine).await?;
     tracing::debug!(node_id = %hello.from, purpose = ?hello.purpose, version, "called");
     if hello.purpose == Purpose::Guest {
         return serve_guest(shared, connection, version).await;
     }
-    let moves = shared.compare_directories(hello.from, version, &mut connection).await?;
+    let compared = shared.compare_directories(hello.from, version, held, &mut connection).await?;
 
     let (reading, mut writing) = tokio::io::split(connection);
     let mut reading = BufReader::with_capacity(frame::READ_BUFFER_BYTES, reading);
@@ -103,7 +106,7 @@ async fn serve(shared: &Arc<NetworkState>, socket: TcpStream) -> io::Result<()> 
         sessions: BTreeMap::new(),
         tasks: JoinSet::new(),
         from: hello.from,
-        moves,
+        compared,
     };
     let linger = if hello.purpose == Purpose::Control { HEARTBEAT_WINDOW } else { Duration::ZERO };
     let outbox = Arc::clone(&visit.outbox);
@@ -156,8 +159,7 @@ struct IncomingConnection {
     sessions: BTreeMap<u8, Box<dyn Session>>,
     tasks: JoinSet<()>,
     from: NodeId,
-    /// The peer's count of moves, if its release sends one.
-    moves: Option<u64>,
+    compared: Compared,
 }
 
 impl IncomingConnection {
@@ -168,7 +170,7 @@ impl IncomingConnection {
             if !self.shared.hears(self.from) {
                 return Err(io::Error::other("the peer is no longer a cluster member"));
             }
-            self.shared.check_peer(self.from, self.moves)?;
+            self.shared.check_peer(self.from, self.compared.moves)?;
             let mut batch = None;
             for message in frame::messages(&body)? {
                 let taken = self.take(&message, &body, &mut batch);
@@ -207,6 +209,7 @@ impl IncomingConnection {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
                 self.shared.check_append(self.from, to, &request)?;
+                self.compared.uncompared.check(&self.shared.logs, to, &request)?;
                 self.stream(to, id, request);
                 Ok(())
             }
@@ -214,6 +217,7 @@ impl IncomingConnection {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
                 self.shared.check_append(self.from, to, &request)?;
+                self.compared.uncompared.check(&self.shared.logs, to, &request)?;
                 let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
                     batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));

@@ -35,6 +35,7 @@ pub mod outbox;
 mod peer_versions;
 mod resolver;
 mod rollback;
+mod tails;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;

@@ -106,6 +106,50 @@ fn a_restored_quorum_continues_without_the_member_that_has_the_lost_rows() {
     });
 }
 
+/// Waits until the third node is rejected. It may also agree with the others, if an election has overwritten one history.
+fn check_rejected_or_equal(cluster: &Cluster) {
+    eventually("the third node is rejected, or has the same rows", || {
+        let reason = cluster.node(3).http("/readyz").1;
+        if reason.contains(KEEP) {
+            return Ok(());
+        }
+
+        let [first, third] = [1, 3].map(|node| cluster.node(node).psql(CODES));
+        if first.success && third.success && first.out == third.out {
+            return Ok(());
+        }
+        Err(format!("{reason}: {} and {}", first.out, third.out))
+    });
+}
+
+#[test]
+fn a_crashed_member_applies_no_lost_entry_that_has_the_log_id_of_a_new_one() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    (1..=3).for_each(|node| cluster.stop(node));
+    for node in 1..=2 {
+        copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
+        cluster.restart(node);
+    }
+    insert(cluster.node(1), "AAA");
+    cluster.restart(3);
+    cluster.node(3).wait_for_output(CODES, "AAA");
+    (1..=3).for_each(|node| cluster.kill(node));
+
+    // The same directories usually elect the same leader in the same term again.
+    for node in 1..=2 {
+        restore(&cluster, node);
+        cluster.restart(node);
+    }
+    insert(cluster.node(1), "BBB");
+    cluster.restart(3);
+    check_rejected_or_equal(&cluster);
+
+    // No node stores the finding, so it must recur after a crash of all.
+    (1..=3).for_each(|node| cluster.kill(node));
+    (1..=3).for_each(|node| cluster.restart(node));
+    check_rejected_or_equal(&cluster);
+}
+
 #[test]
 fn a_diverged_member_with_the_highest_term_stops_no_other() {
     let mut cluster = start_with_snapshots();

@@ -1,0 +1,178 @@
+//! Compares the entries that two members hold, but have not both applied.
+//!
+//! Restored nodes can elect the same leader in the same term again, so two histories can have equal log ids. After a
+//! crash, a member has not applied its newest entries yet. It would take them for the leader's, and apply them.
+//!
+//! ```text
+//! both send   Runs     for each log: the last entry of each leader in the common tail
+//! both send   Stamps   the timestamps at the newest entry whose log id both have
+//! ```
+//!
+//! A leader writes one entry at each index, so one log id with two timestamps proves a difference, committed or not.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::ops::RangeInclusive;
+
+use openraft::raft::AppendEntriesRequest;
+use rotabase_engine::entry::EntryReader;
+use rotabase_engine::log::RowKind;
+use rotabase_engine::position::{LogIndex, ShardId};
+use tokio::time::Instant;
+
+use super::comparison::{ComparedLogs, READ_TIMEOUT, exchange};
+use super::divergence::{Difference, LogName};
+use super::message::Address;
+use super::{Connection, frame};
+use crate::replica::records::leader_id_of;
+use crate::replica::type_config::{LeaderId, TypeConfig};
+use crate::storage::shard_log::{ShardLog, read_row};
+
+/// The number of leaders that a member reports for a tail, beginning with its oldest.
+const RUNS_MAX: usize = 8;
+
+/// The number of entries in which a member looks for one with events.
+const STAMPS_MAX: usize = 8;
+
+/// The entries of each log that both members hold, and that at least one of them has not applied.
+pub(super) type Tails = [(LogName, RangeInclusive<LogIndex>)];
+
+/// The last entry of each leader in a tail, in the order of the log.
+type Runs = Vec<(LogIndex, LeaderId)>;
+
+/// The leader and the timestamp of consecutive entries, newest first. Only the last one can have events, and the others
+/// have the timestamp 0. Each pair comes from one row, so a concurrent truncation cannot mix two entries.
+type Stamps = Vec<(LeaderId, u64)>;
+
+impl ComparedLogs {
+    /// Exchanges the tails' messages, and returns an entry that differs although both members have its log id.
+    pub(super) async fn compare_tails(
+        &self,
+        tails: &Tails,
+        connection: &mut Connection,
+    ) -> io::Result<Option<Difference>> {
+        if tails.is_empty() {
+            return Ok(None);
+        }
+
+        let own_runs: Vec<Runs> = tails.iter().map(|(name, tail)| self.runs(*name, tail)).collect();
+        let other_runs = exchange(connection, &own_runs).await?;
+        if other_runs.len() != own_runs.len() {
+            return Err(frame::malformed("the peer has compared other tails"));
+        }
+
+        let deadline = Instant::now() + READ_TIMEOUT;
+        let (mut entries, mut own_stamps) = (Vec::new(), Vec::new());
+        for ((name, _), (own, other)) in tails.iter().zip(own_runs.iter().zip(&other_runs)) {
+            let Some(index) = newest_common_id(own, other) else { continue };
+            let shard = name.1;
+            let stamps =
+                self.read(name.0, deadline, move |log| Some(stamps(log, shard, index))).await;
+            entries.push(Difference { log: *name, index });
+            own_stamps.push(stamps.unwrap_or_default());
+        }
+        let other_stamps = exchange(connection, &own_stamps).await?;
+
+        let differs =
+            own_stamps.iter().zip(&other_stamps).position(|(own, other)| contradict(own, other));
+        Ok(differs.map(|at| entries[at]))
+    }
+
+    fn runs(&self, (space, shard): LogName, tail: &RangeInclusive<LogIndex>) -> Runs {
+        let Some(log) = self.log(space) else { return Runs::new() };
+        let runs = log.last_of_each_leader(shard, *tail.start(), *tail.end());
+        runs.into_iter().take(RUNS_MAX).map(|(last, leader)| (last, leader_id_of(leader))).collect()
+    }
+}
+
+/// Returns the newest index at which both tails can have an entry of the same leader.
+fn newest_common_id(own: &Runs, other: &Runs) -> Option<LogIndex> {
+    let common = |(last, leader): &(LogIndex, LeaderId)| {
+        other.iter().find(|(_, it)| it == leader).map(|(end, _)| *last.min(end))
+    };
+    own.iter().filter_map(common).max()
+}
+
+/// Reads the entries from `index` back to the newest one with events. It stops at an archived or unreadable entry.
+fn stamps(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Stamps {
+    let mut stamps = Stamps::new();
+    for index in (log.first_local(shard).0..=index.0).rev().take(STAMPS_MAX) {
+        let Ok(row) = read_row(log, shard, LogIndex(index)) else { break };
+        let leader = leader_id_of(row.leader);
+        if row.kind == RowKind::Events {
+            stamps.extend(EntryReader::new(row.payload).ok().map(|it| (leader, it.timestamp().0)));
+            break;
+        }
+        stamps.push((leader, 0));
+    }
+    stamps
+}
+
+fn contradict(own: &Stamps, other: &Stamps) -> bool {
+    own.iter().zip(other).any(|(own, other)| own.0 == other.0 && own.1 != other.1)
+}
+
+/// The entries that this node held before a connection began, and that the peer lacked afterwards.
+#[derive(Debug, Default)]
+pub(super) struct Uncompared(pub(super) BTreeMap<LogName, RangeInclusive<LogIndex>>);
+
+impl Uncompared {
+    /// Fails if the peer has since written one of these log ids itself, which takes a term that it has led twice. openraft
+    /// would keep the older entry. The next connection compares the two.
+    pub(super) fn check(
+        &self,
+        logs: &ComparedLogs,
+        to: Address,
+        request: &AppendEntriesRequest<TypeConfig>,
+    ) -> io::Result<()> {
+        let Some(range) = self.0.get(&(to.space, to.shard)) else { return Ok(()) };
+        let leader = request.vote.leader_id;
+        let held = |index| logs.log(to.space)?.leader_at(to.shard, index).map(leader_id_of);
+
+        let mut ids =
+            request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
+        let is_reused = ids.any(|id| {
+            let index = LogIndex(id.index);
+            id.leader_id == leader && range.contains(&index) && held(index) == Some(leader)
+        });
+        if is_reused {
+            return Err(io::Error::other(
+                "the leader has reused the log id of an entry that it lacked",
+            ));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::replica::type_config::ReplicaId;
+
+    fn leader(term: u64) -> LeaderId {
+        LeaderId { term, node_id: ReplicaId(1) }
+    }
+
+    #[test]
+    fn tails_are_compared_at_their_newest_common_leader() {
+        let runs = |runs: &[(u64, u64)]| -> Runs {
+            runs.iter().map(|(last, term)| (LogIndex(*last), leader(*term))).collect()
+        };
+        let (one, other) = (runs(&[(4, 2), (9, 3)]), runs(&[(4, 2), (6, 3), (9, 4)]));
+
+        assert_eq!(newest_common_id(&one, &other), Some(LogIndex(6)));
+        assert_eq!(newest_common_id(&other, &one), Some(LogIndex(6)));
+        assert_eq!(newest_common_id(&one, &runs(&[(9, 5)])), None);
+    }
+
+    #[test]
+    fn only_entries_of_one_leader_contradict_each_other() {
+        let own = vec![(leader(4), 0), (leader(3), 50)];
+
+        assert!(contradict(&own, &vec![(leader(4), 0), (leader(3), 51)]));
+        assert!(contradict(&own, &vec![(leader(4), 52)]));
+        assert!(!contradict(&own, &own));
+        assert!(!contradict(&own, &vec![(leader(5), 52)]), "an overwritten tail");
+        assert!(!contradict(&own, &Stamps::new()), "an unreadable entry");
+    }
+}
