@@ -126,7 +126,8 @@ impl Inner {
             tracing::warn!(
                 "the cluster reaches node {node} at {other}, which is not this node's address. If \
                  a clone runs there, this directory is outdated: stop this node, and keep the \
-                 clone or replace it with a node that has an empty directory"
+                 clone or replace it with a node that has an empty directory. Keep this directory \
+                 if it has accepted writes while the two could not reach each other"
             );
         });
 

@@ -49,7 +49,8 @@ impl Exclusion {
                 "Connect to another node. This one rejoins when its disk responds.".to_owned()
             }
             Self::Displaced(_) => {
-                "Connect to another node. Stop this one, whose data directory is outdated."
+                "Connect to another node, and stop this one. Keep its data directory if it has \
+                 accepted writes while the two could not reach each other."
                     .to_owned()
             }
         }

@@ -342,7 +342,8 @@ fn warn_of_system_voters(status: &ClusterStatus) {
     for node in absent.map(|it| it.node_id) {
         if status.system.iter().any(|shard| shard.voters.contains(&node)) {
             eprintln!(
-                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. {}",
+                "WARNING: node {node} is unreachable, and votes in the system shard. Restart it. If it is \
+                 running, its /readyz names the cause. {}",
                 how_to_remove(status, node)
             );
         }
