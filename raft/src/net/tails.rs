@@ -18,7 +18,6 @@ use openraft::raft::AppendEntriesRequest;
 use rotabase_engine::entry::EntryReader;
 use rotabase_engine::log::RowKind;
 use rotabase_engine::position::{LogIndex, ShardId};
-use tokio::time::Instant;
 
 use super::comparison::{ComparedLogs, READ_TIMEOUT, exchange};
 use super::divergence::{Difference, LogName};
@@ -61,7 +60,7 @@ impl ComparedLogs {
             return Err(frame::malformed("the peer has compared other tails"));
         }
 
-        let deadline = Instant::now() + READ_TIMEOUT;
+        let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
         let (mut entries, mut own_stamps) = (Vec::new(), Vec::new());
         for ((name, _), (own, other)) in tails.iter().zip(own_runs.iter().zip(&other_runs)) {
             let Some(index) = newest_common_id(own, other) else { continue };
