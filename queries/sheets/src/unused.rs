@@ -252,18 +252,22 @@ impl Sheet<'_> {
             let Some(column) = self.table.get(WEEKDAY_COLUMNS[repeat.day]) else { continue };
             let (name, letters) = (repeat.misplaced.name(), column_letters(repeat.misplaced.at));
             let text = format!(
-                "{name} is repeated, and column {letters} is in the place of {}",
+                "{name} is repeated, and column {letters} may be meant for {}",
                 column.title()
             );
-            if repeat.is_clear {
-                let choices = vec![
-                    self.choice_to_ignore(repeat.twin),
-                    self.choice_to_use(repeat.misplaced, column),
-                ];
-                self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, First::Compatible);
-            } else {
+            if !repeat.is_clear {
                 self.doubt(|| text);
+                continue;
             }
+
+            let ignored = ColumnLayout::named(IGNORED);
+            let ignore =
+                self.choice_for(format!("Ignore column {letters}"), &[repeat.misplaced], &ignored);
+            let choices = vec![ignore, self.choice_to_use(repeat.misplaced, column)];
+            // If the misplaced column comes first, the reader has taken its marks for those of the other one.
+            let is_ignored = repeat.misplaced.at == repeat.twin.at;
+            let first = if is_ignored { First::Compatible } else { First::Arbitrary };
+            self.ask(SqlState::BAD_COPY_FILE_FORMAT, text, choices, first);
         }
     }
 

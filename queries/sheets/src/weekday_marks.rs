@@ -42,7 +42,7 @@ fn abbreviates(text: &str, name: &str) -> bool {
         && text.chars().all(|own| letters.any(|it| it == own))
 }
 
-/// Two columns under the heading of one weekday, of which one is in the place of a missing weekday.
+/// Two columns under the heading of one weekday, of which one may be meant for a missing weekday.
 pub(crate) struct RepeatedWeekday<'s> {
     /// The one that is not read.
     pub(crate) twin: &'s Field<'s>,
@@ -81,13 +81,17 @@ impl Sheet<'_> {
         }
 
         let fills_week = twins.len() == missing.len();
-        let repeats = twins.into_iter().filter_map(|(twin, named)| {
+        let repeats = twins.into_iter().zip(&missing).filter_map(|((twin, named), unplaced)| {
             let pair = [twin, self.field(WEEKDAY_COLUMNS[named])?];
-            let (misplaced, day) = pair.into_iter().find_map(|field| {
+            let placed = pair.into_iter().find_map(|field| {
                 let mut places = self.places_of(field).into_iter().flatten();
                 Some((field, places.find(|it| missing.contains(it))?))
-            })?;
-            let is_clear = fills_week || self.places_of(misplaced) == [Some(day); 2];
+            });
+
+            // Seven columns for six days are suspect in any order.
+            let (misplaced, day) = placed.or(fills_week.then_some((twin, *unplaced)))?;
+            let is_clear =
+                placed.is_some() && (fills_week || self.places_of(misplaced) == [Some(day); 2]);
             has_flights(misplaced, day).then_some(RepeatedWeekday {
                 twin,
                 misplaced,

@@ -218,3 +218,16 @@ fn columns_of_weekdays_are_read_as_written_or_reported() {
 fn a_mistyped_heading_loses_no_weekday_in_silence() {
     check(mistyped_marks(), 20);
 }
+
+#[test]
+fn a_mistyped_heading_before_the_right_one_is_never_read_as_that_day() {
+    let file = "Flight,From,To,STD (UTC),STA (UTC),Period from,Period to,Mon,Thu,Wed,Thu,Fri,Sat,Sun\n\
+        RB1,ARN,CPH,07:00,08:15,2027-09-06,2027-09-12,X,X,X,,X,X,X";
+    let options = Options { assumes_answers: true, ..Options::default() };
+    let (input, report) = (Input::Csv(&mut file.as_bytes()), &mut Report::new(Format::Csv));
+
+    let read = rotabase_sheets::read(input, &options, Stored::default(), &mut |_| Ok(()), report);
+
+    let error = format!("{:?}", read.err().expect("a question"));
+    assert!(error.contains("Ignore column I") && !error.contains("$K"), "{error}");
+}

@@ -401,7 +401,7 @@ mod tests {
             ("Days,Extra days", "12345,6", 0b10_0000),
             ("Mon,Tue,Wed,Tue,Fri,Sat,Sun", "X,X,X,X,X,X,X", 0b1000),
             ("Mon,Tue,Wed,Tue,Fri,Sat,Sun", "M,T,W,T,F,S,S", 0b1000),
-            ("Mon,Wed,Wed,Thu,Fri", "X,X,X,X,X", 0b10),
+            ("Mon,Tue,Wed,Fri,Sat,Sun,Tue", "X,X,X,X,X,X,X", 0b1000),
             ("Mon,Tue,Wed,Thu,Thu", "X,X,X,X,X", 0b1_0000),
             ("Lu,Ma,Ma,Ju,Vi,Sa,Do", "X,X,X,X,X,X,X", 0b100),
             ("Lu,Ma,X,Ju,Vi,Sa,Do", "X,X,X,X,X,X,X", 0b100),
