@@ -27,7 +27,7 @@ use super::divergence::{Difference, Divergence, LogName};
 use super::feature::Feature;
 use super::handshake::in_time;
 use super::moves::MoveCounts;
-use super::tails::Uncompared;
+use super::tails::{LastEntries, Uncompared};
 use super::{Connection, NetworkState, frame};
 use crate::remote::codec::{Codec, pack, unpack};
 use crate::replica::records::leader_id_of;
@@ -125,9 +125,12 @@ impl ComparedLogs {
         ends
     }
 
-    /// Returns the last index of each log that has entries.
-    pub(super) fn held(&self) -> BTreeMap<LogName, LogIndex> {
-        self.ends().into_iter().map(|(name, ends)| (name, ends.last)).collect()
+    pub(super) fn held(&self) -> LastEntries {
+        let last = |(space, shard): LogName| {
+            let (index, leader) = self.log(space)?.last(shard)?;
+            Some(((space, shard), (index, leader_id_of(leader))))
+        };
+        self.ends().into_keys().filter_map(last).collect()
     }
 
     pub(super) fn log(&self, space: u8) -> Option<Arc<dyn ShardLog>> {
@@ -215,10 +218,10 @@ fn common_tails(own: &Summary, other: &Summary) -> Vec<(LogName, RangeInclusive<
 }
 
 /// Returns the entries among those `held` that the `other` side lacks.
-fn uncompared(held: BTreeMap<LogName, LogIndex>, other: &Summary) -> Uncompared {
-    let lacked = |(name, last): (LogName, LogIndex)| {
+fn uncompared(held: LastEntries, other: &Summary) -> Uncompared {
+    let lacked = |(name, (last, leader))| {
         let lacked = after(other.logs.get(&name).map(|it| it.last))..=last;
-        (!lacked.is_empty()).then_some((name, lacked))
+        (!lacked.is_empty()).then_some((name, (lacked, leader)))
     };
     Uncompared(held.into_iter().filter_map(lacked).collect())
 }
@@ -249,15 +252,18 @@ fn find_difference(summaries: [&Summary; 2], marks: [&[Mark]; 2]) -> Option<Diff
     summaries.iter().filter_map(|summary| summary.known).find(stands)
 }
 
-/// Sends a message and receives the peer's. Both fit into the sockets' buffers, so the two writes do not block.
+/// Sends a message and receives the peer's. Both sides read while they write, so full socket buffers block neither.
 pub(super) async fn exchange<T: Codec + Sync>(
     connection: &mut Connection,
     own: &T,
 ) -> io::Result<T> {
     in_time(async {
-        connection.write_all(&frame::end([frame::begin(), pack(own).to_vec()].concat())).await?;
-        connection.flush().await?;
-        let other = frame::read(connection, MESSAGE_BYTES_MAX).await?;
+        let (mut reading, mut writing) = tokio::io::split(connection);
+        let send = async {
+            writing.write_all(&frame::end([frame::begin(), pack(own).to_vec()].concat())).await?;
+            writing.flush().await
+        };
+        let ((), other) = tokio::try_join!(send, frame::read(&mut reading, MESSAGE_BYTES_MAX))?;
         unpack(&other).map_err(|error| frame::malformed(&error.to_string()))
     })
     .await
@@ -270,7 +276,7 @@ impl NetworkState {
         self: &Arc<Self>,
         peer: NodeId,
         version: u16,
-        held: BTreeMap<LogName, LogIndex>,
+        held: LastEntries,
         connection: &mut Connection,
     ) -> io::Result<Compared> {
         let mut compared = Compared::default();

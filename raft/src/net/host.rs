@@ -209,7 +209,7 @@ impl IncomingConnection {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
                 self.shared.check_append(self.from, to, &request)?;
-                self.compared.uncompared.check(&self.shared.logs, to, &request)?;
+                self.compared.uncompared.check(to, &request)?;
                 self.stream(to, id, request);
                 Ok(())
             }
@@ -217,7 +217,7 @@ impl IncomingConnection {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
                 self.shared.check_append(self.from, to, &request)?;
-                self.compared.uncompared.check(&self.shared.logs, to, &request)?;
+                self.compared.uncompared.check(to, &request)?;
                 let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
                     batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));

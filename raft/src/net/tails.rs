@@ -61,20 +61,19 @@ impl ComparedLogs {
         }
 
         let deadline = tokio::time::Instant::now() + READ_TIMEOUT;
-        let (mut entries, mut own_stamps) = (Vec::new(), Vec::new());
-        for ((name, _), (own, other)) in tails.iter().zip(own_runs.iter().zip(&other_runs)) {
+        let mut own_stamps: Vec<(Difference, Stamps)> = Vec::new();
+        for (&(log, _), (own, other)) in tails.iter().zip(own_runs.iter().zip(&other_runs)) {
             let Some(index) = newest_common_id(own, other) else { continue };
-            let shard = name.1;
+            let (space, shard) = log;
             let stamps =
-                self.read(name.0, deadline, move |log| Some(stamps(log, shard, index))).await;
-            entries.push(Difference { log: *name, index });
-            own_stamps.push(stamps.unwrap_or_default());
+                self.read(space, deadline, move |log| Some(stamps(log, shard, index))).await;
+            own_stamps.push((Difference { log, index }, stamps.unwrap_or_default()));
         }
         let other_stamps = exchange(connection, &own_stamps).await?;
 
-        let differs =
-            own_stamps.iter().zip(&other_stamps).position(|(own, other)| contradict(own, other));
-        Ok(differs.map(|at| entries[at]))
+        let mut pairs = own_stamps.iter().zip(&other_stamps);
+        let differing = pairs.find(|(own, other)| own.0 == other.0 && contradict(&own.1, &other.1));
+        Ok(differing.map(|((entry, _), _)| *entry))
     }
 
     fn runs(&self, (space, shard): LogName, tail: &RangeInclusive<LogIndex>) -> Runs {
@@ -111,30 +110,31 @@ fn contradict(own: &Stamps, other: &Stamps) -> bool {
     own.iter().zip(other).any(|(own, other)| own.0 == other.0 && own.1 != other.1)
 }
 
-/// The entries that this node held before a connection began, and that the peer lacked afterwards.
+/// The last entry of each log that has any, with its leader.
+pub(super) type LastEntries = BTreeMap<LogName, (LogIndex, LeaderId)>;
+
+/// The entries that this node held before a connection began, and that the peer lacked afterwards. Each range has the
+/// leader of its last entry.
 #[derive(Debug, Default)]
-pub(super) struct Uncompared(pub(super) BTreeMap<LogName, RangeInclusive<LogIndex>>);
+pub(super) struct Uncompared(pub(super) BTreeMap<LogName, (RangeInclusive<LogIndex>, LeaderId)>);
 
 impl Uncompared {
     /// Fails if the peer has since written one of these log ids itself, which takes a term that it has led twice. openraft
     /// would keep the older entry. The next connection compares the two.
     pub(super) fn check(
         &self,
-        logs: &ComparedLogs,
         to: Address,
         request: &AppendEntriesRequest<TypeConfig>,
     ) -> io::Result<()> {
-        let Some(range) = self.0.get(&(to.space, to.shard)) else { return Ok(()) };
-        let leader = request.vote.leader_id;
-        let held = |index| logs.log(to.space)?.leader_at(to.shard, index).map(leader_id_of);
+        let Some((range, leader)) = self.0.get(&(to.space, to.shard)) else { return Ok(()) };
+        // A later leader overwrites such entries with ids of its own.
+        if request.vote.leader_id != *leader {
+            return Ok(());
+        }
 
         let mut ids =
             request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
-        let is_reused = ids.any(|id| {
-            let index = LogIndex(id.index);
-            id.leader_id == leader && range.contains(&index) && held(index) == Some(leader)
-        });
-        if is_reused {
+        if ids.any(|id| id.leader_id == *leader && range.contains(&LogIndex(id.index))) {
             return Err(io::Error::other(
                 "the leader has reused the log id of an entry that it lacked",
             ));
@@ -146,7 +146,7 @@ impl Uncompared {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::replica::type_config::ReplicaId;
+    use crate::replica::type_config::{LogId, ReplicaId, Vote};
 
     fn leader(term: u64) -> LeaderId {
         LeaderId { term, node_id: ReplicaId(1) }
@@ -162,6 +162,26 @@ mod tests {
         assert_eq!(newest_common_id(&one, &other), Some(LogIndex(6)));
         assert_eq!(newest_common_id(&other, &one), Some(LogIndex(6)));
         assert_eq!(newest_common_id(&one, &runs(&[(9, 5)])), None);
+    }
+
+    #[test]
+    fn only_the_leader_of_the_held_entries_can_reuse_their_ids() {
+        let to = Address { space: 0, shard: ShardId(0), to: ReplicaId(2) };
+        let held = (LogIndex(6)..=LogIndex(10), leader(3));
+        let uncompared = Uncompared([((to.space, to.shard), held)].into());
+        let accepts = |term, index| {
+            let request = AppendEntriesRequest {
+                vote: Vote { leader_id: leader(term), committed: true },
+                prev_log_id: Some(LogId { leader_id: leader(term), index }),
+                entries: Vec::new(),
+                leader_commit: None,
+            };
+            uncompared.check(to, &request).is_ok()
+        };
+
+        assert!(!accepts(3, 6));
+        assert!(accepts(3, 5), "both had this entry");
+        assert!(accepts(4, 6), "a later leader has overwritten the tail");
     }
 
     #[test]
