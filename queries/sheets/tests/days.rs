@@ -228,6 +228,6 @@ fn a_mistyped_heading_before_the_right_one_is_never_read_as_that_day() {
 
     let read = rotabase_sheets::read(input, &options, Stored::default(), &mut |_| Ok(()), report);
 
-    let error = format!("{:?}", read.err().expect("a question"));
+    let error = format!("{:?}", read.expect_err("a question"));
     assert!(error.contains("Ignore column I") && !error.contains("$K"), "{error}");
 }
