@@ -96,6 +96,20 @@ impl NetworkState {
              directories of both sides: each can have acknowledged writes that the other lacks."
         );
         self.restart_links(peer, |_| true);
+        self.save_commit_indexes();
+    }
+
+    /// Stores each commit index without waiting for the next append. After a crash, the newest entries would otherwise
+    /// look uncommitted, and the rejected peer could win an election and overwrite them.
+    fn save_commit_indexes(&self) {
+        let logs: Vec<_> = self.replica_logs.read().values().cloned().collect();
+        tokio::spawn(self.supervisor.task(async move {
+            for log in logs {
+                if let Err(error) = log.save_committed_mark().await {
+                    tracing::warn!(%error, "could not store a commit index");
+                }
+            }
+        }));
     }
 
     /// Accepts a peer again after a comparison has refuted a difference, unless another one was found meanwhile.

@@ -42,8 +42,8 @@ impl Exclusion {
             Self::Outdated(outdated) => outdated.remedy(),
             Self::Diverged(_) => "Keep this node's data directory, which may be the only one with \
                 some acknowledged writes. Start any stopped members. If the others have a quorum, \
-                connect to them, and copy the missing rows from this node with \
-                rotabase.consistency = eventual. Then replace this node."
+                connect to them, and take the missing rows from a copy of this directory, after \
+                `rotabase recover`. Then replace this node."
                 .to_owned(),
             Self::HungDisk => {
                 "Connect to another node. This one rejoins when its disk responds.".to_owned()
