@@ -91,7 +91,7 @@ struct TimedViolation {
 }
 
 impl TimedViolation {
-    /// Returns the sort key. The rules about turns precede the other kinds, whatever their tables.
+    /// Returns the sort key. The rules about turns precede the other kinds, even if their tables come later.
     fn order(&self) -> (u8, u8, Option<RotationId>, UtcTime) {
         let (group, table, rotation) = match self.violation {
             Violation::Turn(it) => (0, it.rule.table, Some(it.rotation)),
