@@ -31,7 +31,9 @@ use super::lines::TO_2000;
 use crate::error::Result;
 use crate::exchange::filter::{FilterTerm, unassigned_condition};
 use crate::format::ViolationKind;
-use crate::sessions::{AuthenticatedRequest, Plan, TextRow, fetch, fetch_optional, group_reads};
+use crate::sessions::{
+    AuthenticatedRequest, Plan, TextRow, fetch, fetch_optional, group_reads, parse_id,
+};
 
 const FORMAT: u32 = 1;
 
@@ -238,7 +240,7 @@ async fn read(
 
 fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u8>>> {
     Box::pin(async move {
-        let rows: Vec<(Uuid, i64, u64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
+        let rows: Vec<(String, i64, u64, f64)> = fetch(session, DAYS, &body.parameters()).await?;
         let first = rows.iter().map(|(_, day, ..)| *day).min().unwrap_or(0);
         let last = rows.iter().map(|(_, day, ..)| *day).max();
         let width = last.map_or(0, |last| usize::try_from(last - first + 1).unwrap_or(0));
@@ -246,7 +248,7 @@ fn days(session: &mut Session, body: LegsRequest) -> BoxFuture<'_, Outcome<Vec<u
         let cells = body.rotations.len() * width;
         let (mut minutes, mut legs) = (vec![0_u16; cells], vec![0_u8; cells]);
         for (rotation, day, count, block) in rows {
-            let Some(place) = places.get(&rotation) else { continue };
+            let Some(place) = places.get(&parse_id(&rotation)?) else { continue };
             let at = usize::from(*place) * width + usize::try_from(day - first).unwrap_or(0);
             minutes[at] = whole(block);
             legs[at] = u8::try_from(count).unwrap_or(u8::MAX);

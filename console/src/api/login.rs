@@ -4,12 +4,11 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::sessions::{
-    AuthenticatedRequest, FromRow, Row, SessionResult, Settings, authentication, fetch, may_write,
+    AuthenticatedRequest, SessionResult, Settings, authentication, fetch, may_write,
 };
 
 /// Logs an API client out.
@@ -37,38 +36,27 @@ pub(crate) async fn me(request: AuthenticatedRequest) -> Result<SessionResult<Va
         ", has_table_privilege('leg_history', 'SELECT')",
         ", has_table_privilege('rotations', 'SELECT')"
     );
+    /// The names of the last columns.
+    const GRANTS: [&str; 9] = [
+        "select",
+        "insert",
+        "update",
+        "delete",
+        "assign",
+        "maintain",
+        "scenarios",
+        "history",
+        "select_rotations",
+    ];
+    let role = |(user, superuser, version, read_only, held): Role| {
+        let superuser = superuser == Some(true);
+        let grants: BTreeMap<_, _> = GRANTS.into_iter().zip(held).collect();
+        json!({ "user": user, "superuser": superuser, "version": version, "read_only": read_only, "grants": grants })
+    };
+
     let read = request.work(Settings::new(), |session| Box::pin(fetch(session, SQL, &[])));
-    Ok(read.await?.map(|mut rows: Vec<Role>| json!(rows.pop())))
+    Ok(read.await?.map(|mut rows: Vec<Role>| json!(rows.pop().map(role))))
 }
 
-/// The response of [`me`].
-#[derive(Serialize)]
-struct Role {
-    user: String,
-    superuser: bool,
-    version: String,
-    read_only: bool,
-    grants: BTreeMap<&'static str, bool>,
-}
-
-impl FromRow for Role {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        const GRANTS: [&str; 9] = [
-            "select",
-            "insert",
-            "update",
-            "delete",
-            "assign",
-            "maintain",
-            "scenarios",
-            "history",
-            "select_rotations",
-        ];
-        let (user, superuser, version, read_only): (_, Option<bool>, _, _) =
-            FromRow::from_row(row)?;
-        let grants =
-            GRANTS.into_iter().zip(4..).map(|(name, position)| Ok((name, row.at(position)?)));
-        let grants = grants.collect::<SqlResult<_>>()?;
-        Ok(Self { user, superuser: superuser == Some(true), version, read_only, grants })
-    }
-}
+/// The row of the query in [`me`].
+type Role = (String, Option<bool>, String, bool, [bool; 9]);

@@ -9,8 +9,8 @@ use uuid::Uuid;
 
 use super::difference::{Difference, assigned_rotations, text};
 use super::effects::summary::Reassignments;
-use crate::error::Result;
-use crate::sessions::{AuthenticatedRequest, array};
+use crate::error::{Result, SqlResult};
+use crate::sessions::{AuthenticatedRequest, array, parse_id};
 
 const OWNERS: &str =
     "SELECT rotation_id, registration FROM airplane_rotations FOR SYSTEM_TIME AS OF $1
@@ -101,10 +101,8 @@ impl Assignments {
         request: &AuthenticatedRequest,
         change: Uuid,
     ) -> Result<BTreeMap<RotationId, u64>> {
-        let rotations = self.former.keys().map(|id| id.parse().map(RotationId));
-        let rotations = rotations
-            .collect::<std::result::Result<BTreeSet<_>, _>>()
-            .map_err(|error| SqlError::internal(format!("invalid rotation id: {error}")))?;
+        let rotations = self.former.keys().map(|id| parse_id(id).map(RotationId));
+        let rotations = rotations.collect::<SqlResult<BTreeSet<_>>>()?;
         if rotations.is_empty() {
             return Ok(BTreeMap::new());
         }

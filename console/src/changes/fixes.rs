@@ -67,16 +67,14 @@ impl SeriesFix {
     async fn fix(&self, session: &mut Session, leg: &str) -> SqlResult<DayFix> {
         let sql = format!("{FIXES} AND action = ANY ($3::text[]) ORDER BY rank LIMIT 1");
         ask(session, "SAVEPOINT search", &[]).await?;
-        let best =
-            match fetch::<[String; 2]>(session, &sql, &bound(&[&self.kind, leg, self.actions]))
-                .await
-            {
-                Err(error) if error.state == SqlState::NO_DATA_FOUND => {
-                    ask(session, "ROLLBACK TO search; RELEASE search", &[]).await?;
-                    return Ok(DayFix::Resolved);
-                }
-                rows => rows?.pop(),
-            };
+        let parameters = bound(&[&self.kind, leg, self.actions]);
+        let best = match fetch::<[String; 2]>(session, &sql, &parameters).await {
+            Err(error) if error.state == SqlState::NO_DATA_FOUND => {
+                ask(session, "ROLLBACK TO search; RELEASE search", &[]).await?;
+                return Ok(DayFix::Resolved);
+            }
+            rows => rows?.pop(),
+        };
         ask(session, "RELEASE search", &[]).await?;
         let Some([description, fix]) = best else { return Ok(DayFix::Impossible) };
         ask(session, "CALL apply_fix($1::jsonb)", &[Some(fix)]).await?;

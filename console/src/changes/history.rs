@@ -10,7 +10,7 @@ use super::aircraft::Assignments;
 use super::difference::{Difference, phrases};
 use crate::error::{HttpError, Result, SqlResult};
 use crate::format::{counted, description};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, parse_id};
 
 /// The query for [`ChangeRow`]s.
 pub(crate) const CHANGES: &str =
@@ -67,20 +67,15 @@ pub(crate) struct ChangeRow {
 
 impl FromRow for ChangeRow {
     fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let undoes: Option<String> = row.get("undoes")?;
-        let others = [row.get("rotations")?, row.get("airplanes")?, row.get("airports")?];
+        let undoes = row.get::<Option<String>>("undoes")?.unwrap_or_default();
         Ok(Self {
-            id: row.get("id")?,
+            id: parse_id(&row.get::<String>("id")?)?,
             at: row.get("changed_at")?,
             by: row.get("changed_by")?,
             application: row.get("application")?,
             note: row.get("note")?,
-            extent: Extent { legs: row.get("legs")?, others },
-            undoes: undoes
-                .iter()
-                .flat_map(|ids| ids.split_whitespace())
-                .map(str::to_owned)
-                .collect(),
+            extent: Extent { legs: row.get("legs")?, others: row.get("rotations")? },
+            undoes: undoes.split_whitespace().map(str::to_owned).collect(),
             undone_by: row.get("undone_by")?,
         })
     }

@@ -9,7 +9,7 @@ use rotabase_database::session::Session;
 use rotabase_database::session::inspection::Side;
 use rotabase_database::unstable::HouseRule;
 use rotabase_queries::error::{SqlError, SqlState};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::error::{HttpError, Result, SqlResult};
 use crate::format::grouped;
@@ -28,6 +28,7 @@ const BREACHES_MAX: usize = 100_000;
 const MESSAGE_CHARACTERS_MAX: usize = 300;
 
 /// A row of a rule. A rule can return NULL in both columns, or an id that no leg has.
+#[derive(Deserialize)]
 pub(crate) struct Breach {
     pub(crate) leg: Option<String>,
     pub(crate) message: Option<String>,
@@ -100,7 +101,7 @@ pub(super) async fn check(
     let unchecked = |reason: String, has_timed_out: bool| {
         Some(UncheckedRule { rule: rule.name.clone(), reason, has_timed_out })
     };
-    let (rows, unchecked) = match read(session, rule, side, deadline).await {
+    let (mut breaches, unchecked) = match read(session, rule, side, deadline).await {
         Ok(rows) if rows.len() > BREACHES_MAX => {
             let reason = format!("it has more than {} breaches", grouped(BREACHES_MAX));
             (rows, unchecked(reason, false))
@@ -112,9 +113,8 @@ pub(super) async fn check(
         Err(error) => (Vec::new(), unchecked(error.message, false)),
     };
 
-    let rows = rows.into_iter().take(BREACHES_MAX);
-    let breaches = rows.map(|[leg, message, flight, day]| Breach { leg, message, flight, day });
-    RuleCheck { rule: rule.clone(), breaches: breaches.collect(), unchecked }
+    breaches.truncate(BREACHES_MAX);
+    RuleCheck { rule: rule.clone(), breaches, unchecked }
 }
 
 async fn read(
@@ -122,7 +122,7 @@ async fn read(
     rule: &HouseRule,
     side: Side,
     deadline: Instant,
-) -> SqlResult<Vec<[Option<String>; 4]>> {
+) -> SqlResult<Vec<Breach>> {
     // A timeout of zero would mean no limit.
     let timeout = deadline.saturating_duration_since(Instant::now()).as_millis();
     if timeout == 0 {
@@ -132,9 +132,9 @@ async fn read(
     let source = rule.breaches();
     let limit = BREACHES_MAX + 1;
     let select = format!(
-        "SELECT leg_id, left(message, {MESSAGE_CHARACTERS_MAX}),
+        "SELECT leg_id AS leg, left(message, {MESSAGE_CHARACTERS_MAX}) AS message,
             carrier || flight_number || suffix || ' ' || departure_airport || '–'
-                || arrival_airport, day_of_origin
+                || arrival_airport AS flight, day_of_origin AS day
         FROM (SELECT * FROM {source} LIMIT {limit}) breach LEFT JOIN legs ON id = leg_id"
     );
 

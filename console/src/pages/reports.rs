@@ -102,7 +102,7 @@ struct FleetRow {
 
 impl FromRow for FleetRow {
     fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self { cells: row.texts_from(0)?, needed: row.get("needed")?, note: row.get("note")? })
+        Ok(Self { cells: row.at(0)?, needed: row.get("needed")?, note: row.get("note")? })
     }
 }
 

@@ -9,9 +9,9 @@ use super::common::wording::capitalised;
 use super::common::{
     IS_SCHEDULE_OVER, Reader, SortColumn, Times, layout, listing, plan_season_button,
 };
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::format::{counted, grouped, or_blank, time};
-use crate::sessions::{AuthenticatedRequest, FromRow, Rights, Row};
+use crate::sessions::{AuthenticatedRequest, Rights};
 
 const PATH: &str = "/unassigned";
 const TITLE: &str = "Unassigned legs";
@@ -61,6 +61,7 @@ pub(super) async fn page(
 }
 
 /// The legs of a flight that have one reason and remedy.
+#[derive(Deserialize)]
 struct Flight {
     /// The numbers of all unassigned legs and of the departed ones, in all rows.
     totals: [u64; 2],
@@ -79,29 +80,6 @@ struct Flight {
     is_schedule_over: bool,
 }
 
-impl FromRow for Flight {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let ferry = match row.get::<Option<i64>>("shift_minutes")? {
-            Some(minutes) => Some((row.get("ferry")?, row.get("ferry_std")?, minutes)),
-            None => None,
-        };
-        Ok(Self {
-            totals: [row.get("total")?, row.get("departed")?],
-            name: row.get("flight")?,
-            route: row.get("route")?,
-            std: row.get("std")?,
-            aircraft_type: row.get("aircraft_type")?,
-            reason: row.get("reason")?,
-            has_departed: row.get("has_departed")?,
-            legs: row.get("legs")?,
-            first_legs: row.get("first_legs")?,
-            last_day: row.get("last_day")?,
-            ferry,
-            is_schedule_over: row.get("is_schedule_over")?,
-        })
-    }
-}
-
 /// Returns the query for a page of [`Flight`]s.
 fn query(times: Times, asked: &PageParams) -> String {
     let (day, departure) = match times {
@@ -114,8 +92,8 @@ fn query(times: Times, asked: &PageParams) -> String {
     let limit = listing::limit(asked.page);
 
     format!(
-        "SELECT sum(legs) OVER () AS total, sum(CASE WHEN has_departed THEN legs ELSE 0 END) OVER () AS departed,
-            concat(carrier, flight_number, suffix) AS flight, departure_airport || '–' || arrival_airport AS route,
+        "SELECT sum(legs) OVER () AS totals, sum(CASE WHEN has_departed THEN legs ELSE 0 END) OVER () AS departed,
+            concat(carrier, flight_number, suffix) AS name, departure_airport || '–' || arrival_airport AS route,
             std, aircraft_type, reason, has_departed, legs, first_legs, last_day,
             ferry, ferry_std, (extract(epoch FROM shift) / 60)::int AS shift_minutes,
             {IS_SCHEDULE_OVER} AS is_schedule_over

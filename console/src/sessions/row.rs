@@ -1,21 +1,27 @@
 //! Converts result rows to Rust types, as [`rotabase_database::Row::try_get`] does for embedding programs.
 //!
-//! Unlike there, a `String` accepts every type. It gets PostgreSQL's text format in the session's settings, which is the
-//! form in which pages show times and ids, and pass them on as parameters.
-
-use std::any::type_name;
-use std::fmt::Display;
+//! A row is read as any type that implements [`Deserialize`](serde::Deserialize):
+//!
+//! - A struct takes each field from the column with the field's name.
+//! - A tuple or an array takes consecutive columns, and a `Vec` takes all that remain. As a field, it starts at the
+//!   column with the field's name: `first_day AS period, last_day` fills `period: [String; 2]`.
+//! - An `Option` is `None` if its first column is NULL. Any other NULL is an error, as is a missing column.
+//! - A `String` accepts every type. It gets PostgreSQL's text format in the session's settings, which is the form in
+//!   which pages show times and ids, and pass them on as parameters.
 
 use rotabase_database::session::{Reply, Session, SessionApi};
 use rotabase_queries::error::SqlError;
 use rotabase_queries::exec::Settings;
 use rotabase_queries::plan::OutputColumn;
 use rotabase_queries::types::{Datum, text};
-use uuid::Uuid;
+use serde::de::value::SeqDeserializer;
+use serde::de::{DeserializeOwned, Deserializer, Error as _, IntoDeserializer, Visitor};
+use serde_json::Error;
 
 use crate::error::SqlResult;
 
-/// One row of a result.
+/// One row of a result, or its last columns.
+#[derive(Clone, Copy)]
 pub(crate) struct Row<'r> {
     columns: &'r [OutputColumn],
     values: &'r [Datum],
@@ -24,6 +30,17 @@ pub(crate) struct Row<'r> {
 
 /// A row whose columns the console only shows or passes on, with `None` for NULL.
 pub(crate) type TextRow = Vec<Option<String>>;
+
+/// A type that a row can be read as. Implement it by hand for a type that computes its fields.
+pub(crate) trait FromRow: Sized + Send + 'static {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self>;
+}
+
+impl<T: DeserializeOwned + Send + 'static> FromRow for T {
+    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
+        row.at(0)
+    }
+}
 
 /// Converts the rows of a reply.
 pub(crate) fn decode<T: FromRow>(reply: &Reply, session: &Session) -> SqlResult<Vec<T>> {
@@ -34,126 +51,113 @@ pub(crate) fn decode<T: FromRow>(reply: &Reply, session: &Session) -> SqlResult<
 }
 
 impl Row<'_> {
-    /// Returns the value of the first column with this name. Read a column that can be NULL as an `Option`.
-    ///
-    /// Fails if the row has no such column, or if `T` cannot represent the value.
-    pub(crate) fn get<T: FromValue>(&self, name: &str) -> SqlResult<T> {
-        let position = self.columns.iter().position(|column| column.name == name);
-        self.at(position.ok_or_else(|| no_column(&name))?)
+    /// Reads a value that starts at the first column with this name.
+    pub(crate) fn get<T: DeserializeOwned>(&self, name: &str) -> SqlResult<T> {
+        let value = self.starting_with(name).and_then(T::deserialize);
+        value.map_err(|error| SqlError::internal(error.to_string()))
     }
 
     /// Like [`Self::get`], for a position that starts at 0.
-    pub(crate) fn at<T: FromValue>(&self, position: usize) -> SqlResult<T> {
-        let found = self.columns.get(position).zip(self.values.get(position));
-        let (column, value) = found.ok_or_else(|| no_column(&position))?;
+    pub(crate) fn at<T: DeserializeOwned>(&self, position: usize) -> SqlResult<T> {
+        T::deserialize(self.skip(position)).map_err(|error| SqlError::internal(error.to_string()))
+    }
 
-        let text = || text::to_string(value, column.ty, self.settings);
-        T::from_value(value, &text).ok_or_else(|| {
-            let OutputColumn { name, ty, .. } = column;
-            let shown = if value.is_null() { "NULL".to_owned() } else { text() };
-            SqlError::internal(format!("cannot read column \"{name}\" as {}", type_name::<T>()))
-                .with_detail(format!("Its type is {ty}, and its value is {shown}."))
+    fn starting_with(self, name: &str) -> Result<Self, Error> {
+        let position = self.columns.iter().position(|column| column.name == name);
+        let missing = || Error::custom(format!("row has no column \"{name}\""));
+        Ok(self.skip(position.ok_or_else(missing)?))
+    }
+
+    fn skip(self, count: usize) -> Self {
+        let columns = self.columns.get(count..).unwrap_or_default();
+        Self { columns, values: self.values.get(count..).unwrap_or_default(), ..self }
+    }
+
+    /// Passes the first value and its text to `convert`, unless it is NULL. An error names the column.
+    fn first<T>(
+        self,
+        convert: impl FnOnce(&Datum, String) -> Result<T, Error>,
+    ) -> Result<T, Error> {
+        let first = self.columns.first().zip(self.values.first());
+        let (OutputColumn { name, ty, .. }, value) =
+            first.ok_or_else(|| Error::custom("row has too few columns"))?;
+
+        let converted = match value {
+            Datum::Null => Err(Error::custom("its value is NULL")),
+            _ => convert(value, text::to_string(value, *ty, self.settings)),
+        };
+        converted.map_err(|error| Error::custom(format!("cannot read column \"{name}\": {error}")))
+    }
+}
+
+impl<'de> Deserializer<'de> for Row<'_> {
+    type Error = Error;
+
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.first(|value, text| match value {
+            Datum::Bool(value) => visitor.visit_bool(*value),
+            Datum::Int4(value) => visitor.visit_i32(*value),
+            Datum::Int8(value) => visitor.visit_i64(*value),
+            Datum::Float8(value) => visitor.visit_f64(*value),
+            // The sum of `int8` values is a `numeric`, whose text is a JSON number.
+            Datum::Numeric(_) | Datum::Json(_) | Datum::Jsonb(_) => {
+                serde_json::Deserializer::from_reader(text.as_bytes()).deserialize_any(visitor)
+            }
+            _ => Err(Error::custom(format!("\"{text}\" can only be read as a string"))),
         })
     }
 
-    /// Returns the values from a position to the end of the row.
-    pub(crate) fn texts_from(&self, first: usize) -> SqlResult<TextRow> {
-        (first..self.columns.len()).map(|position| self.at(position)).collect()
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_string(visitor)
     }
-}
 
-fn no_column(index: &dyn Display) -> SqlError {
-    SqlError::internal(format!("row has no column \"{index}\""))
-}
-
-/// A type that a column can be read as.
-pub(crate) trait FromValue: Sized + Send + 'static {
-    /// Returns `None` if the type cannot represent the value. `text` formats a value that is not NULL.
-    fn from_value(value: &Datum, text: &dyn Fn() -> String) -> Option<Self>;
-}
-
-impl<T: FromValue> FromValue for Option<T> {
-    fn from_value(value: &Datum, text: &dyn Fn() -> String) -> Option<Self> {
-        if value.is_null() { Some(None) } else { T::from_value(value, text).map(Some) }
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        self.first(|_, text| visitor.visit_string(text))
     }
-}
 
-impl FromValue for String {
-    fn from_value(value: &Datum, text: &dyn Fn() -> String) -> Option<Self> {
-        (!value.is_null()).then(text)
-    }
-}
-
-impl FromValue for bool {
-    fn from_value(value: &Datum, _: &dyn Fn() -> String) -> Option<Self> {
-        if let Datum::Bool(value) = value { Some(*value) } else { None }
-    }
-}
-
-/// Implements [`FromValue`] for types that parse the text of the matching values.
-macro_rules! parsed_values {
-    ($accepted:pat => $($target:ty),+) => {$(
-        impl FromValue for $target {
-            fn from_value(value: &Datum, text: &dyn Fn() -> String) -> Option<Self> {
-                if matches!(value, $accepted) { text().parse().ok() } else { None }
-            }
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        match self.values.first() {
+            Some(Datum::Null) => visitor.visit_none(),
+            _ => visitor.visit_some(self),
         }
-    )+};
-}
+    }
 
-// The sum of `int8` values is a `numeric`.
-parsed_values!(Datum::Int4(_) | Datum::Int8(_) | Datum::Numeric(_) => u8, u16, u64, usize, i64);
-parsed_values!(Datum::Int8(_) | Datum::Numeric(_) | Datum::Float8(_) => f64);
-parsed_values!(Datum::Json(_) | Datum::Jsonb(_) => serde_json::Value);
-parsed_values!(Datum::Uuid(_) => Uuid);
+    fn deserialize_unit<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_unit()
+    }
 
-/// A type that a row can be read as. A single value, a tuple and an array take the first columns, and `()` takes none.
-pub(crate) trait FromRow: Sized + Send + 'static {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self>;
-}
+    fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
+        visitor.visit_seq(SeqDeserializer::new((0..self.columns.len()).map(|at| self.skip(at))))
+    }
 
-impl<T: FromValue> FromRow for T {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        row.at(0)
+    fn deserialize_tuple<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, Error> {
+        self.deserialize_seq(visitor)
+    }
+
+    fn deserialize_struct<V: Visitor<'de>>(
+        self,
+        _: &str,
+        fields: &[&str],
+        visitor: V,
+    ) -> Result<V::Value, Error> {
+        // Given a map, serde would read a missing column as `None`.
+        let fields: Result<Vec<_>, _> = fields.iter().map(|it| self.starting_with(it)).collect();
+        visitor.visit_seq(SeqDeserializer::new(fields?.into_iter()))
+    }
+
+    serde::forward_to_deserialize_any! {
+        bool i8 i16 i32 i64 u8 u16 u32 u64 f32 f64 char bytes byte_buf unit_struct newtype_struct
+        tuple_struct map enum identifier ignored_any
     }
 }
 
-impl FromRow for () {
-    fn from_row(_: &Row<'_>) -> SqlResult<Self> {
-        Ok(())
+impl IntoDeserializer<'_, Error> for Row<'_> {
+    type Deserializer = Self;
+
+    fn into_deserializer(self) -> Self {
+        self
     }
 }
-
-impl FromRow for TextRow {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        row.texts_from(0)
-    }
-}
-
-impl<T: FromValue + Default, const N: usize> FromRow for [T; N] {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        let mut values: Self = std::array::from_fn(|_| T::default());
-        for (position, value) in values.iter_mut().enumerate() {
-            *value = row.at(position)?;
-        }
-        Ok(values)
-    }
-}
-
-macro_rules! tuple_row {
-    ($($value:ident $position:literal),+) => {
-        impl<$($value: FromValue),+> FromRow for ($($value,)+) {
-            fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-                Ok(($(row.at($position)?,)+))
-            }
-        }
-    };
-}
-
-tuple_row!(A 0, B 1);
-tuple_row!(A 0, B 1, C 2);
-tuple_row!(A 0, B 1, C 2, D 3);
-tuple_row!(A 0, B 1, C 2, D 3, E 4);
 
 #[cfg(test)]
 mod tests {
@@ -162,6 +166,12 @@ mod tests {
 
     use super::*;
     use crate::sessions::ask;
+
+    #[derive(Debug, PartialEq, serde::Deserialize)]
+    struct Named {
+        total: (u64, f64),
+        absent: Option<[i64; 2]>,
+    }
 
     #[tokio::test]
     async fn unreadable_values_are_errors() {
@@ -179,12 +189,15 @@ mod tests {
         assert!(row.get::<bool>("flag").unwrap());
 
         let error = row.get::<u64>("absent").unwrap_err();
-        assert_eq!(error.message, "cannot read column \"absent\" as u64");
+        assert_eq!(error.message, "cannot read column \"absent\": its value is NULL");
         assert!(row.get::<String>("absent").is_err());
         assert!(row.get::<Option<u64>>("negative").is_err());
         assert!(row.get::<u64>("fraction").is_err());
         assert!(row.get::<bool>("word").is_err());
         assert!(row.get::<Option<String>>("missing").is_err());
         assert!(<[Option<String>; 8]>::from_row(&row).is_err());
+
+        assert_eq!(Named::from_row(&row).unwrap(), Named { total: (7, 1.5), absent: None });
+        assert!(Named::from_row(&row.skip(1)).is_err());
     }
 }

@@ -6,6 +6,7 @@ use rotabase_database::session::inspection::Side;
 use rotabase_database::session::{Reply, Session, SessionApi as _};
 use rotabase_queries::error::SqlError;
 use serde::Deserialize;
+use uuid::Uuid;
 
 use super::row::{FromRow, decode};
 use crate::error::SqlResult;
@@ -144,6 +145,11 @@ pub(crate) async fn fetch_optional<T: FromRow>(
 pub(crate) fn array<'i>(ids: impl IntoIterator<Item = &'i str>) -> Option<String> {
     let ids: Vec<&str> = ids.into_iter().filter(|id| !id.is_empty()).collect();
     Some(format!("{{{}}}", ids.join(",")))
+}
+
+/// Parses an id that the database has returned.
+pub(crate) fn parse_id(text: &str) -> SqlResult<Uuid> {
+    text.parse().map_err(|error| SqlError::internal(format!("invalid id \"{text}\": {error}")))
 }
 
 /// Converts strings to the parameters of a statement.

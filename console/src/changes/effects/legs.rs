@@ -6,15 +6,14 @@ use rotabase_database::session::Session;
 use rotabase_database::session::inspection::{Side, WrittenRows};
 use rotabase_engine::schedule::LegField;
 use rotabase_queries::error::SqlError;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::counts::LegCounts;
 use super::rotations::{Aircraft, RotationChanges, Rotations, is_same_fleet};
 use super::select::{KEYS_MAX, SIDES, by_keys, distinct};
 use super::summary::{Departed, Placements};
-use crate::error::SqlResult;
 use crate::format::{Digest, blank_if_none, minutes};
-use crate::sessions::{FromRow, Row, finds};
+use crate::sessions::finds;
 
 /// The maximum number of legs in each list of changed legs, and of listed groups of type mismatches.
 const LISTED_MAX: usize = 50;
@@ -22,19 +21,20 @@ const LISTED_MAX: usize = 50;
 /// The maximum number of changed legs that the board draws.
 const DRAWN_MAX: usize = 2_000;
 
-const LEGS: &str = "SELECT id, rotation_id, carrier || flight_number::text || suffix AS flight, day_of_origin,
-        departure_airport, arrival_airport, departure_time, arrival_time, aircraft_type, service_type,
-        departure_utc_offset, arrival_utc_offset, operating_carrier, leg_sequence, itinerary_variation,
-        carrier, flight_number, suffix, departure_time < now() AS has_departed
+const LEGS: &str = "SELECT id, rotation_id AS rotation, carrier || flight_number::text || suffix AS flight,
+        carrier AS flight_parts, flight_number, suffix, day_of_origin AS day, departure_airport AS from, arrival_airport AS to,
+        departure_time AS departure, arrival_time AS arrival, aircraft_type, service_type,
+        departure_utc_offset AS offsets, arrival_utc_offset, operating_carrier AS others, leg_sequence, itinerary_variation,
+        departure_time < now() AS has_departed
     FROM legs WHERE id = ANY ($1::uuid[])";
 const _: () = assert!(LegField::ALL.len() == 15, "add the field to LEGS and to Leg::others");
 
 const OF_ROTATIONS: &str = "SELECT id FROM legs WHERE rotation_id = ANY ($1::uuid[])";
 
 /// A leg in one state.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 struct Leg {
-    #[serde(skip)]
+    #[serde(skip_serializing)]
     id: String,
     #[serde(serialize_with = "blank_if_none")]
     rotation: Option<String>,
@@ -52,36 +52,11 @@ struct Leg {
     /// The UTC offsets, which follow from the times.
     offsets: [String; 2],
     /// The remaining writable columns.
-    #[serde(skip)]
+    #[serde(skip_serializing)]
     others: [Option<String>; 3],
+    #[serde(skip_deserializing)]
     aircraft: Vec<Aircraft>,
     has_departed: bool,
-}
-
-impl FromRow for Leg {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            id: row.get("id")?,
-            rotation: row.get("rotation_id")?,
-            flight: row.get("flight")?,
-            flight_parts: [row.get("carrier")?, row.get("flight_number")?, row.get("suffix")?],
-            day: row.get("day_of_origin")?,
-            from: row.get("departure_airport")?,
-            to: row.get("arrival_airport")?,
-            departure: row.get("departure_time")?,
-            arrival: row.get("arrival_time")?,
-            aircraft_type: row.get("aircraft_type")?,
-            service_type: row.get("service_type")?,
-            offsets: [row.get("departure_utc_offset")?, row.get("arrival_utc_offset")?],
-            others: [
-                row.get("operating_carrier")?,
-                row.get("leg_sequence")?,
-                row.get("itinerary_variation")?,
-            ],
-            aircraft: Vec::new(),
-            has_departed: row.get("has_departed")?,
-        })
-    }
 }
 
 impl Leg {

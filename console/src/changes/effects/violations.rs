@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use rotabase_database::session::Session;
 use rotabase_database::session::inspection::{Side, WrittenRows};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use super::counts::ViolationCounts;
 use super::rotations::{OF_AIRPLANES, Rotations};
 use super::select::{by_keys, distinct, on_both_sides};
 use crate::error::SqlResult;
-use crate::sessions::{FromRow, Row, finds, inspected};
+use crate::sessions::{finds, inspected};
 
 /// The maximum number of rotations whose violations are looked up without considering a scan.
 const ROTATIONS_MAX: usize = 2_000;
@@ -18,33 +18,20 @@ const ROTATIONS_MAX: usize = 2_000;
 /// The number of violations that a scan reads in the time that the lookup of one rotation takes.
 const SCANNED_PER_LOOKUP: usize = 8;
 
-const VIOLATIONS: &str =
-    "SELECT kind, leg_id, other_leg_id, detail, registration, rotation_id FROM schedule_violations";
+const VIOLATIONS: &str = "SELECT kind, leg_id AS leg, other_leg_id AS other, detail, registration, rotation_id AS rotation
+    FROM schedule_violations";
 
 /// A row of `schedule_violations`.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub(super) struct Violation {
     pub(super) kind: String,
     pub(super) leg: String,
     pub(super) other: Option<String>,
     detail: String,
-    #[serde(skip)]
+    #[serde(skip_serializing)]
     pub(super) registration: Option<String>,
-    #[serde(skip)]
+    #[serde(skip_serializing)]
     pub(super) rotation: Option<String>,
-}
-
-impl FromRow for Violation {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            kind: row.get("kind")?,
-            leg: row.get("leg_id")?,
-            other: row.get("other_leg_id")?,
-            detail: row.get("detail")?,
-            registration: row.get("registration")?,
-            rotation: row.get("rotation_id")?,
-        })
-    }
 }
 
 /// The violations of one state, identified as in `violations_of_change`: by their kind and legs, a duplicate designator

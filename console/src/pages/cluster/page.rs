@@ -14,17 +14,17 @@ use super::nodes::{command, size};
 use super::problems::{Node, Problem, Shard, is_replica, problems};
 use super::samples::Samples;
 use crate::changes::stale;
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::format::{counted, grouped, or_blank};
 use crate::pages::common::{Reader, key_and_version, layout, listing, wording};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, bound, fetch, group_reads, settings};
+use crate::sessions::{AuthenticatedRequest, bound, fetch, group_reads, settings};
 
-const NODES: &str =
-    "SELECT node, address, role, connected, this_node, shards_led, shards_voted, draining, node_type
+const NODES: &str = "SELECT node AS id, address, role, connected AS is_connected, this_node AS is_this,
+        shards_led AS led, shards_voted AS voted, draining AS is_draining, node_type = 'write' AS is_write_node
     FROM rotabase.nodes ORDER BY node";
 // A write node has no entries of the shards that it does not store, and no projections.
-const SHARDS: &str = "SELECT s.shard, s.leader, coalesce(r.voters, '') AS voters, coalesce(r.learners, '') AS learners,
-        coalesce(r.to_vote, '') AS to_vote, coalesce(s.last_index, 0) AS entries, coalesce(s.size_bytes, 0) AS bytes,
+const SHARDS: &str = "SELECT s.shard AS id, s.leader, coalesce(r.voters, '') AS voters, coalesce(r.learners, '') AS learners,
+        coalesce(r.to_vote, '') AS to_vote, coalesce(s.last_index, 0) AS last, coalesce(s.size_bytes, 0) AS bytes,
         coalesce(p.lag_events, 0) AS behind, coalesce(extract(epoch FROM p.lag), 0) AS lag
     FROM rotabase.shards s
     LEFT JOIN (SELECT shard, string_agg(node::text, ', ' ORDER BY node) FILTER (WHERE role <> 'learner') AS voters,
@@ -33,16 +33,16 @@ const SHARDS: &str = "SELECT s.shard, s.leader, coalesce(r.voters, '') AS voters
         FROM rotabase.replicas GROUP BY shard) r ON r.shard = s.shard
     LEFT JOIN rotabase.projections p ON p.shard = s.shard
     ORDER BY s.shard";
-const SESSIONS: &str = "SELECT pid, usename, application_name, host(client_addr) AS client, state,
+const SESSIONS: &str = "SELECT pid, usename AS user, application_name AS application, host(client_addr) AS client, state,
         greatest(extract(epoch FROM clock_timestamp() - coalesce(query_start, backend_start))::int8, 0) AS seconds,
         -- Pools and the console tidy up behind themselves. Nobody looks for that.
         CASE WHEN state = 'idle' AND upper(trim(query, ' ;')) IN ('DISCARD ALL', 'RESET ALL', 'ROLLBACK') THEN '' ELSE query END AS query,
-        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER') AS may_cancel, query_start
+        current_setting('is_superuser') = 'on' OR pg_has_role(usename, 'MEMBER') AS may_cancel, query_start AS started
     -- The state is null for sessions whose activity the role must not see.
     FROM pg_stat_activity WHERE pid <> pg_backend_pid() AND state IS NOT NULL
     ORDER BY state = 'active' DESC, coalesce(query_start, backend_start) LIMIT 200";
 const STORAGE: &str = "SELECT part, bytes FROM rotabase.storage ORDER BY bytes DESC";
-const SETTINGS: &str = "SELECT name, setting, unit, default_setting, description, needs_restart
+const SETTINGS: &str = "SELECT name, setting AS value, unit, default_setting AS default, description, needs_restart
     FROM rotabase.settings WHERE needs_restart IS NOT NULL AND name <> ALL ($1::text[]) ORDER BY name";
 
 /// The settings that the console overrides in its own sessions, which the page therefore omits.
@@ -101,40 +101,8 @@ async fn body(request: &AuthenticatedRequest, samples: &Samples) -> Result<Marku
     })
 }
 
-impl FromRow for Node {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            id: row.get("node")?,
-            address: row.get("address")?,
-            role: row.get("role")?,
-            is_connected: row.get("connected")?,
-            is_this: row.get("this_node")?,
-            led: row.get("shards_led")?,
-            voted: row.get("shards_voted")?,
-            is_draining: row.get("draining")?,
-            is_write_node: row.get::<String>("node_type")? == "write",
-            report: None,
-        })
-    }
-}
-
-impl FromRow for Shard {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            id: row.get("shard")?,
-            leader: row.get("leader")?,
-            voters: row.get("voters")?,
-            learners: row.get("learners")?,
-            to_vote: row.get("to_vote")?,
-            last: row.get("entries")?,
-            bytes: row.get("bytes")?,
-            behind: row.get("behind")?,
-            lag: row.get("lag")?,
-        })
-    }
-}
-
 /// A row of [`SESSIONS`].
+#[derive(Deserialize)]
 struct Activity {
     pid: i64,
     user: Option<String>,
@@ -147,23 +115,8 @@ struct Activity {
     started: Option<String>,
 }
 
-impl FromRow for Activity {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            pid: row.get("pid")?,
-            user: row.get("usename")?,
-            application: row.get("application_name")?,
-            client: row.get("client")?,
-            state: row.get("state")?,
-            seconds: row.get("seconds")?,
-            query: row.get("query")?,
-            may_cancel: row.get("may_cancel")?,
-            started: row.get("query_start")?,
-        })
-    }
-}
-
 /// A row of [`SETTINGS`].
+#[derive(Deserialize)]
 struct Setting {
     name: String,
     value: String,
@@ -171,19 +124,6 @@ struct Setting {
     default: Option<String>,
     description: String,
     needs_restart: bool,
-}
-
-impl FromRow for Setting {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            name: row.get("name")?,
-            value: row.get("setting")?,
-            unit: row.get("unit")?,
-            default: row.get("default_setting")?,
-            description: row.get("description")?,
-            needs_restart: row.get("needs_restart")?,
-        })
-    }
 }
 
 fn render_problems(problems: &[Problem], nodes: &[Node]) -> Markup {

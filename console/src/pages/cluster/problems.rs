@@ -1,6 +1,7 @@
 //! Diagnoses cluster problems and suggests commands to fix them. The Cluster page shows them at the top.
 
 use rotabase_database::health::{NodeReport, UpstreamState};
+use serde::Deserialize;
 
 use super::upkeep;
 use crate::format::counted;
@@ -10,7 +11,7 @@ use crate::pages::common::LAG_MAX;
 pub(super) const REPLICA_APPLICATION: &str = "rotabase replica";
 
 /// A row of `rotabase.nodes`.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 #[expect(clippy::struct_excessive_bools, reason = "each flag is a column of the view")]
 pub(super) struct Node {
     pub(super) id: String,
@@ -23,11 +24,12 @@ pub(super) struct Node {
     pub(super) is_draining: bool,
     pub(super) is_write_node: bool,
     /// `None` if the node is unreachable, or if its release sends no report.
+    #[serde(skip)]
     pub(super) report: Option<NodeReport>,
 }
 
 /// A shard with its replicas and projection lag.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 pub(super) struct Shard {
     pub(super) id: String,
     /// The leader's node id, if there is a leader.

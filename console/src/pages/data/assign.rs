@@ -8,10 +8,10 @@ use serde::Deserialize;
 use super::rows::{find_row, no_table};
 use super::tables::Table;
 use crate::changes::{Action, Confirmation, Outcome, Preview};
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::format::{counted, or_blank, time};
 use crate::pages::common::{Reader, Submitted, layout, named, type_mismatches};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, bound};
+use crate::sessions::{AuthenticatedRequest, bound};
 
 const LIST: &str = "/data/rotations";
 
@@ -25,24 +25,13 @@ pub(super) struct PageParams {
 }
 
 /// A row of the table of rotations.
+#[derive(Deserialize)]
 struct Rotation {
     name: Option<String>,
     aircraft: Option<String>,
     legs: u64,
-    first: Option<String>,
-    last: Option<String>,
-}
-
-impl FromRow for Rotation {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            name: row.get("name")?,
-            aircraft: row.get("aircraft")?,
-            legs: row.get("legs")?,
-            first: row.get("first_departure")?,
-            last: row.get("last_arrival")?,
-        })
-    }
+    first_departure: Option<String>,
+    last_arrival: Option<String>,
 }
 
 /// The registration and type of an airplane, whether it has the type of the legs, and whether it is free.
@@ -95,7 +84,7 @@ async fn respond(
                     AND other.first_departure < r.last_arrival AND other.last_arrival > r.first_departure) AS is_free
         FROM airplanes ORDER BY fits DESC, is_free DESC, registration";
     let table = Table::find("rotations").ok_or_else(|| no_table("rotations"))?;
-    let Rotation { name, aircraft, legs, first, last } =
+    let Rotation { name, aircraft, legs, first_departure, last_arrival } =
         find_row(request, table, &asked.key).await?;
     let mut outcome = html! {};
     if !asked.registration.is_empty() {
@@ -109,7 +98,7 @@ async fn respond(
     let fleet = request.rows(FLEET, &[&asked.key]).await?;
     let title = format!("Assign rotation {}", named(or_blank(&name)));
     let mut facts = vec![counted(legs, "leg")];
-    let [first, last] = [&first, &last].map(|at| at.as_deref()?.get(..10));
+    let [first, last] = [&first_departure, &last_arrival].map(|at| at.as_deref()?.get(..10));
     facts.extend(first.zip(last).map(|(first, last)| time::period(first, last)));
     facts.push(aircraft.map_or_else(|| "unassigned".to_owned(), |it| format!("assigned to {it}")));
     let body = html! { main.page { (layout::title(&title, &facts.join(" · "), &html! {})) (choice(request, asked, fleet)) (outcome) } };

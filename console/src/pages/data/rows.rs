@@ -73,7 +73,7 @@ struct StoredRow {
 
 impl FromRow for StoredRow {
     fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self { key: row.at(0)?, revision: row.at(1)?, cells: row.texts_from(2)? })
+        Ok(Self { key: row.at(0)?, revision: row.at(1)?, cells: row.at(2)? })
     }
 }
 

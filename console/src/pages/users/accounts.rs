@@ -13,7 +13,7 @@ use crate::changes::{Applied, Transaction, preview_or_save, stale};
 use crate::error::{Result, SqlResult};
 use crate::format::checksum;
 use crate::pages::common::listing;
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, ask, bound, fetch, settings};
+use crate::sessions::{AuthenticatedRequest, FromRow, Row, TextRow, ask, bound, fetch, settings};
 
 /// The maximum length of a name. The parser would truncate a longer one.
 const NAME_BYTES_MAX: usize = 63;
@@ -56,7 +56,7 @@ impl FromRow for User {
             groups: groups
                 .map_err(|error| SqlError::internal(format!("invalid roles: {error}")))?,
             views: row.get("views")?,
-            version: checksum(&row.texts_from(0)?),
+            version: checksum(&row.at::<TextRow>(0)?),
         })
     }
 }

@@ -139,7 +139,7 @@ impl Filter {
 }
 
 /// The number of violations that agree in all filter criteria.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Deserialize)]
 pub(super) struct Tally {
     kind: String,
     /// The airport at which the violations occur.
@@ -152,26 +152,12 @@ pub(super) struct Tally {
     count: u64,
 }
 
-impl FromRow for Tally {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            kind: row.get("kind")?,
-            airport: row.get("airport")?,
-            registration: row.get("registration")?,
-            rotation: row.get("rotation_id")?,
-            rotation_name: row.get("rotation_name")?,
-            days: row.get("days_from")?,
-            count: row.get("count")?,
-        })
-    }
-}
-
 /// Counts the violations that match the filter's search text and series.
 pub(super) async fn tallies(request: &AuthenticatedRequest, filter: &Filter) -> Result<Vec<Tally>> {
     let (source, parameters) = filter.source();
     let sql = format!(
-        "SELECT kind, airport, registration, rotation_id, rotation_name,
-            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END AS days_from,
+        "SELECT kind, airport, registration, rotation_id AS rotation, rotation_name,
+            CASE WHEN days < 0 THEN -1 WHEN days < 3 THEN 0 WHEN days < 7 THEN 3 WHEN days < 30 THEN 7 ELSE 30 END AS days,
             count(*)
         {source} GROUP BY 1, 2, 3, 4, 5, 6"
     );
@@ -300,6 +286,7 @@ pub(super) async fn series(
 }
 
 /// A leg that has a violation of a series.
+#[derive(Deserialize)]
 pub(super) struct Occurrence {
     pub(super) leg: String,
     pub(super) date: String,
@@ -313,10 +300,9 @@ pub(super) async fn occurrences(
     times: Times,
 ) -> Result<Vec<Occurrence>> {
     let ((source, parameters), [date, _]) = (filter.matching(), date_and_arrival(times));
-    let sql =
-        format!("SELECT DISTINCT leg_id, {date}, days >= 0, departure_time {source} ORDER BY 4, 1");
-    let rows = request.query(sql, parameters).await?.into_iter();
-    Ok(rows.map(|(leg, date, is_upcoming)| Occurrence { leg, date, is_upcoming }).collect())
+    let columns =
+        format!("leg_id AS leg, {date} AS date, days >= 0 AS is_upcoming, departure_time");
+    request.query(format!("SELECT DISTINCT {columns} {source} ORDER BY 4, 1"), parameters).await
 }
 
 impl Series {
@@ -335,28 +321,16 @@ impl FromRow for Series {
             return Err(SqlError::internal(format!("invalid violation \"{nearest}\"")));
         };
 
-        let route = [row.get("flight")?, row.get("origin")?, row.get("destination")?];
-        let next_route = match row.get::<Option<String>>("next_flight")? {
-            Some(flight) => Some([flight, row.get("next_origin")?, row.get("next_destination")?]),
-            None => None,
-        };
-        let minutes = |ground, minimum| -> SqlResult<Option<[i64; 2]>> {
-            Ok(row
-                .get::<Option<i64>>(ground)?
-                .zip(row.get::<Option<i64>>(minimum)?)
-                .map(Into::into))
-        };
-        let shortest = minutes("least_ground", "least_minimum")?;
-
+        let (route, next_route) = (row.get("flight")?, row.get("next_flight")?);
         Ok(Self {
-            pattern: Pattern::new(row.get("kind")?, route, next_route, shortest),
-            longest: minutes("most_ground", "most_minimum")?,
+            pattern: Pattern::new(row.get("kind")?, route, next_route, row.get("least_ground")?),
+            longest: row.get("most_ground")?,
             key: row.get("series")?,
             count: row.get("count")?,
-            period: [row.get("first_date")?, row.get("last_date")?],
+            period: row.get("first_date")?,
             weekdays: row.get("weekdays")?,
-            aircraft: (row.get("first_aircraft")?, row.get("aircraft")?),
-            rotations: (row.get("first_rotation")?, row.get("rotations")?),
+            aircraft: row.get("first_aircraft")?,
+            rotations: row.get("first_rotation")?,
             nearest: Violation { leg, other, rotation, day, other_day, turn },
         })
     }

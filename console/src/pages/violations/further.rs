@@ -7,10 +7,10 @@ use maud::{Markup, html};
 use rotabase_queries::planning::check::FindingKind;
 use serde::Deserialize;
 
-use crate::error::{Result, SqlResult};
+use crate::error::Result;
 use crate::format::{KINDS, grouped, or_blank, time};
 use crate::pages::common::{Reader, layout, listing};
-use crate::sessions::{AuthenticatedRequest, FromRow, Row, array};
+use crate::sessions::{AuthenticatedRequest, array};
 
 pub(super) const PATH: &str = "/violations/further";
 
@@ -27,6 +27,7 @@ pub(super) struct FurtherFindings {
 }
 
 /// A row of `schedule_findings`.
+#[derive(Deserialize)]
 struct Finding {
     is_violation: bool,
     kind: String,
@@ -35,19 +36,6 @@ struct Finding {
     days: u64,
     /// `None` if the finding concerns no stored leg.
     first_leg: Option<String>,
-}
-
-impl FromRow for Finding {
-    fn from_row(row: &Row<'_>) -> SqlResult<Self> {
-        Ok(Self {
-            is_violation: row.get::<String>("severity")? == "violation",
-            kind: row.get("kind")?,
-            message: row.get("message")?,
-            period: [row.get("first_day")?, row.get("last_day")?],
-            days: row.get("days")?,
-            first_leg: row.get("first_leg")?,
-        })
-    }
 }
 
 /// The query parameter with the number of a page, from 0.
@@ -95,7 +83,8 @@ pub(super) async fn page(
 async fn read(request: &AuthenticatedRequest, page: usize) -> Result<FurtherFindings> {
     const ORDER: &str = "ORDER BY severity, days DESC, first_day, message";
     let sql = format!(
-        "SELECT severity, kind, message, first_day, last_day, days,
+        "SELECT severity = 'violation' AS is_violation,
+            kind, message, first_day AS period, last_day, days,
             (SELECT id FROM unnest(leg_ids) affected (id) JOIN legs USING (id)
                 ORDER BY departure_time LIMIT 1) AS first_leg
         FROM (SELECT * FROM schedule_findings
