@@ -4,14 +4,18 @@
 //! RocksDB neither reads a block with a wrong checksum nor compacts its file, so rewriting the entries in place would
 //! not help. The caller replaces the corrupt directory once the new one is complete.
 
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::path::Path;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use crate::db::{Db, DbOptions, Direction, Durability, Family, KeyRange, StoreError};
-use crate::log::{Leader, LogOptions, LogRow, LogStore, families, meta, row};
+use crate::entry::EntryReader;
+use crate::env::Timestamp;
+use crate::log::{
+    Committed, Leader, LogChange, LogOptions, LogRow, LogStore, RowKind, families, meta, row,
+};
 use crate::position::{LogIndex, ShardId};
 use crate::rebuild::{rebuild_derived, recorded_commit_index};
 
@@ -33,6 +37,11 @@ pub trait EntrySource {
 
     /// Returns consecutive entries of a shard's log starting at `from`, or an empty list if the log ends before it.
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError>;
+
+    /// Returns whether the repaired log of a shard may lack committed entries, because replication will resend them.
+    fn resends(&self, _shard: ShardId) -> bool {
+        false
+    }
 }
 
 /// The number of entries in a repaired log, by source.
@@ -100,6 +109,14 @@ enum SeekResult {
     Corruption,
 }
 
+/// How the source's log continues the new one.
+enum Continuation {
+    /// These entries follow. There are none if the source's log ends.
+    Rows(Vec<LogRow>),
+    /// The source has another leader's entry in place of the last one.
+    Replaced(LogIndex),
+}
+
 impl LogRepair<'_> {
     fn copy_shard(&mut self, shard: ShardId) -> Result<(), StoreError> {
         let record =
@@ -115,13 +132,10 @@ impl LogRepair<'_> {
             match end {
                 RunEnd::More => {}
                 RunEnd::Log => return Ok(()),
-                RunEnd::Corruption => {
-                    let behind = self.next_readable(shard, next)?;
-                    match self.fetch(shard, next..behind.unwrap_or(LogIndex(u64::MAX)), &leaders)? {
-                        Some(reached) if behind == Some(reached) => next = reached,
-                        _ => return Ok(()),
-                    }
-                }
+                RunEnd::Corruption => match self.next_readable(shard, next)? {
+                    Some(intact) if self.fetch_gap(shard, next..intact, &leaders)? => next = intact,
+                    _ => return self.fetch_end(shard),
+                },
             }
         }
     }
@@ -201,50 +215,138 @@ impl LogRepair<'_> {
         Ok(if let SeekResult::Row(index) = found { Some(index) } else { None })
     }
 
-    /// Fetches the entries of `range` and appends them to the new log. Returns the next index, or `None` if the
-    /// source's log ends within the range.
-    fn fetch(
+    /// Fetches the entries between two intact ones. Returns `false` if the source's log ends within the gap, or has
+    /// entries of other leaders than the local log has recorded.
+    fn fetch_gap(
         &mut self,
         shard: ShardId,
-        range: std::ops::Range<LogIndex>,
+        gap: Range<LogIndex>,
         leaders: &[(LogIndex, Leader)],
-    ) -> Result<Option<LogIndex>, StoreError> {
-        let is_within = range.end < LogIndex(u64::MAX);
-        let mut next = range.start;
-        while next < range.end {
-            let mut rows = self.missing.rows(shard, next)?;
-            rows.truncate(usize::try_from(range.end.0 - next.0).unwrap_or(usize::MAX));
-            if rows.is_empty() {
-                return Ok(None);
+    ) -> Result<bool, StoreError> {
+        let recorded = |index| {
+            let after = leaders.partition_point(|(first, _)| *first <= index);
+            after.checked_sub(1).map(|at| leaders[at].1)
+        };
+
+        let mut next = gap.start;
+        while next < gap.end {
+            let mut rows = self.fetch(shard, next)?;
+            rows.retain(|row| row.index < gap.end);
+            if rows.is_empty() || rows.iter().any(|row| recorded(row.index) != Some(row.leader)) {
+                return Ok(false);
             }
 
-            for row in &rows {
-                let known = leaders.partition_point(|(first, _)| *first <= row.index);
-                let known = known.checked_sub(1).map(|at| leaders[at].1);
-                // Compare a fetched entry's leader with the local leader records only if an intact local entry follows
-                // it. Entries after the last intact one may be uncommitted, and another leader may have replaced them.
-                if row.index != next || (is_within && known != Some(row.leader)) {
-                    return Err(StoreError::Incompatible(format!(
-                        "log entry {} of shard {shard} differs from another node's entry",
-                        next.0
-                    )));
-                }
-                next.0 += 1;
-            }
-
-            self.report.fetched += count(&rows);
-            self.append(shard, rows)?;
+            next.0 += count(&rows);
+            self.append_fetched(shard, rows)?;
         }
-        Ok(Some(next))
+        Ok(true)
+    }
+
+    /// Completes the new log with the source's entries.
+    ///
+    /// The newest local entries may be uncommitted, and a later leader may have replaced them on the source. As in
+    /// Raft's replication, an entry is therefore appended only after the one that precedes it on the source. Otherwise
+    /// the log would end like the leader's, and the node would apply entries that nobody committed.
+    fn fetch_end(&mut self, shard: ShardId) -> Result<(), StoreError> {
+        let committed = self.committed(shard)?;
+        let mut copied_end = self.new.marks(shard).last;
+        loop {
+            let last = self.new.marks(shard).last;
+            match self.continuation(shard, last)? {
+                Continuation::Rows(rows) if rows.is_empty() => break,
+                Continuation::Rows(rows) => self.append_fetched(shard, rows)?,
+                Continuation::Replaced(index) if committed.is_some_and(|it| it.index >= index) => {
+                    return Err(differs(shard, index));
+                }
+                Continuation::Replaced(index) => {
+                    let keep = index.0.checked_sub(1).map(LogIndex);
+                    self.write(&self.new.accept_truncate(shard, keep))?;
+                    if keep < copied_end {
+                        self.report.copied -= 1;
+                        copied_end = keep;
+                    } else {
+                        self.report.fetched -= 1;
+                    }
+                }
+            }
+        }
+
+        // The caller deletes the corrupt log, which may have the only copy of committed entries.
+        let lost = committed.filter(|it| self.new.leader_at(shard, it.index) != Some(it.leader));
+        match lost {
+            Some(lost) if !self.missing.resends(shard) => Err(StoreError::Incompatible(format!(
+                "no other node has supplied the committed log entries of shard {shard} up to {}",
+                lost.index.0
+            ))),
+            _ => Ok(()),
+        }
+    }
+
+    /// Requests the source's entries after `last`, which is the last one of the new log.
+    fn continuation(
+        &mut self,
+        shard: ShardId,
+        last: Option<LogIndex>,
+    ) -> Result<Continuation, StoreError> {
+        let Some(last) = last else {
+            return Ok(Continuation::Rows(self.fetch(shard, LogIndex(0))?));
+        };
+
+        let mut rows = self.fetch(shard, last)?;
+        if rows.len() == 1 {
+            // One large entry can fill a response. The source's log can change between two requests, so the
+            // preceding entry is requested last.
+            let following = self.fetch(shard, LogIndex(last.0 + 1))?;
+            rows = self.fetch(shard, last)?;
+            rows.truncate(1);
+            if !rows.is_empty() {
+                rows.extend(following);
+            }
+        }
+        if rows.is_empty() {
+            return Ok(Continuation::Rows(rows));
+        }
+
+        let (own, other) = (self.new.get(shard, last)?, rows.remove(0));
+        match own.filter(|own| own.leader == other.leader) {
+            // Nodes that were restored from snapshots can use a log id twice.
+            Some(own) if timestamp(&own) != timestamp(&other) => Err(differs(shard, last)),
+            Some(_) => Ok(Continuation::Rows(rows)),
+            None => Ok(Continuation::Replaced(last)),
+        }
+    }
+
+    /// Requests entries from the source, and checks that they are consecutive from `from`.
+    fn fetch(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        let rows = self.missing.rows(shard, from)?;
+        match rows.iter().zip(from.0..).find(|(row, index)| row.index.0 != *index) {
+            Some((_, index)) => Err(differs(shard, LogIndex(index))),
+            None => Ok(rows),
+        }
+    }
+
+    /// Returns the commit index that the corrupt log has saved.
+    fn committed(&self, shard: ShardId) -> Result<Option<Committed>, StoreError> {
+        let key = meta::key(shard, meta::committed_name().as_bytes());
+        let record = meta::read(&self.old, self.records, &key)?;
+        Ok(record.map(|record| Committed::decode(&record)).transpose()?)
+    }
+
+    fn append_fetched(&mut self, shard: ShardId, rows: Vec<LogRow>) -> Result<(), StoreError> {
+        self.report.fetched += count(&rows);
+        self.append(shard, rows)
     }
 
     fn append(&self, shard: ShardId, rows: Vec<LogRow>) -> Result<(), StoreError> {
         if rows.is_empty() {
             return Ok(());
         }
+        self.write(&self.new.accept_append(shard, rows))
+    }
+
+    fn write(&self, change: &LogChange) -> Result<(), StoreError> {
         let mut batch = self.new.db().batch();
-        let change = self.new.accept_append(shard, rows);
-        let mark = self.new.put(&change, &mut batch, &mut Vec::new());
+        let mark = self.new.put(change, &mut batch, &mut Vec::new());
         self.new.db().write(batch, Durability::Wal)?;
         if let Some(mark) = mark {
             self.new.mark_written(mark);
@@ -256,14 +358,8 @@ impl LogRepair<'_> {
     /// recreates them.
     fn copy_records(&self, shard: ShardId) -> Result<(), StoreError> {
         let last = self.new.marks(shard).last;
-        let committed = meta::read(
-            &self.old,
-            self.records,
-            &meta::key(shard, meta::committed_name().as_bytes()),
-        )?;
-        let committed = committed.map(|record| meta::Committed::decode(&record)).transpose()?;
         // Drop a commit index that is past the end of the repaired log. The node learns it again through replication.
-        let is_known = committed.is_none_or(|committed| Some(committed.index) <= last);
+        let is_known = self.committed(shard)?.map(|it| it.index) <= last;
         let mut batch = self.new.db().batch();
         let prefix = meta::key(shard, b"");
         self.old.scan(
@@ -283,6 +379,19 @@ impl LogRepair<'_> {
         )?;
         self.new.db().write(batch, Durability::Wal)
     }
+}
+
+/// Returns the timestamp of an entry with events.
+fn timestamp(row: &LogRow) -> Option<Timestamp> {
+    let entry = (row.kind == RowKind::Events).then(|| EntryReader::new(row.payload.clone()))?;
+    entry.ok().map(|entry| entry.timestamp())
+}
+
+fn differs(shard: ShardId, index: LogIndex) -> StoreError {
+    let index = index.0;
+    StoreError::Incompatible(format!(
+        "log entry {index} of shard {shard} differs from another node's entry"
+    ))
 }
 
 fn count(rows: &[LogRow]) -> u64 {

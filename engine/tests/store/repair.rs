@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use rotabase_engine::db::StoreError;
-use rotabase_engine::log::{LogRow, LogStore};
+use rotabase_engine::log::{Committed, LogRow, LogStore};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::repair::{EntrySource, repair_log};
+use rotabase_engine::writer::WriteTask;
 
 use crate::support::{append, open, options, row, step, stepped};
 
@@ -46,6 +47,26 @@ fn written(path: &Path) {
     }
     writer.shutdown();
     store.flush().unwrap();
+}
+
+/// Saves the commit index of shard 1.
+fn commit(path: &Path, index: u64) {
+    let (shard, index, store) = (SHARDS[1], LogIndex(index), open(path));
+    let committed = Committed { index, leader: store.leader_at(shard, index).unwrap() };
+    let writer = stepped(&store);
+    writer.submit(WriteTask::Committed(shard, committed)).unwrap();
+    writer.shutdown();
+}
+
+/// Flips a bit in an entry of shard 1.
+fn corrupt_entry(path: &Path, index: u64) {
+    let raw = crate::support::open_raw(path);
+    let key = [[0, 1].as_slice(), &index.to_be_bytes()].concat();
+    let mut value = raw.get(raw.family("log"), &key).unwrap().unwrap().to_vec();
+    value[30] ^= 1;
+    let mut batch = raw.batch();
+    batch.put(raw.family("log"), &key, &value);
+    raw.write(batch, rotabase_engine::db::Durability::Wal).unwrap();
 }
 
 fn all(path: &Path, shard: ShardId) -> Vec<LogRow> {
@@ -108,17 +129,65 @@ fn repair_rejects_entries_of_a_diverged_log() {
     let directory = tempfile::tempdir().unwrap();
     let (corrupt, repaired) = (directory.path().join("damaged"), directory.path().join("mended"));
     written(&corrupt);
-    let raw = crate::support::open_raw(&corrupt);
-    let key = [[0, 1].as_slice(), &7_u64.to_be_bytes()].concat();
-    let mut value = raw.get(raw.family("log"), &key).unwrap().unwrap().to_vec();
-    value[30] ^= 1;
-    let mut batch = raw.batch();
-    batch.put(raw.family("log"), &key, &value);
-    raw.write(batch, rotabase_engine::db::Durability::Wal).unwrap();
-    drop(raw);
+    commit(&corrupt, ROWS - 1);
+    corrupt_entry(&corrupt, 7);
     let refused = repair_log(&corrupt, &repaired, &options().db, &mut DivergedLog);
     assert!(matches!(refused, Err(StoreError::Incompatible(_))), "{refused:?}");
     std::fs::remove_dir_all(&repaired).unwrap();
     let report = repair_log(&corrupt, &repaired, &options().db, &mut PeerLog(ROWS)).unwrap();
     assert_eq!((report.copied, report.fetched), (3 * ROWS - 1, 1));
+}
+
+/// Another node, on which a later leader has replaced the last five entries. It returns this many per request.
+struct ReplacedEnd(usize);
+
+const REPLACED: u64 = ROWS - 5;
+
+fn replaced_rows(shard: ShardId) -> Vec<LogRow> {
+    let kept = rows(shard).into_iter().filter(|row| row.index.0 < REPLACED);
+    kept.chain((REPLACED..ROWS).map(|index| row(index, 9, vec![1; 10]))).collect()
+}
+
+impl EntrySource for ReplacedEnd {
+    fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
+        Ok(replaced_rows(shard).into_iter().filter(|row| row.index >= from).take(self.0).collect())
+    }
+}
+
+#[test]
+fn repair_drops_uncommitted_entries_that_a_leader_has_replaced() {
+    // The first of these entries ends the log, and intact ones follow the second.
+    for (index, batch) in [(ROWS - 1, 1), (ROWS - 1, 50), (ROWS - 3, 50)] {
+        let directory = tempfile::tempdir().unwrap();
+        let (corrupt, repaired) =
+            (directory.path().join("corrupt"), directory.path().join("repaired"));
+        written(&corrupt);
+        commit(&corrupt, REPLACED - 1);
+        corrupt_entry(&corrupt, index);
+
+        let report =
+            repair_log(&corrupt, &repaired, &options().db, &mut ReplacedEnd(batch)).unwrap();
+        assert!(all(&repaired, SHARDS[1]) == replaced_rows(SHARDS[1]), "{index}, {batch}");
+        assert_eq!((report.copied, report.fetched), (3 * ROWS - 5, 5));
+    }
+}
+
+#[test]
+fn repair_loses_no_committed_entry() {
+    let cases: [(u64, &mut dyn EntrySource, &str); 3] = [
+        (ROWS - 1, &mut ReplacedEnd(50), "differs from another node's entry"),
+        (REPLACED, &mut ReplacedEnd(50), "no other node has supplied"),
+        (7, &mut PeerLog(5), "no other node has supplied"),
+    ];
+    for (index, source, expected) in cases {
+        let directory = tempfile::tempdir().unwrap();
+        let (corrupt, repaired) =
+            (directory.path().join("corrupt"), directory.path().join("repaired"));
+        written(&corrupt);
+        commit(&corrupt, REPLACED);
+        corrupt_entry(&corrupt, index);
+
+        let refused = repair_log(&corrupt, &repaired, &options().db, source).unwrap_err();
+        assert!(refused.to_string().contains(expected), "{index}: {refused}");
+    }
 }

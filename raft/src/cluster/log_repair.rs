@@ -216,7 +216,15 @@ impl EntrySource for RepairSource {
     fn rows(&mut self, shard: ShardId, from: LogIndex) -> Result<Vec<LogRow>, StoreError> {
         let Some(term) = self.terms.get(&shard).copied() else { return Ok(Vec::new()) };
         let LoggedRows { entries, .. } = self.read_newest(shard, from)?;
+
+        // The cluster can write faster than this node copies, so the repair omits the entries that arrive meanwhile.
+        let end = self.newest.get(&shard).and_then(|(_, last)| last.map(|it| LogIndex(it.index)));
         let rows = entries.into_iter().map(records::row_of);
-        Ok(rows.take_while(|row| row.leader.term <= term).collect())
+        Ok(rows.take_while(|row| row.leader.term <= term && Some(row.index) <= end).collect())
+    }
+
+    /// A write node receives the whole log of a shard that is placed on it later.
+    fn resends(&self, shard: ShardId) -> bool {
+        !self.terms.contains_key(&shard)
     }
 }

@@ -34,6 +34,10 @@ impl EntrySource for Upstream {
     fn rows(&mut self, _: ShardId, _: LogIndex) -> Result<Vec<LogRow>, StoreError> {
         Ok(Vec::new())
     }
+
+    fn resends(&self, _: ShardId) -> bool {
+        true
+    }
 }
 
 /// Returns whether the database is a replica or a cluster member, and so can fetch lost log entries from other nodes.
