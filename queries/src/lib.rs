@@ -41,13 +41,14 @@ pub mod projection {
         AirportMinimums, AirportRow, AssignedRotation, CHANGES_MAX, Changes, Count, Days,
         DesignatorLegs, DesignatorViolation, Ends, Estimates, FoldCaches, Folded, HiddenLeg,
         HistoryChange, IdempotencyKey, KeyUse, LegCommits, LegIdChanges, LegOwner, LegRow,
-        MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds, OnFailure,
-        OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX, PROJECTION_VERSION,
-        PastError, PastScope, Period, ProjectionOptions, ProjectionStatus, Projections, Ready,
-        Report, RequiredBy, Retention, Reversal, RotationLeg, RotationRow, ScenarioRow, Since,
-        Snapshot, Stepped, TURN_RULES, TimeZones, TooManyWaiters, Touched, TurnRule, Verdict,
-        ViolationListener, WaitGuard, charging_growth, child_part, delete_projections,
-        entry_missing_from_log, packed, part_of, past_directory, verify, verify_rows,
+        LogComparison, MaintenanceProblem, MaintenanceViolation, NEW_VIOLATIONS_MAX, NewLegIds,
+        OnFailure, OtherEnds, PACKED_BYTES_DEFAULT, PAST_BYTES_DEFAULT, PAST_STORES_MAX,
+        PROJECTION_VERSION, PastError, PastScope, Period, ProjectionOptions, ProjectionStatus,
+        Projections, Ready, Report, RequiredBy, Retention, Reversal, RotationLeg, RotationRow,
+        ScenarioRow, Since, Snapshot, Stepped, TURN_RULES, TimeZones, TooManyWaiters, Touched,
+        TurnRule, Verdict, ViolationListener, WaitGuard, charging_growth, child_part,
+        compare_with_log, delete_projections, entry_missing_from_log, packed, part_of,
+        past_directory, verify, verify_rows,
     };
     #[expect(deprecated, reason = "the types stay public")]
     pub use rotabase_projection::{ContinuityViolation, GroundTimeViolation, LegEdit};

@@ -81,7 +81,7 @@ pub mod violations;
 pub use deprecated::{ContinuityViolation, GroundTimeViolation, LegEdit};
 pub use fold::caches::FoldCaches;
 pub use follower::Folded;
-pub use follower::log_check::entry_missing_from_log;
+pub use follower::log_check::{LogComparison, compare_with_log, entry_missing_from_log};
 pub use follower::new_violations::{NEW_VIOLATIONS_MAX, ViolationListener};
 pub use follower::waiting_entries;
 pub use history::{HistoryChange, IdempotencyKey, KeyUse, Retention, Touched};

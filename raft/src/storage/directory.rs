@@ -23,7 +23,7 @@ use crate::node_type::NodeType;
 use crate::replica::identity;
 use crate::replica::type_config::NodeId;
 use crate::storage::aggregate_source::{AggregateSource, Store};
-use crate::storage::shard_log::ShardLog;
+use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
 /// A node's storage in a data directory.
 #[derive(Debug)]
@@ -143,6 +143,27 @@ impl DirectoryStore {
     /// Records in new logs that this node bootstraps a cluster without existing data.
     pub async fn record_bootstrap(&self) -> Result<(), StoreError> {
         identity::record_bootstrap(&*self.log).await
+    }
+
+    /// Raises the saved commit indexes to entries that are known to be committed. The shards must not be running.
+    pub async fn record_committed(
+        &self,
+        entries: &[(ShardId, LogIndex)],
+    ) -> Result<(), StoreError> {
+        let log = &*self.log;
+        let mut is_raised = false;
+        for &(shard, index) in entries {
+            if log.committed(shard)?.is_none_or(|saved| saved.index < index)
+                && let Some(leader) = log.leader_at(shard, index)
+            {
+                submit(log, WriteTask::Committed(shard, Committed { index, leader })).await?;
+                is_raised = true;
+            }
+        }
+        if is_raised {
+            submit_and_wait(log, WriteTask::Sync).await?;
+        }
+        Ok(())
     }
 
     /// Returns whether this node bootstrapped its cluster on empty logs that do not derive from another database.

@@ -302,7 +302,7 @@ impl Database {
 
         // Each failure stops the running parts, because the next attempt needs the stores and the peer port.
         let options = db_options(&config, &reserve, &failures);
-        let objects = check_beside_log(&config, &log, &options, membership.as_ref());
+        let objects = check_beside_log(&config, &store, &options, membership.as_ref()).await;
         let node = match &objects {
             Ok(_) => open_node(&config, store, membership.as_ref()).await,
             Err(error) => {
@@ -545,13 +545,20 @@ impl Database {
 }
 
 /// Checks that the projections and the catalog belong to the log, before the node appends to it. Returns the catalog.
-fn check_beside_log(
+async fn check_beside_log(
     config: &DatabaseConfig,
-    log: &Arc<LogStore>,
+    store: &DirectoryStore,
     options: &DbOptions,
     membership: Option<&Cluster>,
 ) -> Result<ObjectStore> {
-    files::check_projections(&config.path, log, options, is_only_copy(config, membership))?;
+    let log = store.log_store();
+    let applied =
+        files::check_projections(&config.path, log, options, is_only_copy(config, membership))?;
+    if membership.is_some() {
+        // After a crash, only the projections may show that these entries are committed. A leader with another history
+        // could overwrite them in the log, while their rows stay visible.
+        store.record_committed(&applied).await?;
+    }
 
     // A member's file is only a copy of the catalog in its system shard.
     let mut objects = ObjectStore::open(&config.path)?;

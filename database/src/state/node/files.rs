@@ -7,9 +7,10 @@ use std::sync::Arc;
 
 use rotabase_engine::db::{Db, DbOptions, Disk, DiskReserve, OpenDirectory, StoreError};
 use rotabase_engine::log::{Identity, LogOptions, LogStore, TAIL_BYTES_DEFAULT};
+use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::writer::OnFatal;
 use rotabase_queries::error::{Result, SqlError, error};
-use rotabase_queries::projection::{delete_projections, entry_missing_from_log};
+use rotabase_queries::projection::{LogComparison, compare_with_log, delete_projections};
 use rotabase_raft::DirectoryStore;
 
 use super::config::DatabaseConfig;
@@ -82,16 +83,18 @@ pub(crate) fn check_not_converting(data: &Path) -> Result<()> {
 
 /// Deletes the closed projections if they are unreadable, or do not derive from `log`. With `is_only_copy`, the latter
 /// is an error: no node can supply the lost entries, and the projections are their only trace.
+///
+/// Returns the newest entries of the log that the projections are known to have applied.
 pub(crate) fn check_projections(
     data: &Path,
     log: &LogStore,
     options: &DbOptions,
     is_only_copy: bool,
-) -> Result<()> {
+) -> Result<Vec<(ShardId, LogIndex)>> {
     let root = data.join(PROJECTIONS_DIRECTORY);
-    match entry_missing_from_log(&root, log, options) {
-        Ok(None) => return Ok(()),
-        Ok(Some((shard, index))) if is_only_copy => {
+    match compare_with_log(&root, log, options) {
+        Ok(LogComparison::Derived(applied)) => return Ok(applied),
+        Ok(LogComparison::Missing(shard, index)) if is_only_copy => {
             let (root, log) = (root.display(), data.join(LOG_DIRECTORY));
             return Err(error!(
                 DATA_CORRUPTED,
@@ -109,7 +112,7 @@ pub(crate) fn check_projections(
                  run `rotabase rebuild`.",
             ));
         }
-        Ok(Some((shard, index))) => {
+        Ok(LogComparison::Missing(shard, index)) => {
             tracing::warn!(
                 shard = shard.0,
                 entry = index.0,
@@ -130,7 +133,8 @@ pub(crate) fn check_projections(
         Err(error) => return Err(error.into()),
     }
 
-    Ok(delete_projections(&root)?)
+    delete_projections(&root)?;
+    Ok(Vec::new())
 }
 
 /// Opens a descriptor of an existing data directory.

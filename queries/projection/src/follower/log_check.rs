@@ -42,13 +42,23 @@ impl LastEntry {
         [self.index.0.to_be_bytes(), self.timestamp.0.to_be_bytes()]
     }
 
-    /// Returns whether the log has another entry at this index. A start must not depend on the archive or on an old
-    /// entry, so an unreadable one passes.
-    fn differs_from(self, log: &LogStore, shard: ShardId) -> bool {
-        let Ok(Some(row)) = log.get(shard, self.index) else { return false };
-        row.kind != RowKind::Events
-            || EntryReader::new(row.payload).is_ok_and(|entry| entry.timestamp() != self.timestamp)
+    /// Returns whether the log has this entry at its index, or `None` if the log's entry is unreadable.
+    fn is_in(self, log: &LogStore, shard: ShardId) -> Option<bool> {
+        let row = log.get(shard, self.index).ok()??;
+        if row.kind != RowKind::Events {
+            return Some(false);
+        }
+        Some(EntryReader::new(row.payload).ok()?.timestamp() == self.timestamp)
     }
+}
+
+/// The result of [`compare_with_log`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LogComparison {
+    /// The projections have applied this entry, and the log lacks it.
+    Missing(ShardId, LogIndex),
+    /// The projections derive from the log. These are their newest entries with events that were found in it.
+    Derived(Vec<(ShardId, LogIndex)>),
 }
 
 /// Returns an entry that the closed projections under `root` have applied, and that `log` lacks.
@@ -57,6 +67,15 @@ pub fn entry_missing_from_log(
     log: &LogStore,
     options: &DbOptions,
 ) -> Result<Option<(ShardId, LogIndex)>> {
+    Ok(match compare_with_log(root, log, options)? {
+        LogComparison::Missing(shard, index) => Some((shard, index)),
+        LogComparison::Derived(_) => None,
+    })
+}
+
+/// Compares the closed projections under `root` with `log`.
+pub fn compare_with_log(root: &Path, log: &LogStore, options: &DbOptions) -> Result<LogComparison> {
+    let mut found = Vec::new();
     for (_, _, path) in directories(root)?.iter().rev().filter(|it| it.0 == PROJECTION_VERSION) {
         let store = match Store::open(path, log.identity().shards, options) {
             // The projections delete such a store when they open.
@@ -69,10 +88,15 @@ pub fn entry_missing_from_log(
             let last = LastEntry::read(&store, shard)?;
             let applied = positions.get(shard).index().max(last.map_or(LogIndex(0), |it| it.index));
             if applied > log.marks(shard).last.unwrap_or_default() {
-                return Ok(Some((shard, applied)));
+                return Ok(LogComparison::Missing(shard, applied));
             }
-            if let Some(last) = last.filter(|it| it.differs_from(log, shard)) {
-                return Ok(Some((shard, last.index)));
+
+            let Some(last) = last else { continue };
+            match last.is_in(log, shard) {
+                Some(true) => found.push((shard, last.index)),
+                Some(false) => return Ok(LogComparison::Missing(shard, last.index)),
+                // A start must not depend on the archive or on an old entry.
+                None => {}
             }
         }
         if store.is_complete()? {
@@ -80,5 +104,5 @@ pub fn entry_missing_from_log(
             break;
         }
     }
-    Ok(None)
+    Ok(LogComparison::Derived(found))
 }
