@@ -2,11 +2,11 @@
 //!
 //! ```text
 //! both send   Summary   the counts of moves, the ends of each log, a difference that was found earlier
-//! both send   Marks     for each log that both have: the newest entry that both have applied
+//! both send   Marks     for each log that both have: the newest entry that both know as committed
 //! ```
 //!
-//! The [unapplied tails](super::tails) follow. Both sides decide from the same messages, so they agree and neither sends a verdict. "Diverged members" in
-//! `docs/internals/replication.md` has the safety argument.
+//! The [tails](super::tails) after that entry follow. Both sides decide from the same messages, so they agree and neither
+//! sends a verdict. "Diverged members" in `docs/internals/replication.md` has the safety argument.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -14,9 +14,10 @@ use std::ops::RangeInclusive;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
+use rotabase_engine::db::StoreError;
 use rotabase_engine::domain::DecodeError;
 use rotabase_engine::entry::EntryReader;
-use rotabase_engine::log::RowKind;
+use rotabase_engine::log::{Committed, RowKind};
 use rotabase_engine::position::{LogIndex, ShardId};
 use rotabase_engine::varint::Reader;
 use tokio::io::AsyncWriteExt as _;
@@ -59,11 +60,11 @@ pub(super) struct Summary {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct LogEnds {
-    applied: Option<LogIndex>,
+    committed: Option<LogIndex>,
     last: LogIndex,
 }
 
-/// The identity of an applied entry. A part that the sender could not read is `None`, and proves nothing.
+/// The identity of a committed entry. A part that the sender could not read is `None`, and proves nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Mark {
     leader: Option<LeaderId>,
@@ -95,13 +96,28 @@ pub(super) struct Compared {
 #[derive(Debug)]
 pub(super) struct ComparedLogs {
     logs: BTreeMap<u8, Weak<dyn ShardLog>>,
+    /// The commit indexes that the logs had saved when the node started. Its peers connect before it has applied them.
+    saved: BTreeMap<LogName, Committed>,
     reads: Arc<Semaphore>,
 }
 
+impl Default for ComparedLogs {
+    fn default() -> Self {
+        let reads = Arc::new(Semaphore::new(READS_MAX.into()));
+        Self { logs: BTreeMap::new(), saved: BTreeMap::new(), reads }
+    }
+}
+
 impl ComparedLogs {
-    pub(super) fn new(logs: &[(u8, &Arc<dyn ShardLog>)]) -> Self {
-        let logs = logs.iter().map(|(space, log)| (*space, Arc::downgrade(log))).collect();
-        Self { logs, reads: Arc::new(Semaphore::new(READS_MAX.into())) }
+    pub(super) fn open(logs: &[(u8, &Arc<dyn ShardLog>)]) -> Result<Self, StoreError> {
+        let mut compared = Self::default();
+        for &(space, log) in logs {
+            compared.logs.insert(space, Arc::downgrade(log));
+            for shard in (0..log.shards()).map(ShardId) {
+                compared.saved.extend(log.committed(shard)?.map(|it| ((space, shard), it)));
+            }
+        }
+        Ok(compared)
     }
 
     /// Waits for the running reads, which keep a log open, and starts no more.
@@ -116,13 +132,21 @@ impl ComparedLogs {
         for (space, log) in &self.logs {
             let Some(log) = log.upgrade() else { continue };
             for shard in (0..log.shards()).map(ShardId) {
-                let applied = log.applied(shard).map(|it| it.index);
+                let committed = self.committed(&*log, (*space, shard));
                 if let Some((last, _)) = log.last(shard) {
-                    ends.insert((*space, shard), LogEnds { applied, last });
+                    ends.insert((*space, shard), LogEnds { committed, last });
                 }
             }
         }
         ends
+    }
+
+    /// Returns the newest entry of a log that this node knows as committed.
+    fn committed(&self, log: &dyn ShardLog, name @ (_, shard): LogName) -> Option<LogIndex> {
+        // A crash or a repair can have cut the log off before a saved commit index.
+        let is_stored = |it: &&Committed| log.leader_at(shard, it.index) == Some(it.leader);
+        let saved = self.saved.get(&name).filter(is_stored).map(|it| it.index);
+        saved.max(log.applied(shard).map(|it| it.index))
     }
 
     pub(super) fn held(&self) -> LastEntries {
@@ -168,16 +192,16 @@ impl ComparedLogs {
 
     async fn mark(&self, (space, shard): LogName, index: LogIndex, deadline: Instant) -> Mark {
         let Some(log) = self.log(space) else { return Mark::default() };
-        let applied_leader = || {
-            let is_applied = log.applied(shard).is_some_and(|applied| applied.index >= index);
-            log.leader_at(shard, index).filter(|_| is_applied).map(leader_id_of)
+        let committed_leader = || {
+            let is_committed = self.committed(&*log, (space, shard)) >= Some(index);
+            log.leader_at(shard, index).filter(|_| is_committed).map(leader_id_of)
         };
-        let leader = applied_leader();
+        let leader = committed_leader();
         let timestamp =
             self.read(space, deadline, move |log| newest_timestamp(log, shard, index)).await;
 
         // A write node may have deleted the shard meanwhile, and received uncommitted entries for a new replica.
-        if leader.is_none() || applied_leader() != leader {
+        if leader.is_none() || committed_leader() != leader {
             return Mark::default();
         }
         Mark { leader, timestamp }
@@ -199,10 +223,10 @@ fn newest_timestamp(log: &dyn ShardLog, shard: ShardId, index: LogIndex) -> Opti
     Some(0)
 }
 
-/// Returns the newest entry that both sides have applied in each of their common logs.
+/// Returns the newest entry that both sides know as committed in each of their common logs.
 fn common_entries(own: &Summary, other: &Summary) -> Vec<(LogName, LogIndex)> {
     let common = |(name, ends): (&LogName, &LogEnds)| {
-        Some((*name, ends.applied.min(other.logs.get(name)?.applied)?))
+        Some((*name, ends.committed.min(other.logs.get(name)?.committed)?))
     };
     own.logs.iter().filter_map(common).collect()
 }
@@ -211,7 +235,7 @@ fn common_entries(own: &Summary, other: &Summary) -> Vec<(LogName, LogIndex)> {
 fn common_tails(own: &Summary, other: &Summary) -> Vec<(LogName, RangeInclusive<LogIndex>)> {
     let tail = |(name, ends): (&LogName, &LogEnds)| {
         let others = other.logs.get(name)?;
-        let tail = after(ends.applied.min(others.applied))..=ends.last.min(others.last);
+        let tail = after(ends.committed.min(others.committed))..=ends.last.min(others.last);
         (!tail.is_empty()).then_some((*name, tail))
     };
     own.logs.iter().filter_map(tail).collect()
@@ -351,7 +375,7 @@ impl Codec for Summary {
         for ((space, shard), ends) in &self.logs {
             out.push(*space);
             shard.put(out);
-            (ends.applied, ends.last).put(out);
+            (ends.committed, ends.last).put(out);
         }
         self.known.put(out);
     }
@@ -361,7 +385,7 @@ impl Codec for Summary {
         let mut logs = BTreeMap::new();
         for _ in 0..usize::get(from)? {
             let name = (from.byte()?, Codec::get(from)?);
-            logs.insert(name, LogEnds { applied: Codec::get(from)?, last: Codec::get(from)? });
+            logs.insert(name, LogEnds { committed: Codec::get(from)?, last: Codec::get(from)? });
         }
         Ok(Self { moves, logs, known: Codec::get(from)? })
     }
@@ -392,8 +416,8 @@ mod tests {
 
     const LOG: LogName = (0, ShardId(0));
 
-    fn summary(applied: u64, last: u64) -> Summary {
-        let ends = LogEnds { applied: Some(LogIndex(applied)), last: LogIndex(last) };
+    fn summary(committed: u64, last: u64) -> Summary {
+        let ends = LogEnds { committed: Some(LogIndex(committed)), last: LogIndex(last) };
         Summary { logs: BTreeMap::from([(LOG, ends)]), ..Summary::default() }
     }
 
@@ -449,6 +473,27 @@ mod tests {
 
         let timestamps = [0, 1, 16, 17, 18].map(|it| newest_timestamp(&*log, shard, LogIndex(it)));
         assert_eq!(timestamps, [Some(0), Some(50), Some(50), Some(0), None]);
+    }
+
+    #[test]
+    fn saved_commit_index_counts_only_while_the_log_has_its_entry() {
+        let memory = MemoryLog::new(1);
+        let (log, shard) = (memory.shard_log(), LOG.1);
+        let leader = |term| Leader { term, node: 1 };
+        let row = |index| {
+            let (kind, payload) = (RowKind::Blank, Bytes::new());
+            LogRow { index: LogIndex(index), leader: leader(2), kind, payload }
+        };
+        let rows = (0..4).map(row).collect();
+        log.try_submit(WriteTask::Append { shard, rows, done: Box::new(|_| ()) }).unwrap();
+
+        let known = |index, term| {
+            let saved = [(LOG, Committed { index: LogIndex(index), leader: leader(term) })].into();
+            ComparedLogs { saved, ..ComparedLogs::default() }.committed(&*log, LOG)
+        };
+        assert_eq!(known(2, 2), Some(LogIndex(2)));
+        assert_eq!(known(2, 3), None, "the log has another entry there");
+        assert_eq!(known(4, 2), None, "the log ends earlier");
     }
 
     #[test]

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use futures::future::try_join_all;
 use openraft::raft::AppendEntriesRequest;
 use parking_lot::RwLock;
 use rotabase_engine::domain::DecodeError;
@@ -18,6 +19,7 @@ use super::message::Address;
 use super::{Network, NetworkState};
 use crate::cluster::CONTROL_SPACE;
 use crate::remote::codec::Codec;
+use crate::replica::log::ReplicaLog;
 use crate::replica::type_config::{NodeId, TypeConfig};
 
 /// The network space and the number of a shard.
@@ -104,10 +106,9 @@ impl NetworkState {
     fn save_commit_indexes(&self) {
         let logs: Vec<_> = self.replica_logs.read().values().cloned().collect();
         tokio::spawn(self.supervisor.task(async move {
-            for log in logs {
-                if let Err(error) = log.save_committed_mark().await {
-                    tracing::warn!(%error, "could not store a commit index");
-                }
+            let syncs = logs.iter().map(ReplicaLog::sync_committed_mark);
+            if let Err(error) = try_join_all(syncs).await {
+                tracing::warn!(%error, "could not store a commit index");
             }
         }));
     }
@@ -118,6 +119,15 @@ impl NetworkState {
         if differences.get(&peer) == Some(&refuted) {
             differences.remove(&peer);
             tracing::info!("the log of node {peer} no longer differs from this node's");
+        }
+    }
+
+    /// Reconnects to all members but `leader`. Its followers share its history, but send no appends, so only a new
+    /// comparison finds their difference. This node would otherwise count them towards its quorum.
+    fn compare_again_with_others(self: &Arc<Self>, leader: NodeId) {
+        let members: Vec<NodeId> = self.members.read().keys().copied().collect();
+        for peer in members.into_iter().filter(|peer| *peer != leader) {
+            self.restart_links(peer, |_| true);
         }
     }
 
@@ -137,6 +147,9 @@ impl NetworkState {
 
         let difference = Difference { log: (to.space, to.shard), index };
         let divergence = Divergence { peer: leader, difference };
+        if self.divergence(leader).is_none() {
+            self.compare_again_with_others(leader);
+        }
         self.note_divergence(divergence);
         Err(divergence)
     }

@@ -15,9 +15,11 @@ use rotabase_engine::schedule::Schedule;
 use uuid::Uuid;
 
 use super::comparison::{Mark, Summary};
+use super::divergence::Difference;
 use super::frame;
 use super::handshake::{Hello, Rejection};
 use super::message::{Address, AppendResponse, Streamed, Transferred};
+use super::tails::{Runs, Stamps};
 use crate::cluster::control::Control;
 use crate::cluster::{AdminRequest, AdminResponse};
 use crate::read_values::ReadValues;
@@ -57,6 +59,8 @@ const CHECKS: &[fn(&[u8])] = &[
     round_trip::<BarrierResponse<Schedule>>,
     round_trip::<Summary>,
     round_trip::<Vec<Mark>>,
+    round_trip::<Vec<Runs>>,
+    round_trip::<Vec<(Difference, Stamps)>>,
 ];
 
 fn round_trip<T: Codec>(payload: &[u8]) {

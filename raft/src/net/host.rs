@@ -208,16 +208,14 @@ impl IncomingConnection {
             kind::STREAM_APPEND => {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
-                self.shared.check_append(self.from, to, &request)?;
-                self.compared.uncompared.check(to, &request)?;
+                self.check_append(to, &request)?;
                 self.stream(to, id, request);
                 Ok(())
             }
             kind::APPEND => {
                 let to = Address::get(&mut from)?;
                 let request = unpack(from.take(from.remaining())?)?;
-                self.shared.check_append(self.from, to, &request)?;
-                self.compared.uncompared.check(to, &request)?;
+                self.check_append(to, &request)?;
                 let response = append(Arc::clone(&self.shared), self.from, to, request);
                 let batch =
                     batch.get_or_insert_with(|| Arc::new(FlushOnDrop(Arc::clone(&self.outbox))));
@@ -233,6 +231,13 @@ impl IncomingConnection {
             }
             kind => Err(from.error(format!("unknown message type {kind}")).into()),
         }
+    }
+
+    /// Fails if an append belongs to another history than the replica's log, or may do so.
+    fn check_append(&self, to: Address, request: &Request) -> Result<(), Box<dyn Error>> {
+        self.shared.check_append(self.from, to, request)?;
+        let stored = |index| self.shared.logs.leader_at(to, index);
+        Ok(self.compared.uncompared.check(to, request, stored)?)
     }
 
     fn push(&self, kind: u8, id: u64, payload: Bytes) {

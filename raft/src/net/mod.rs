@@ -234,7 +234,7 @@ impl Network {
     ) -> Result<Self, StoreError> {
         let state = NetworkState {
             findings: Some(Arc::downgrade(control)),
-            logs: ComparedLogs::new(&[(CONTROL_SPACE, control), (DATA_SPACE, data)]),
+            logs: ComparedLogs::open(&[(CONTROL_SPACE, control), (DATA_SPACE, data)])?,
             moves: Moves::kept_in(control)?,
             ..NetworkState::new(Versions::SUPPORTED, identity, security)
         };
@@ -397,7 +397,7 @@ impl NetworkState {
             peer_versions: PeerVersions::default(),
             rollback: RollbackDetector::default(),
             findings: None,
-            logs: ComparedLogs::new(&[]),
+            logs: ComparedLogs::default(),
             differences: Differences::default(),
             moves: Moves::default(),
             exclusions: RwLock::default(),

@@ -1,7 +1,7 @@
-//! Compares the entries that two members hold, but have not both applied.
+//! Compares the entries that two members hold, but do not both know as committed.
 //!
 //! Restored nodes can elect the same leader in the same term again, so two histories can have equal log ids. After a
-//! crash, a member has not applied its newest entries yet. It would take them for the leader's, and apply them.
+//! crash, a member does not know whether its newest entries are committed. It would take them for the leader's, and apply them.
 //!
 //! ```text
 //! both send   Runs     for each log: the last entry of each leader in the common tail
@@ -33,15 +33,15 @@ const RUNS_MAX: usize = 8;
 /// The number of entries in which a member looks for one with events.
 const STAMPS_MAX: usize = 8;
 
-/// The entries of each log that both members hold, and that at least one of them has not applied.
+/// The entries of each log that both members hold, and that at least one of them does not know as committed.
 pub(super) type Tails = [(LogName, RangeInclusive<LogIndex>)];
 
 /// The last entry of each leader in a tail, in the order of the log.
-type Runs = Vec<(LogIndex, LeaderId)>;
+pub(super) type Runs = Vec<(LogIndex, LeaderId)>;
 
 /// The leader and the timestamp of consecutive entries, newest first. Only the last one can have events, and the others
 /// have the timestamp 0. Each pair comes from one row, so a concurrent truncation cannot mix two entries.
-type Stamps = Vec<(LeaderId, u64)>;
+pub(super) type Stamps = Vec<(LeaderId, u64)>;
 
 impl ComparedLogs {
     /// Exchanges the tails' messages, and returns an entry that differs although both members have its log id.
@@ -74,6 +74,11 @@ impl ComparedLogs {
         let mut pairs = own_stamps.iter().zip(&other_stamps);
         let differing = pairs.find(|(own, other)| own.0 == other.0 && contradict(&own.1, &other.1));
         Ok(differing.map(|((entry, _), _)| *entry))
+    }
+
+    /// Returns the leader of an entry in the log of the replica at `to`.
+    pub(super) fn leader_at(&self, to: Address, index: LogIndex) -> Option<LeaderId> {
+        self.log(to.space)?.leader_at(to.shard, index).map(leader_id_of)
     }
 
     fn runs(&self, (space, shard): LogName, tail: &RangeInclusive<LogIndex>) -> Runs {
@@ -120,21 +125,24 @@ pub(super) struct Uncompared(pub(super) BTreeMap<LogName, (RangeInclusive<LogInd
 
 impl Uncompared {
     /// Fails if the peer has since written one of these log ids itself, which takes a term that it has led twice. openraft
-    /// would keep the older entry. The next connection compares the two.
+    /// would keep the older entry. The next connection compares the two. `stored` returns the leader of a local entry.
     pub(super) fn check(
         &self,
         to: Address,
         request: &AppendEntriesRequest<TypeConfig>,
+        stored: impl Fn(LogIndex) -> Option<LeaderId>,
     ) -> io::Result<()> {
-        let Some((range, leader)) = self.0.get(&(to.space, to.shard)) else { return Ok(()) };
+        let Some((range, last_leader)) = self.0.get(&(to.space, to.shard)) else { return Ok(()) };
         // A later leader overwrites such entries with ids of its own.
-        if request.vote.leader_id != *leader {
+        let leader = request.vote.leader_id;
+        if leader > *last_leader {
             return Ok(());
         }
 
         let mut ids =
             request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
-        if ids.any(|id| id.leader_id == *leader && range.contains(&LogIndex(id.index))) {
+        let is_held = |index| range.contains(&index) && stored(index) == Some(leader);
+        if ids.any(|id| id.leader_id == leader && is_held(LogIndex(id.index))) {
             return Err(io::Error::other(
                 "the leader has reused the log id of an entry that it lacked",
             ));
@@ -165,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_leader_of_the_held_entries_can_reuse_their_ids() {
+    fn only_a_leader_of_the_held_entries_can_reuse_their_ids() {
         let to = Address { space: 0, shard: ShardId(0), to: ReplicaId(2) };
         let held = (LogIndex(6)..=LogIndex(10), leader(3));
         let uncompared = Uncompared([((to.space, to.shard), held)].into());
@@ -176,11 +184,13 @@ mod tests {
                 entries: Vec::new(),
                 leader_commit: None,
             };
-            uncompared.check(to, &request).is_ok()
+            uncompared.check(to, &request, |it| Some(leader(if it.0 < 9 { 2 } else { 3 }))).is_ok()
         };
 
-        assert!(!accepts(3, 6));
-        assert!(accepts(3, 5), "both had this entry");
+        assert!(!accepts(3, 9));
+        assert!(!accepts(2, 6), "an earlier leader of the tail");
+        assert!(accepts(2, 5), "both had this entry");
+        assert!(accepts(2, 9), "a deposed leader has written another entry there");
         assert!(accepts(4, 6), "a later leader has overwritten the tail");
     }
 

@@ -29,7 +29,7 @@ use crate::replica::election_backoff::ElectionBackoff;
 use crate::replica::records::{self, VOTE};
 use crate::replica::slow_syncs::SlowSyncs;
 use crate::replica::type_config::{EncodedEntry, LogId, Payload, RaftEntry, TypeConfig, Vote};
-use crate::storage::shard_log::{ShardLog, submit};
+use crate::storage::shard_log::{ShardLog, submit, submit_and_wait};
 
 /// The size limit of one read for replication or applying. A read always returns at least one entry.
 pub const READ_BYTES_MAX: Threshold = Threshold::new(2 << 20, 128);
@@ -131,10 +131,16 @@ impl ReplicaLog {
         WriteTask::Meta { shard: self.shard, name: VOTE, value, done }
     }
 
-    /// Writes any unsaved commit index, during a clean shutdown.
+    /// Submits any unsaved commit index. The writer stores it with its next sync, or when it shuts down.
     pub(crate) async fn save_committed_mark(&self) -> Result<(), StoreError> {
         let Some(task) = self.committed_task() else { return Ok(()) };
         submit(&*self.log, task).await
+    }
+
+    /// Stores any unsaved commit index, and waits until it is durable.
+    pub(crate) async fn sync_committed_mark(&self) -> Result<(), StoreError> {
+        self.save_committed_mark().await?;
+        submit_and_wait(&*self.log, WriteTask::Sync).await
     }
 
     fn committed_task(&self) -> Option<WriteTask> {

@@ -3,6 +3,7 @@
 use std::fs;
 
 use rotabase_tests::cluster::{Cluster, eventually};
+use rotabase_tests::command::rotabase;
 use rotabase_tests::files::copy_directory;
 use rotabase_tests::server::Server;
 
@@ -19,14 +20,20 @@ fn term(server: &Server) -> u64 {
     server.rows("SELECT term FROM rotabase.shards WHERE shard = 0;").parse().unwrap()
 }
 
-/// Starts three nodes, takes a snapshot of each, and then writes `AAA` to all.
-fn start_with_snapshots() -> Cluster {
+/// Returns a stopped cluster of three nodes, with a snapshot of each.
+fn stop_and_take_snapshots() -> Cluster {
     let mut cluster = Cluster::start_with_shards(3, 1);
     (1..=3).for_each(|node| cluster.stop(node));
     for node in 1..=3 {
         copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
-        cluster.restart(node);
     }
+    cluster
+}
+
+/// Starts three nodes, takes a snapshot of each, and then writes `AAA` to all.
+fn start_with_snapshots() -> Cluster {
+    let mut cluster = stop_and_take_snapshots();
+    (1..=3).for_each(|node| cluster.restart(node));
 
     insert(cluster.node(1), "AAA");
     cluster.node(3).wait_for_output(CODES, "AAA");
@@ -124,12 +131,8 @@ fn check_rejected_or_equal(cluster: &Cluster) {
 
 #[test]
 fn a_crashed_member_applies_no_lost_entry_that_has_the_log_id_of_a_new_one() {
-    let mut cluster = Cluster::start_with_shards(3, 1);
-    (1..=3).for_each(|node| cluster.stop(node));
-    for node in 1..=2 {
-        copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
-        cluster.restart(node);
-    }
+    let mut cluster = stop_and_take_snapshots();
+    (1..=2).for_each(|node| cluster.restart(node));
     insert(cluster.node(1), "AAA");
     cluster.restart(3);
     cluster.node(3).wait_for_output(CODES, "AAA");
@@ -151,15 +154,91 @@ fn a_crashed_member_applies_no_lost_entry_that_has_the_log_id_of_a_new_one() {
 }
 
 #[test]
-fn a_diverged_member_with_the_highest_term_stops_no_other() {
-    let mut cluster = start_with_snapshots();
-    let raised = term(cluster.node(3)) + 10;
+fn a_crashed_member_keeps_no_overwritten_row_in_its_projections() {
+    let mut cluster = Cluster::start_with_shards(3, 1);
+    eventually("the first node leads", || {
+        let transfer = cluster.command(1, &["transfer-leader", "0", "1"]);
+        if transfer.success { Ok(()) } else { Err(transfer.err) }
+    });
+    insert(cluster.node(1), "ZZZ");
+    for node in 1..=2 {
+        cluster.node(node).wait_for_output(CODES, "ZZZ");
+        cluster.node(node).signal("-STOP");
+        copy_directory(&cluster.data(node), &cluster.data(node).with_extension("snapshot"));
+        cluster.node(node).signal("-CONT");
+    }
+    insert(cluster.node(1), "AAA");
+    cluster.node(3).wait_for_output(CODES, "AAA ZZZ");
+
+    // This is the directory of a node that crashed after its projections had flushed the last write.
+    let (data, crashed) = (cluster.data(3), cluster.data(3).with_extension("snapshot"));
+    cluster.kill(3);
+    copy_directory(&data, &crashed);
+    cluster.restart(3);
+    cluster.node(3).wait_for_output(CODES, "AAA ZZZ");
+    cluster.stop(3);
+    fs::remove_dir_all(crashed.join("projections")).unwrap();
+    fs::rename(data.join("projections"), crashed.join("projections")).unwrap();
+
+    (1..=2).for_each(|node| cluster.kill(node));
+    (1..=3).for_each(|node| restore(&cluster, node));
+    (1..=2).for_each(|node| cluster.restart(node));
+    insert(cluster.node(1), "BBB");
+    cluster.restart(3);
+    check_rejected_or_equal(&cluster);
+}
+
+/// Transfers the leadership until the term has risen by `terms`, and returns that term.
+fn raise_term(cluster: &Cluster, terms: u64) -> u64 {
+    let raised = term(cluster.node(3)) + terms;
     let mut leaders = ["1", "2", "3"].into_iter().cycle();
     eventually("the term has risen", || {
         cluster.command(1, &["transfer-leader", "0", leaders.next().unwrap()]);
         let term = term(cluster.node(3));
         if term >= raised { Ok(()) } else { Err(term.to_string()) }
     });
+    raised
+}
+
+#[test]
+fn crashes_of_diverged_members_lose_the_last_write_of_neither_side() {
+    let mut cluster = stop_and_take_snapshots();
+    (1..=3).for_each(|node| cluster.restart(node));
+    raise_term(&cluster, 2);
+    insert(cluster.node(3), "AAA");
+    cluster.node(3).wait_for_output(CODES, "AAA");
+    (1..=3).for_each(|node| cluster.kill(node));
+
+    for node in 1..=2 {
+        restore(&cluster, node);
+        cluster.restart(node);
+    }
+    insert(cluster.node(1), "BBB");
+    cluster.node(2).wait_for_output(CODES, "BBB");
+    cluster.restart(3);
+    wait_for_readiness(cluster.node(3), KEEP);
+    for node in [1, 2].map(|node| cluster.node(node)) {
+        node.wait_for_log(DIFFER);
+        node.wait_for_output(CODES, "BBB");
+    }
+
+    // The third node has the highest term, so it would win the election.
+    (1..=3).for_each(|node| cluster.kill(node));
+    [3, 1, 2].into_iter().for_each(|node| cluster.restart(node));
+    wait_for_readiness(cluster.node(3), KEEP);
+    cluster.node(1).wait_for_output(CODES, "BBB");
+
+    // The manual's way back finds the row that only the third node has.
+    cluster.stop(3);
+    let data = cluster.data(3);
+    rotabase(&["recover", "--yes", "--data", data.to_str().unwrap()]).expect_success();
+    assert_eq!(Server::start_on(&data, &[]).rows(CODES), "AAA");
+}
+
+#[test]
+fn a_diverged_member_with_the_highest_term_stops_no_other() {
+    let mut cluster = start_with_snapshots();
+    let raised = raise_term(&cluster, 10);
     restore_quorum(&mut cluster);
 
     // The third node is there for the next election.
