@@ -67,16 +67,17 @@ def contradictions(airports: list[dict[str, str]]) -> list[str]:
 
 
 def merged_lines(airports: list[dict[str, str]]) -> list[str]:
-    """Returns the list with new airports and zones. A listed code keeps its meaning."""
+    """Returns the list with new airports, zones and coordinates. A code keeps its meaning."""
     lines = (DATA / "airports.txt").read_text().splitlines()[1:]
-    listed = {code: (icao, zone) for code, icao, zone in (line.split(",") for line in lines)}
-    taken = {icao for icao, _ in listed.values()}
+    listed = {code: fields for code, *fields in (line.split(",") for line in lines)}
+    taken = {fields[0] for fields in listed.values()}
     for airport in airports:
-        icao, _ = listed.get(airport["iata"], ("", ""))
+        icao = listed.get(airport["iata"], [""])[0]
         if not icao and icao_code(airport) not in taken:
             icao = icao_code(airport)
-        listed[airport["iata"]] = (icao, zone_of(airport))
-    return sorted(f"{code},{icao},{zone}\n" for code, (icao, zone) in listed.items())
+        coordinates = [f"{float(airport[name]):.2f}" for name in ("lat", "lon")]
+        listed[airport["iata"]] = [icao, zone_of(airport), *coordinates]
+    return sorted(",".join([code, *fields]) + "\n" for code, fields in listed.items())
 
 
 def icao_code(airport: dict[str, str]) -> str:

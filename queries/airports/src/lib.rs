@@ -6,14 +6,21 @@
 //!
 //! This crate is internal, and can change in any release.
 
+mod distance;
+
 use std::sync::{LazyLock, OnceLock};
 
+use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use rotabase_engine::schedule::{AirportCode, UtcTime};
-use rotabase_values::datetime::zone;
+use rotabase_values::datetime::calendar::UNIX_DAYS;
+use rotabase_values::datetime::{DAY, SECOND, zone};
 use rustc_hash::FxHashMap;
 
-/// A comment, and then one line `IATA,ICAO,zone` for each airport, sorted by IATA code.
+use self::distance::Coordinates;
+
+/// A comment, and then one line `IATA,ICAO,zone,latitude,longitude` for each airport, sorted by IATA code. The line of
+/// a closed airport can end after its zone.
 const LIST: &str = include_str!("../data/airports.txt");
 
 /// An airport in the bundled list.
@@ -25,6 +32,7 @@ pub struct KnownAirport {
     pub icao: Option<&'static str>,
     /// The name of the zone in the tz database.
     pub time_zone: &'static str,
+    coordinates: Option<Coordinates>,
 }
 
 /// Returns all airports, sorted by IATA code.
@@ -50,6 +58,23 @@ pub fn offset(code: AirportCode, at: UtcTime) -> Option<i32> {
     i32::try_from(zone::offset_at(zone, at.0) / 60).ok()
 }
 
+/// Returns the UTC offsets of a zone from a point in time on, each after the time from which it applies. The first one
+/// applies from `i64::MIN`. All values are in microseconds.
+pub fn offsets_from(zone: &TimeZone, first: UtcTime) -> impl Iterator<Item = (i64, i64)> {
+    let start = Timestamp::from_microsecond(first.0.saturating_add(UNIX_DAYS * DAY));
+    let start = start.unwrap_or(if first.0 < 0 { Timestamp::MIN } else { Timestamp::MAX });
+    let changes = zone.following(start).map(|change| {
+        let time = change.timestamp().as_microsecond() - UNIX_DAYS * DAY;
+        (time, i64::from(change.offset().seconds()) * SECOND)
+    });
+    [(i64::MIN, i64::from(zone.to_offset(start).seconds()) * SECOND)].into_iter().chain(changes)
+}
+
+/// Returns the great-circle distance in whole kilometres, if both airports have coordinates. It is equal on all platforms.
+pub fn distance(from: AirportCode, to: AirportCode) -> Option<i32> {
+    Some(find(from)?.coordinates?.distance(find(to)?.coordinates?))
+}
+
 fn position(code: AirportCode) -> Option<usize> {
     all().binary_search_by_key(&code, |airport| airport.code).ok()
 }
@@ -62,10 +87,15 @@ pub fn find_icao(icao: &str) -> Option<&'static KnownAirport> {
 }
 
 fn parse(line: &'static str) -> Option<KnownAirport> {
-    let (code, rest) = line.split_once(',')?;
-    let (icao, time_zone) = rest.split_once(',')?;
-    let icao = (!icao.is_empty()).then_some(icao);
-    Some(KnownAirport { code: code.parse().ok()?, icao, time_zone })
+    let mut fields = line.split(',');
+    let code = fields.next()?.parse().ok()?;
+    let icao = Some(fields.next()?).filter(|it| !it.is_empty());
+    let time_zone = fields.next()?;
+    let coordinates = match fields.next() {
+        Some(latitude) => Some(Coordinates::parse(latitude, fields.next()?)?),
+        None => None,
+    };
+    Some(KnownAirport { code, icao, time_zone, coordinates })
 }
 
 #[cfg(test)]
@@ -92,6 +122,18 @@ mod tests {
             let zone = zones.get(airport.time_zone).ok();
             assert_eq!(zone.as_ref().and_then(|it| it.iana_name()), Some(airport.time_zone));
         }
+    }
+
+    #[test]
+    fn distances_span_the_globe() {
+        let between = |from: &str, to: &str| distance(from.parse().unwrap(), to.parse().unwrap());
+        let routes =
+            [("FRA", "FRA", 0), ("FRA", "CGN", 137), ("SIN", "JFK", 15_340), ("AKL", "HNL", 7_090)];
+        for (from, to, kilometres) in routes {
+            assert!(between(from, to).unwrap().abs_diff(kilometres) <= 3, "{from}-{to}");
+            assert_eq!(between(from, to), between(to, from));
+        }
+        assert_eq!(between("FRA", "SXF"), None);
     }
 
     #[test]

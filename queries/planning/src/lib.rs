@@ -11,8 +11,10 @@
 //! `rotabase-queries`.
 
 mod assign;
+mod block_times;
 mod chain;
 pub mod check;
+mod clocks;
 mod delay;
 mod filed_links;
 #[doc(hidden)]

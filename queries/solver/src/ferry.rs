@@ -1,9 +1,16 @@
 //! Lists the ferry flights that would end the breaks and the missed checks of a route, and the checks and legs that no
 //! ferry flight reaches in time. Also finds the ferry flight that would bring an idle airplane to a lost flight.
 
-use crate::ferry_times::FerryTimes;
 use crate::problem::{Airport, Leg, Plan};
 use crate::rules::{Departure, Flown, Rules};
+
+/// The durations that decide whether a ferry flight fits.
+pub struct FerryTimes<'t> {
+    /// Returns the block time of the airplane with an index from one airport to another.
+    pub block_time: &'t dyn Fn(usize, Airport, Airport) -> i64,
+    /// The minimum ground time after a ferry flight to each airport. Missing entries are zero.
+    pub minimums: Vec<i64>,
+}
 
 /// A flight that an airplane needs and has the time for, and that is not in the schedule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,7 +82,7 @@ impl Position {
 /// Plans the ferry flights of one airplane.
 pub(crate) struct FerryPlanner<'p> {
     pub(crate) rules: &'p Rules<'p>,
-    pub(crate) times: &'p FerryTimes,
+    pub(crate) times: &'p FerryTimes<'p>,
 }
 
 impl FerryPlanner<'_> {
@@ -181,8 +188,9 @@ impl FerryPlanner<'_> {
             }
             since = since.max(ends);
         }
-        let turn_time = rules.airplane.minimum_at(to).max(self.times.minimum(to));
-        let needed = self.times.block_time(from, to).saturating_add(turn_time);
+        let minimum = self.times.minimums.get(usize::from(to)).copied().unwrap_or(0);
+        let turn_time = rules.airplane.minimum_at(to).max(minimum);
+        let needed = (self.times.block_time)(rules.index, from, to).saturating_add(turn_time);
         (usable(free) >= needed.max(1)).then_some(Ferry { airplane: rules.index, from, to, free })
     }
 }

@@ -12,8 +12,8 @@
 //! This crate is internal, and can change in any release.
 
 mod crossover;
+mod curfew;
 mod ferry;
-mod ferry_times;
 mod network;
 mod problem;
 mod rejoin;
@@ -23,8 +23,8 @@ pub mod season;
 mod solve;
 mod sweep;
 
-pub use ferry::{Ferries, Ferry, Unreachable};
-pub use ferry_times::FerryTimes;
+pub use curfew::{Curfew, Curfews};
+pub use ferry::{Ferries, Ferry, FerryTimes, Unreachable};
 pub use problem::{
     Airplane, Airport, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Period, Plan, Problem,
     VIOLATION_COST,

@@ -20,8 +20,7 @@ mod bridge;
 use std::ops::Range;
 
 use self::bridge::add_bridges;
-use crate::ferry::{Ferries, FerryPlanner, costly_stays};
-use crate::ferry_times::FerryTimes;
+use crate::ferry::{Ferries, FerryPlanner, FerryTimes, costly_stays};
 use crate::problem::{
     Airplane, Assignment, Flight, Leg, OPEN_LEG_COST, Options, Plan, Problem, VIOLATION_COST, count,
 };
@@ -90,7 +89,7 @@ pub fn repair(problem: &Problem, options: Options, stopped: &dyn Fn() -> bool) -
 pub fn plan_ferries(
     problem: &Problem,
     options: Options,
-    times: &FerryTimes,
+    times: &FerryTimes<'_>,
     plan: &mut Plan,
 ) -> Ferries {
     let mut ferries = Ferries::default();
@@ -118,7 +117,7 @@ pub fn plan_ferries(
 }
 
 /// Gives each airplane back its lost flights that are worth a ferry flight, or that replace one.
-fn rejoin_all(problem: &Problem, options: Options, times: &FerryTimes, plan: &mut Plan) {
+fn rejoin_all(problem: &Problem, options: Options, times: &FerryTimes<'_>, plan: &mut Plan) {
     let current = problem.legs(&problem.current());
     let turns = tolerated_turns(problem, &current);
     let on_time = Objective::of_repair(Options { max_delay: 0, ..options });

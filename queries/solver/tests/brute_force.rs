@@ -450,8 +450,8 @@ fn missed_future_check_needs_a_ferry_flight_each_way_outside_other_periods() {
     let problem =
         problem_of(vec![Airplane { before, after, periods, ..Airplane::default() }], vec![]);
     let ferry = |from, to, free| Ferry { airplane: 0, from, to, free };
-    let ferries =
-        plan_ferries(&problem, LATE, &FerryTimes::new(&problem, vec![]), &mut vec![]).flights;
+    let times = FerryTimes { block_time: &|_, _, _| 10, minimums: vec![] };
+    let ferries = plan_ferries(&problem, LATE, &times, &mut vec![]).flights;
     assert_eq!(ferries, [ferry(0, 2, (20, 30)), ferry(2, 0, (40, 60))]);
 }
 
@@ -460,8 +460,7 @@ fn ferry_flights_can_be_flown_and_only_reported_breaks_remain() {
     const BLOCK_TIME: i64 = 3;
     let (options, mut flown) = (Options { ferry_cost: 50, ..LATE }, 0);
     for problem in problems(500, 9) {
-        let mut times = FerryTimes::new(&problem, vec![]);
-        (0..3).for_each(|from| times.add_route(from, (from + 1) % 3, BLOCK_TIME));
+        let times = FerryTimes { block_time: &|_, _, _| BLOCK_TIME, minimums: vec![] };
         let mut plan = repaired(&problem, options);
         let ferries = plan_ferries(&problem, options, &times, &mut plan);
         for (index, mut legs) in problem.legs(&plan).into_iter().enumerate() {

@@ -8,7 +8,7 @@ use proptest::test_runner::TestRunner;
 use rotabase_solver::season::{
     Airplane, FerryRules, Fleet, Replanner, Routing, Shortage, Task, plan,
 };
-use rotabase_solver::{Flight, Leg, Period};
+use rotabase_solver::{Curfews, Flight, Leg, Period};
 
 const AIRPORTS: u16 = 3;
 
@@ -276,6 +276,9 @@ fn with_ferries(fleet: Fleet) -> Task {
         block_times: vec![vec![FERRY_TIME; airports]; airports],
         minimums: (0..AIRPORTS).map(i64::from).collect(),
         stored: Vec::new(),
+        departures: (0..airports).collect(),
+        lead_max: 5,
+        nights: Curfews::default(),
     };
     let ferries = vec![Vec::new(); fleet.airplanes.len()];
     Task { fleet, ferries, rules: Some(rules), part_duration: SEASON / 2 }

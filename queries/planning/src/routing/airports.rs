@@ -22,10 +22,6 @@ impl AirportNumbers {
         })
     }
 
-    pub(crate) fn find(&self, airport: AirportCode) -> Option<solver::Airport> {
-        self.numbers.get(&airport).copied()
-    }
-
     /// Returns a leg for the solver, without an onward leg.
     pub(crate) fn leg(&mut self, id: usize, leg: &Leg, minimums: &GroundMinimums) -> solver::Leg {
         solver::Leg {

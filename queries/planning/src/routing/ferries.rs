@@ -1,6 +1,6 @@
-//! The ferry flights of a repair, and the block times from which the solver estimates them.
+//! The ferry flights of a repair, and the block times from which they are estimated.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
 use rotabase_engine::schedule::{AirportCode, Leg, LegId, Registration, UtcTime};
@@ -8,11 +8,10 @@ use rotabase_projection::encoded::DepartureKey;
 use rotabase_projection::key::{Key, table};
 use rotabase_projection::rows::{Direction, Range, ReadRows as _};
 use rotabase_projection::{LegRow, Snapshot};
-use rotabase_solver::{Airport, FerryTimes};
 use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 
-use crate::open_legs::is_surface;
+use crate::block_times::{BlockTimes, Samples};
 
 /// The number of an airport's departures, on each side of a window's start, whose block times are read. That covers
 /// the routes of an outstation, and so most routes of its hub.
@@ -62,25 +61,36 @@ pub struct Unreachable {
     pub is_check: bool,
 }
 
-/// Adds the legs of all fleets that connect two `airports` around the time `near`. An airport's index is its number.
-pub(super) fn add_scheduled_routes(
-    times: &mut FerryTimes,
+/// Returns the block times of a fleet's `own` legs, and of all legs that connect two `airports` around the time `near`.
+pub(super) fn read_block_times<'r>(
     snapshot: &Snapshot,
-    (airports, near): (&[AirportCode], i64),
+    own: impl Iterator<Item = &'r LegRow>,
+    airports: &BTreeSet<AirportCode>,
+    near: i64,
     cancel: &Cancel,
-) -> Result<()> {
-    let numbers: BTreeMap<&AirportCode, Airport> = airports.iter().zip(0..).collect();
-    for (airport, from) in &numbers {
+) -> Result<BlockTimes> {
+    let mut legs: BTreeMap<LegId, Leg> = own.map(|row| (row.leg.id, row.leg)).collect();
+    for airport in airports {
         cancel.check()?;
-        let ids = departures_near(snapshot, **airport, near)?;
-        for LegRow { leg, .. } in snapshot.legs(&ids)?.into_iter().flatten() {
-            if let Some(to) = numbers.get(&leg.arrival_airport).filter(|_| !is_surface(&leg)) {
-                let block_time = leg.block.arrival().0.saturating_sub(leg.block.departure().0);
-                times.add_route(*from, *to, block_time);
+        let rows =
+            snapshot.legs(&departures_near(snapshot, *airport, near)?)?.into_iter().flatten();
+        for row in rows.filter(|row| airports.contains(&row.leg.arrival_airport)) {
+            let is_operated = match (row.leg.operating_carrier, row.rotation()) {
+                (None, _) => true,
+                (Some(_), None) => false,
+                (Some(_), Some(rotation)) => snapshot.first_airplane_of(rotation)?.is_some(),
+            };
+            if is_operated {
+                legs.insert(row.leg.id, row.leg);
             }
         }
     }
-    Ok(())
+
+    let mut samples = Samples::default();
+    for leg in legs.values() {
+        samples.add(leg);
+    }
+    Ok(BlockTimes::of(samples))
 }
 
 fn departures_near(snapshot: &Snapshot, airport: AirportCode, time: i64) -> Result<Vec<LegId>> {

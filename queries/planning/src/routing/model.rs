@@ -10,7 +10,7 @@ use rotabase_values::context::Cancel;
 use rotabase_values::error::Result;
 
 use super::airports::AirportNumbers;
-use super::ferries::{FerryFlight, IdleAirplane, Unreachable, add_scheduled_routes};
+use super::ferries::{FerryFlight, IdleAirplane, Unreachable, read_block_times};
 use super::fleet::{Fleet, RoutingWindow};
 use super::line::Line;
 use super::rerouting::{Destination, Placement};
@@ -174,22 +174,33 @@ impl<'a> Model<'a> {
         assumed.collect()
     }
 
-    /// Reads the block times and ground times that decide whether a ferry flight fits.
-    pub(super) fn ferry_times(
+    /// Returns the ferry flights that a plan needs, and first gives it the lost flights that are worth one.
+    pub(super) fn plan_ferries(
         &self,
         snapshot: &Snapshot,
+        options: solver::Options,
+        plan: &mut Plan,
         cancel: &Cancel,
-    ) -> Result<solver::FerryTimes> {
-        let minimums = GroundMinimums::read(snapshot)?;
-        let types =
-            self.lines.iter().map(|(_, line)| line.airplane.and_then(|it| it.aircraft_type));
-        let types: BTreeSet<_> = types.collect();
+    ) -> Result<solver::Ferries> {
+        let assigned = self.lines.iter().flat_map(|(_, line)| &line.rows);
+        let own = assigned.chain(self.rows.iter().copied().flatten());
+        let airports = self.airports.iter().copied().collect();
+        let known = read_block_times(snapshot, own, &airports, self.problem.start, cancel)?;
+
+        let type_of = |airplane: usize| self.lines[airplane].1.airplane?.aircraft_type;
+        let block_time = |airplane: usize, from: solver::Airport, to: solver::Airport| {
+            let [from, to] = [from, to].map(|it| self.airports[usize::from(it)]);
+            known.ferry_times(type_of(airplane), from, &[to])[0]
+        };
+
         // In a fleet of several types, each airplane also has the minimums of its own type.
+        let minimums = GroundMinimums::read(snapshot)?;
+        let types: BTreeSet<_> = (0..self.lines.len()).map(type_of).collect();
         let minimum = |at: &AirportCode| types.iter().map(|ty| minimums.at(*at, *ty)).min();
-        let lowest = self.airports.iter().map(|at| minimum(at).unwrap_or(0)).collect();
-        let mut times = solver::FerryTimes::new(&self.problem, lowest);
-        add_scheduled_routes(&mut times, snapshot, (&self.airports, self.problem.start), cancel)?;
-        Ok(times)
+        let minimums = self.airports.iter().map(|at| minimum(at).unwrap_or(0)).collect();
+
+        let times = solver::FerryTimes { block_time: &block_time, minimums };
+        Ok(solver::plan_ferries(&self.problem, options, &times, plan))
     }
 
     pub(super) fn unreachable(&self, missed: &solver::Unreachable) -> Unreachable {

@@ -110,8 +110,7 @@ pub fn repair(
         }
         let Some(mut solution) = solve_fleet(model, options, cancel) else { return Ok(None) };
         if solution.may_need_ferries {
-            let times = model.ferry_times(snapshot, cancel)?;
-            let ferries = solver::plan_ferries(&model.problem, options, &times, &mut solution.plan);
+            let ferries = model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
             ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
             unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
             let idle = ferries.of_idle_airplanes.iter();

@@ -9,7 +9,7 @@ use rotabase_engine::schedule::{AircraftType, Leg, LegId};
 use uuid::Uuid;
 
 /// The service type of a flight without a load.
-pub(super) const POSITIONING: &str = "P";
+pub(crate) const POSITIONING: &str = "P";
 
 /// The length of the checksum. A version 7 UUID keeps its time and 34 random bits.
 const CHECKSUM_BITS: u32 = 40;

@@ -1,4 +1,4 @@
-//! Estimates the block times of ferry flights, and turns the planned ones into legs.
+//! Turns the planned ferry flights into legs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -10,7 +10,6 @@ use rotabase_engine::schedule::{
 };
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::{Snapshot, TimeZones};
-use rotabase_solver::{Airport, FerryTimes};
 use rotabase_values::datetime::{DAY, MINUTE};
 use rotabase_values::error::{Result, SqlError, error};
 use rustc_hash::FxHashMap;
@@ -19,7 +18,6 @@ use super::automatic::{POSITIONING, is_automatic, marked_id};
 use super::route::utc_date;
 use super::selection::SeasonLegs;
 use crate::open_legs::is_flown;
-use crate::routing::AirportNumbers;
 
 /// The first flight number of a ferry flight.
 const FIRST_NUMBER: i64 = 9001;
@@ -33,11 +31,9 @@ fn dated_number(leg: &Leg) -> DatedNumber {
     (leg.carrier(), leg.flight_number(), leg.designator.day_of_origin)
 }
 
-/// The routes, carriers and flight numbers of the whole schedule.
+/// The carriers and flight numbers of the whole schedule.
 #[derive(Debug, Default)]
 pub(super) struct FerrySchedule {
-    airports: AirportNumbers,
-    times: FerryTimes,
     /// The number of legs of each aircraft type and carrier, without code shares.
     carriers: BTreeMap<(Option<AircraftType>, Carrier), usize>,
     /// The number of legs that use each flight number around the window.
@@ -57,31 +53,10 @@ impl FerrySchedule {
             *self.numbers.entry(dated_number(leg)).or_default() += 1;
         }
         if is_flown(leg) && !is_automatic(leg) {
-            let from = self.airports.number(leg.designator.departure_airport);
-            let to = self.airports.number(leg.arrival_airport);
-            self.times.add_route(
-                from,
-                to,
-                leg.block.arrival().0.saturating_sub(leg.block.departure().0),
-            );
             let own_legs = self.carriers.entry((leg.aircraft_type, leg.carrier())).or_default();
             *own_legs += usize::from(leg.operating_carrier.is_none());
         }
         Ok(())
-    }
-
-    /// Returns the estimated block time from each of the airports to each other one.
-    pub(super) fn block_times(&self, airports: &[AirportCode]) -> Vec<Vec<i64>> {
-        let mut known = self.airports.clone();
-        let numbers: Vec<Airport> = airports.iter().map(|code| known.number(*code)).collect();
-        numbers.iter().map(|from| self.times.block_times(*from, &numbers)).collect()
-    }
-
-    /// Returns whether a scheduled leg connects the airports of a ferry flight.
-    pub(super) fn has_route(&self, leg: &Leg) -> bool {
-        let from = self.airports.find(leg.designator.departure_airport);
-        let route = from.zip(self.airports.find(leg.arrival_airport));
-        route.is_some_and(|(from, to)| self.times.has_route(from, to))
     }
 
     /// Returns the most frequent carrier of a fleet. One without legs takes that of another fleet.

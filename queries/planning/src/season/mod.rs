@@ -24,6 +24,7 @@ use rotabase_projection::key::table;
 use rotabase_projection::{AirplaneRow, Snapshot};
 use rotabase_values::error::Result;
 
+pub(crate) use self::automatic::POSITIONING;
 pub use self::automatic::is_automatic;
 pub use self::parked::Parked;
 pub use self::reasons::{reason, unassigned_reasons};

@@ -72,7 +72,7 @@ pub struct AddedFerry {
     pub leg: Leg,
     /// Its airplane.
     pub registration: Registration,
-    /// Whether no scheduled leg gives the block time of its route.
+    /// Whether no scheduled leg of its type gives the block time of its route.
     pub is_estimated: bool,
 }
 
@@ -158,11 +158,17 @@ impl SeasonReport {
                         self.taken_from_other_types +=
                             usize::from(former.aircraft_type != route.airplane.aircraft_type);
                     }
-                    None => self.added_ferries.push(AddedFerry {
-                        leg: planned.leg,
-                        registration: route.registration(),
-                        is_estimated: !selection.legs.ferries.has_route(&planned.leg),
-                    }),
+                    None => {
+                        let leg = planned.leg;
+                        let flown = (
+                            leg.aircraft_type,
+                            leg.designator.departure_airport,
+                            leg.arrival_airport,
+                        );
+                        let is_estimated = selection.legs.block_times.scheduled(flown).is_none();
+                        let registration = route.registration();
+                        self.added_ferries.push(AddedFerry { leg, registration, is_estimated });
+                    }
                 }
             }
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use rotabase_engine::schedule::{AircraftType, BlockTime, Leg, LegId, RotationId};
+use rotabase_engine::schedule::{AircraftType, BlockTime, Leg, LegId, RotationId, UtcTime};
 use rotabase_projection::key::table;
 use rotabase_projection::memory::Reservation;
 use rotabase_projection::{AirplaneRow, AssignedRotation, LegRow, Snapshot};
@@ -15,7 +15,9 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::SeasonOptions;
 use super::automatic::is_automatic;
 use super::ferries::FerrySchedule;
+use crate::block_times::{BlockTimes, Samples};
 use crate::chain::{ScheduledLinks, scheduled_links};
+use crate::clocks::Clocks;
 use crate::filed_links::Filings;
 use crate::ground::{GroundMinimums, all_rows, try_scan};
 use crate::open_legs::{is_flown, needs_airplane, needs_planning};
@@ -54,6 +56,8 @@ pub struct SeasonLegs {
     leased: Vec<BlockTime>,
     /// The facts that new ferry flights need. They are empty unless the options allow such flights.
     pub(super) ferries: FerrySchedule,
+    pub(super) block_times: BlockTimes,
+    pub(super) clocks: Clocks,
     _memory: Reservation,
 }
 
@@ -76,10 +80,15 @@ impl SeasonLegs {
         let (mut rows, mut memory) = (Vec::new(), limits.reservation());
         let mut schedule = Range { start: i64::MAX, end: i64::MIN };
         let (mut leased, mut ferries) = (Vec::new(), FerrySchedule::default());
+        let mut samples = Samples::default();
         try_scan(snapshot, table::LEGS, limits.cancel(), &mut |key, value| {
             let row = LegRow::decode(key, value)?;
             if options.ferry_cost.is_some() {
                 ferries.add(&row.leg, &near, &mut memory)?;
+                if row.leg.operating_carrier.is_none() || has_airplane(row.rotation()) {
+                    memory.grow(Samples::LEG_BYTES)?;
+                    samples.add(&row.leg);
+                }
             }
 
             let is_leased = row.leg.operating_carrier.is_some()
@@ -116,9 +125,11 @@ impl SeasonLegs {
             legs,
             rotations,
             assigned,
+            clocks: Clocks::read(snapshot, window.first_ferry_departure(&schedule))?,
             schedule,
             leased,
             ferries,
+            block_times: BlockTimes::of(samples),
             _memory: memory,
         })
     }
@@ -134,6 +145,11 @@ impl SeasonLegs {
 }
 
 impl RoutingWindow {
+    /// Returns the earliest departure of a ferry flight, given the time of the whole schedule.
+    pub(super) fn first_ferry_departure(&self, schedule: &Range<i64>) -> UtcTime {
+        self.from.max(UtcTime(schedule.start.saturating_sub(DAY)))
+    }
+
     pub(super) fn includes_type(&self, aircraft_type: Option<AircraftType>) -> bool {
         let types = self.aircraft_types.as_ref();
         types.is_none_or(|types| aircraft_type.is_some_and(|it| types.contains(&it)))

@@ -4,7 +4,7 @@ use rotabase_engine::schedule::{AircraftType, AirportCode, BlockTime, UtcTime};
 use rotabase_projection::memory::Reservation;
 use rotabase_solver as solver;
 use rotabase_solver::season::{FerryRules, Fleet, NEW_FERRY, Routing, Task};
-use rotabase_values::datetime::{DAY, MINUTE};
+use rotabase_values::datetime::{DAY, HOUR, MINUTE};
 use rotabase_values::error::Result;
 
 use super::ferries::Ferry;
@@ -18,6 +18,9 @@ use crate::undo::Limits;
 
 /// The longest time that one search repairs. Most airplanes of a fleet meet within a week.
 const PART_DURATION: i64 = 7 * DAY;
+
+/// The local hours between which a ferry flight avoids departing and arriving, if it has the time.
+const NIGHT: [i64; 2] = [22 * HOUR, 6 * HOUR];
 
 /// The memory for the solver's copies of a flight, and for those of a block time.
 const FLIGHT_BYTES: usize = 600;
@@ -118,17 +121,18 @@ impl FleetTask {
         let Some(cost) = season.options.ferry_cost else { return Ok(()) };
         self.memory.grow(BLOCK_TIME_BYTES * self.airports.len().pow(2))?;
 
-        let start = season.window.from.0.max(season.schedule.start.saturating_sub(DAY));
+        let (airports, times) = (self.airports.iter().copied(), &season.block_times);
+        let block_times = |from| times.ferry_times(aircraft_type, from, &self.airports);
+        let night = |airport| Vec::from_iter(season.clocks.curfew(airport, NIGHT));
         self.task.rules = Some(FerryRules {
             cost,
-            window: start..season.window.to.0,
+            window: season.window.first_ferry_departure(&season.schedule).0..season.window.to.0,
             unit: MINUTE,
-            block_times: season.ferries.block_times(&self.airports),
-            minimums: self
-                .airports
-                .iter()
-                .map(|it| fleets.minimums.at(*it, aircraft_type))
-                .collect(),
+            block_times: airports.clone().map(block_times).collect(),
+            minimums: airports.clone().map(|it| fleets.minimums.at(it, aircraft_type)).collect(),
+            departures: airports.clone().map(|it| times.departures(aircraft_type, it)).collect(),
+            lead_max: DAY,
+            nights: solver::Curfews(airports.map(night).collect()),
             stored,
         });
         Ok(())

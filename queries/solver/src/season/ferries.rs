@@ -3,6 +3,7 @@
 use std::ops::Range;
 
 use super::slot::Slot;
+use crate::curfew::Curfews;
 use crate::problem::{Airport, Leg};
 
 /// The id of every ferry flight that is not stored yet.
@@ -23,6 +24,12 @@ pub struct FerryRules {
     pub minimums: Vec<i64>,
     /// The stored ferry flights, which take the place of new ones wherever they serve.
     pub stored: Vec<Leg>,
+    /// The number of the fleet's scheduled departures from each airport.
+    pub departures: Vec<usize>,
+    /// The longest time by which a flight to an airport with fewer departures leaves earlier than it must.
+    pub lead_max: i64,
+    /// The hours that a new flight avoids if it has the time.
+    pub nights: Curfews,
 }
 
 impl FerryRules {
@@ -56,6 +63,48 @@ impl FerryRules {
             leg = self.leg(from, to, period.ends)?;
         }
         Some(leg)
+    }
+
+    /// Returns the flights that a planner would prefer to the `earliest` one in the slot `stay`, best first. An airplane
+    /// should not wait at an outstation for weeks, nor fly at night without need.
+    pub(super) fn later_legs(&self, stay: &Slot, earliest: Leg) -> Vec<Leg> {
+        let Leg { from, to, .. } = earliest;
+        let mut checks = stay.periods_during(earliest.arrival, i64::MAX);
+        let check = checks.find(|it| it.airport == Some(to) && earliest.arrival <= it.starts);
+        let ready_by = stay.bounds().ends();
+        let due = check.map_or(ready_by, |it| it.starts);
+        if due == i64::MAX {
+            return Vec::new();
+        }
+
+        let in_time = |time: i64| {
+            let leg = self.free_leg(stay, from, to, time);
+            leg.filter(|leg| leg.arrival <= due && stay.airplane.ready(leg) <= ready_by)
+        };
+
+        let mut start = earliest.departure;
+        if self.departures[usize::from(to)] < self.departures[usize::from(from)] {
+            let (mut latest, mut too_late) = (start, due);
+            while latest.saturating_add(1) < too_late {
+                let middle = i64::midpoint(latest, too_late);
+                if in_time(middle).is_some() {
+                    latest = middle;
+                } else {
+                    too_late = middle;
+                }
+            }
+            start = start.max(latest.saturating_sub(self.lead_max));
+        }
+
+        let first = in_time(start);
+        let mut by_day = first;
+        while let Some(leg) = by_day
+            && let open = self.nights.first_open(leg, self.unit)
+            && open != by_day
+        {
+            by_day = open.and_then(|it| in_time(it.departure));
+        }
+        by_day.into_iter().chain(first).collect()
     }
 
     fn rounded_up(&self, time: i64) -> Option<i64> {

@@ -109,7 +109,7 @@ pub struct PlannedFerry {
     pub departure: String,
     /// The block time.
     pub block_minutes: u64,
-    /// Whether no scheduled leg gives the block time of the route.
+    /// Whether no scheduled leg of its aircraft type gives the block time of the route.
     pub estimated: bool,
 }
 

@@ -90,7 +90,7 @@ impl Line {
         position(flights.start)..position(flights.end)
     }
 
-    /// Replaces each new ferry flight by an `unused` stored one that serves as well, or else makes it as early as possible.
+    /// Replaces each new ferry flight by an `unused` stored one that serves as well, or else gives it its final times.
     pub(super) fn settle_ferries(
         &mut self,
         flights: &[Flight],
@@ -118,7 +118,10 @@ impl Line {
                 (leg.from, leg.to) == (ferry.from, ferry.to) && cost(leg) <= cost(&ferry)
             };
             let stored = unused.iter().position(serves).map(|stored| unused.remove(stored));
-            self.ferries[at] = stored.or(earliest.filter(serves)).unwrap_or(ferry);
+            self.ferries[at] = stored.unwrap_or_else(|| {
+                let earliest = earliest.filter(serves).unwrap_or(ferry);
+                rules.later_legs(&stay, earliest).into_iter().find(serves).unwrap_or(earliest)
+            });
         }
     }
 }

@@ -1,0 +1,135 @@
+//! The local hours in which legs neither depart from an airport nor arrive there.
+//!
+//! Each time is converted with its airport's UTC offset. A list of closed intervals would need an end, and a window or
+//! a maintenance period can have none.
+
+use std::sync::Arc;
+
+use crate::problem::{Airport, Leg};
+
+/// The number of clock changes after which a route counts as closed for good. Two airports repeat theirs within it.
+const CLOCK_CHANGES_MAX: usize = 8;
+
+/// A daily time in which an airport is closed. A movement at either end is allowed.
+#[derive(Clone, Debug, Hash)]
+pub struct Curfew {
+    /// The local time of day at which it begins.
+    pub closes: i64,
+    /// Its positive length, which is less than a day.
+    pub length: i64,
+    /// The length of a day.
+    pub day: i64,
+    /// The airport's UTC offsets in the order of time, each after the time from which it applies.
+    pub offsets: Arc<[(i64, i64)]>,
+}
+
+impl Curfew {
+    /// Returns the first time at or after `time` at which a movement is allowed.
+    pub fn opening(&self, mut time: i64) -> i64 {
+        loop {
+            let (offset, change) = self.clock(time);
+            let elapsed = (time.rem_euclid(self.day) + offset - self.closes).rem_euclid(self.day);
+            if elapsed == 0 || elapsed >= self.length {
+                return time;
+            }
+
+            let opens = time.saturating_add(self.length - elapsed);
+            match change {
+                Some(change) if change <= opens => time = change,
+                _ => return opens,
+            }
+        }
+    }
+
+    /// Returns the UTC offset at a time, and the time of its next change.
+    fn clock(&self, time: i64) -> (i64, Option<i64>) {
+        let (past, future) = self.offsets.split_at(self.offsets.partition_point(|it| it.0 <= time));
+        (past.last().map_or(0, |it| it.1), future.first().map(|it| it.0))
+    }
+}
+
+/// The curfews of each airport. Missing entries are empty.
+#[derive(Clone, Debug, Default, Hash)]
+pub struct Curfews(pub Vec<Vec<Curfew>>);
+
+impl Curfews {
+    /// Delays a leg by the lowest multiple of `unit` at which both airports are open. Returns `None` if they never are.
+    pub(crate) fn first_open(&self, mut leg: Leg, unit: i64) -> Option<Leg> {
+        let delayed = |leg: Leg, by: i64| leg.delayed(by.saturating_add(unit - 1) / unit * unit);
+        let (mut since, mut changes) = (leg.departure, 0);
+        loop {
+            let waits = self.around(&leg).map(|(it, time)| (it.opening(time) - time, it.day));
+            let Some((wait @ 1.., day)) = waits.max() else { return Some(leg) };
+            leg = delayed(leg, wait);
+
+            // Each day is like the one before, until a clock changes.
+            let waited = leg.departure - since;
+            if waited > day {
+                let until_changes = self
+                    .around(&leg)
+                    .filter_map(|(it, time)| Some(it.clock(time - waited).1? - (time - waited)));
+                let until_change = until_changes.min()?;
+                since += until_change;
+                leg = delayed(leg, (until_change - waited).max(0));
+                changes += 1;
+            }
+            if changes > CLOCK_CHANGES_MAX {
+                return None;
+            }
+        }
+    }
+
+    /// Returns the curfews at both ends of a leg, each with the time of the movement there.
+    fn around(&self, leg: &Leg) -> impl Iterator<Item = (&Curfew, i64)> + use<'_> {
+        let at = |airport: Airport, time: i64| {
+            let curfews = self.0.get(usize::from(airport)).into_iter().flatten();
+            curfews.map(move |curfew| (curfew, time))
+        };
+        at(leg.from, leg.departure).chain(at(leg.to, leg.arrival))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const DAY: i64 = 24;
+
+    fn curfews() -> impl Strategy<Value = Vec<Curfew>> {
+        let hours = prop::collection::vec((0..DAY, 1..DAY), 0..3);
+        (hours, -3..3_i64, 0..200_i64, -1..=1_i64).prop_map(|(hours, offset, change, shift)| {
+            let offsets: Arc<[_]> = [(i64::MIN, offset), (change, offset + shift)].into();
+            let curfew = |(closes, length)| Curfew {
+                closes,
+                length,
+                day: DAY,
+                offsets: Arc::clone(&offsets),
+            };
+            hours.into_iter().map(curfew).collect()
+        })
+    }
+
+    fn is_open(curfews: &[Curfew], time: i64) -> bool {
+        curfews.iter().all(|curfew| {
+            let local = time + curfew.offsets.iter().rfind(|it| it.0 <= time).unwrap().1;
+            (1..curfew.length).all(|hour| (curfew.closes + hour - local) % DAY != 0)
+        })
+    }
+
+    proptest! {
+        #[test]
+        fn leg_waits_for_the_first_hour_at_which_both_airports_are_open(
+            origin in curfews(), destination in curfews(), departure in 0..100_i64, block_time in 1..30_i64,
+        ) {
+            let is_allowed = |time: &i64| is_open(&origin, *time) && is_open(&destination, time + block_time);
+            let expected = (departure..300).find(is_allowed);
+
+            let arrival = departure + block_time;
+            let leg = Leg { id: 0, departure, arrival, from: 0, to: 1, minimum: 0, onward: None, worth: 0 };
+            let found = Curfews(vec![origin, destination]).first_open(leg, 1);
+            prop_assert_eq!(found.map(|it| it.departure), expected);
+        }
+    }
+}
