@@ -15,6 +15,7 @@ mod block_times;
 mod chain;
 pub mod check;
 mod clocks;
+mod closures;
 mod delay;
 mod filed_links;
 #[doc(hidden)]
@@ -38,6 +39,7 @@ pub use assign::{Assigned, LeftBecause, assign};
 #[expect(deprecated, reason = "the function stays public")]
 pub use chain::chain;
 pub use chain::{BrokenLink, ChainedLegs, LinkObstacle, chain_legs};
+pub use closures::{Closure, Restrictions};
 pub use delay::{Delay, Delayed, delay};
 pub use filed_links::Filings;
 pub use ground::GroundMinimums;

@@ -79,6 +79,17 @@ impl Curfews {
         }
     }
 
+    /// Returns a longer delay to try, if `delay` moves the departure or the arrival of a leg into a curfew. A movement
+    /// that is scheduled within a curfew may stay in that one.
+    pub(crate) fn longer_delay(&self, leg: &Leg, delay: i64) -> Option<i64> {
+        let delays = self.around(leg).filter_map(|(curfew, scheduled)| {
+            let delayed = scheduled.saturating_add(delay);
+            let opening = curfew.opening(delayed);
+            (delayed < opening && curfew.opening(scheduled) < delayed).then(|| opening - scheduled)
+        });
+        delays.max()
+    }
+
     /// Returns the curfews at both ends of a leg, each with the time of the movement there.
     fn around(&self, leg: &Leg) -> impl Iterator<Item = (&Curfew, i64)> + use<'_> {
         let at = |airport: Airport, time: i64| {

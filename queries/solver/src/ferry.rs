@@ -173,25 +173,48 @@ impl FerryPlanner<'_> {
         here.airport == to || self.ferry(here, (to, due)).is_some()
     }
 
-    /// Returns the flight to another airport, if it and the ground time after it fit between the periods before `due`.
+    /// Returns the flight to another airport, if it and the ground time after it fit between the periods before `due`,
+    /// and no closure forbids it.
     pub(crate) fn ferry(&self, here: Position, (to, due): (Airport, i64)) -> Option<Ferry> {
         let (rules, from) = (self.rules, here.airport);
         if from == to {
             return None;
         }
-        let usable = |(start, end): (i64, i64)| end.saturating_sub(start.max(here.ready));
-        let (mut free, mut since) = ((due, due), here.since);
+        let block_time = (self.times.block_time)(rules.index, from, to);
+        let minimum = self.times.minimums.get(usize::from(to)).copied().unwrap_or(0);
+        let leg = Leg {
+            id: 0,
+            departure: 0,
+            arrival: block_time,
+            from,
+            to,
+            minimum,
+            onward: None,
+            worth: 0,
+        };
+        if !rules.airplane.may_serve(&leg) {
+            return None;
+        }
+
+        // The longest usable time so far, with the times that bound it.
+        let mut best = (0, (due, due));
+        let mut since = here.since;
         let periods = rules.blocked.iter().copied().take_while(|(starts, _)| *starts < due);
         for (starts, ends) in periods.chain([(due, due)]) {
-            if usable((since, starts)) > usable(free) {
-                free = (since, starts);
+            let ready = since.max(here.ready);
+            if let Some(open) = rules.airplane.curfews.first_open(leg.delayed(ready), 1)
+                && let usable = starts.saturating_sub(open.departure)
+                && usable > best.0
+            {
+                best =
+                    (usable, (if open.departure > ready { open.departure } else { since }, starts));
             }
             since = since.max(ends);
         }
-        let minimum = self.times.minimums.get(usize::from(to)).copied().unwrap_or(0);
-        let turn_time = rules.airplane.minimum_at(to).max(minimum);
-        let needed = (self.times.block_time)(rules.index, from, to).saturating_add(turn_time);
-        (usable(free) >= needed.max(1)).then_some(Ferry { airplane: rules.index, from, to, free })
+
+        let (usable, free) = best;
+        let needed = rules.airplane.ready(&leg).max(1);
+        (usable >= needed).then_some(Ferry { airplane: rules.index, from, to, free })
     }
 }
 

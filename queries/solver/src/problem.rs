@@ -1,5 +1,7 @@
 //! The input and the output of the solver. Times and durations have any one unit.
 
+use crate::curfew::Curfews;
+
 /// The cost of a violation. A leg that changes airplanes costs 1.
 pub const VIOLATION_COST: i64 = 10_000;
 
@@ -85,6 +87,10 @@ pub struct Airplane {
     pub periods: Vec<Period>,
     /// Whether its existing violations are tolerated: they cost nothing, and do not get worse.
     pub is_tolerant: bool,
+    /// The airports from which it is banned. It gets no leg that touches one of them.
+    pub banned: Vec<Airport>,
+    /// The curfews that its delays and ferry flights avoid.
+    pub curfews: Curfews,
 }
 
 /// The airplanes of a fleet, and its flights in a window of time.
@@ -159,6 +165,11 @@ impl Period {
 }
 
 impl Airplane {
+    /// Returns whether the airplane may use both airports of a leg.
+    pub(crate) fn may_serve(&self, leg: &Leg) -> bool {
+        !self.banned.contains(&leg.from) && !self.banned.contains(&leg.to)
+    }
+
     /// Returns the minimum ground time after a leg.
     pub(crate) fn turn_time(&self, leg: &Leg) -> i64 {
         leg.minimum.max(self.minimum_at(leg.to))

@@ -23,6 +23,8 @@ pub(crate) struct Objective {
     pub(crate) allows_lead_in: bool,
     /// Whether an airplane without a leg before the window may start at any airport.
     starts_anywhere: bool,
+    /// Whether an airplane may keep its own flights at airports from which it is banned.
+    tolerates_bans: bool,
 }
 
 impl Objective {
@@ -36,6 +38,7 @@ impl Objective {
             shifted: options.ferry_cost.min(OPEN_LEG_COST / 2),
             allows_lead_in: false,
             starts_anywhere: false,
+            tolerates_bans: true,
         }
     }
 
@@ -45,19 +48,18 @@ impl Objective {
         let harm = VIOLATION_COST + OPEN_LEG_COST * count(legs);
         let options = Options { max_delay: 0, delay_unit: 1, ferry_cost: harm };
         Self {
-            options,
             lost: harm - OPEN_LEG_COST,
             unpinned: harm,
             shifted: harm,
             allows_lead_in: true,
-            starts_anywhere: false,
+            ..Self::of_repair(options)
         }
     }
 
     /// Returns the objective for a part of a season, in which a missed check and a break each cost `ferry_cost`.
     pub(crate) fn of_season(ferry_cost: i64) -> Self {
         let options = Options { max_delay: 0, delay_unit: 1, ferry_cost };
-        Self { starts_anywhere: true, ..Self::of_repair(options) }
+        Self { starts_anywhere: true, tolerates_bans: false, ..Self::of_repair(options) }
     }
 
     pub(crate) fn open_cost(&self, flight: &Flight) -> i64 {
@@ -219,6 +221,14 @@ impl<'p> Rules<'p> {
         earlier.last().map(|(_, ends)| *ends).filter(|ends| leg.departure < *ends)
     }
 
+    /// Returns a longer delay to try, if a period or a curfew rules out this one.
+    fn longer_delay(&self, leg: &Leg, delay: i64) -> Option<i64> {
+        match self.blocked_until(&leg.delayed(delay)) {
+            Some(ends) => Some(ends.saturating_sub(leg.departure)),
+            None => self.airplane.curfews.longer_delay(leg, delay),
+        }
+    }
+
     /// Returns whether one of the legs overlaps a period.
     pub(crate) fn is_blocked(&self, legs: &[Leg]) -> bool {
         legs.iter().any(|leg| self.blocked_until(leg).is_some())
@@ -244,14 +254,20 @@ impl<'p> Rules<'p> {
     }
 
     /// Flies a flight as early as possible from `time` on, and passes each leg's delay to `delayed`. Returns `None` if a
-    /// delay would be too long.
+    /// delay would be too long, or if the airplane is banned from one of the airports.
     pub(crate) fn fly(
         &self,
         Departure { flight: at, time }: Departure,
         mut delayed: impl FnMut(i64),
     ) -> Option<Flown> {
         let (flight, options) = (&self.problem.flights[at], &self.objective.options);
-        let tolerates_overlap = self.airplane.is_tolerant && flight.owner == Some(self.index);
+        let is_own = flight.owner == Some(self.index);
+        let tolerates_ban = is_own && self.objective.tolerates_bans;
+        if !tolerates_ban && !flight.legs.iter().all(|leg| self.airplane.may_serve(leg)) {
+            return None;
+        }
+
+        let tolerates_overlap = self.airplane.is_tolerant && is_own;
         let mut cost = flight.move_cost(self.index);
         cost -= self.objective.unpinned * i64::from(self.pinned[at]);
         let (mut first, mut last) = (None, None);
@@ -260,9 +276,9 @@ impl<'p> Rules<'p> {
             let mut delay = ready.saturating_sub(leg.departure).max(0);
             while delay <= options.max_delay
                 && (delay > 0 || !tolerates_overlap)
-                && let Some(ends) = self.blocked_until(&leg.delayed(delay))
+                && let Some(longer) = self.longer_delay(leg, delay)
             {
-                delay = ends.saturating_sub(leg.departure);
+                delay = longer;
             }
             if delay > options.max_delay {
                 return None;

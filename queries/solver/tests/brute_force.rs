@@ -44,7 +44,7 @@ fn airplane() -> impl Strategy<Value = Airplane> {
             before,
             after,
             periods,
-            is_tolerant: false,
+            ..Airplane::default()
         },
     )
 }

@@ -48,7 +48,7 @@ fn committed_airplane() -> impl Strategy<Value = Airplane> {
         assigned.sort_by_key(|it| it.legs[0].departure);
         assigned
             .dedup_by(|next, it| it.legs.iter().any(|leg| next.legs[0].departure < leg.arrival));
-        Airplane { minimum, assigned, periods }
+        Airplane { minimum, assigned, periods, banned: Vec::new() }
     })
 }
 
@@ -278,6 +278,7 @@ fn with_ferries(fleet: Fleet) -> Task {
         stored: Vec::new(),
         departures: (0..airports).collect(),
         lead_max: 5,
+        curfews: Curfews::default(),
         nights: Curfews::default(),
     };
     let ferries = vec![Vec::new(); fleet.airplanes.len()];

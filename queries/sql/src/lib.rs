@@ -41,7 +41,7 @@ mod view_text;
 pub use bind::copy_schedule::selects_schedule;
 pub use bind::hints::show_hint;
 pub use bind::privileges::{RequiredPrivileges, Requirement};
-pub use bind::query::house_rules::check_house_rule;
+pub use bind::query::house_rules::{bind_closures, check_house_rule};
 pub use bind::query::lock_marker::LockingQueryId;
 pub use bind::query::row_locking::{LockWait, LockedTable, RowLocking};
 pub use bind::remarks::{Remarks, SettingCall, no_effect};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use rotabase_queries::error::{Result, SqlError, SqlState};
-use rotabase_queries::sql::{Effect, ParsedStatement, Utility};
+use rotabase_queries::sql::{Bound, Effect, ParsedStatement, Utility};
 
 use crate::state::node::Consistency;
 use crate::state::session::bound::BoundStatement;
@@ -54,7 +54,10 @@ pub(crate) fn must_confirm_write(
     bound: std::result::Result<&Arc<BoundStatement>, &SqlError>,
 ) -> bool {
     let depends_on_views = match bound {
-        Ok(bound) => bound.privileges.involves_owners() && bound.bound.writes(),
+        Ok(bound) => match &bound.bound {
+            Bound::Call(call) => call.procedure.id.obeys_closures(),
+            other => bound.privileges.involves_owners() && other.writes(),
+        },
         Err(error) => {
             matches!(error.state, SqlState::UNDEFINED_TABLE | SqlState::UNDEFINED_COLUMN)
                 && statement.effect() == Effect::Change

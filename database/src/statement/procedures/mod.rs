@@ -7,6 +7,7 @@
 mod assign;
 mod chain;
 mod delay;
+mod restrictions;
 mod routing;
 mod scenarios;
 mod season;
@@ -63,12 +64,17 @@ pub(crate) async fn call(
         ProcedureId::AssignOpenRotations => assign::assign_open_rotations(statement.cancel()),
         ProcedureId::ApplyFix => routing::apply_fix(context, &arguments, statement.cancel())?,
         ProcedureId::RepairRouting => {
-            routing::repair_routing(context, name, &arguments, statement.cancel())?
+            let restrictions = restrictions::read(context, statement).await?;
+            routing::repair_routing(context, name, &arguments, restrictions, statement.cancel())?
         }
         ProcedureId::FitOpenLegs => {
-            routing::fit_open_legs(context, name, &arguments, statement.cancel())?
+            let restrictions = restrictions::read(context, statement).await?;
+            routing::fit_open_legs(context, name, &arguments, restrictions, statement.cancel())?
         }
-        ProcedureId::PlanSeason => season::plan_season(context, name, &arguments)?,
+        ProcedureId::PlanSeason => {
+            let restrictions = restrictions::read(context, statement).await?;
+            season::plan_season(context, name, &arguments, restrictions)?
+        }
         ProcedureId::CreateScenario => scenarios::create(context, &arguments)?,
         ProcedureId::DropScenario => scenarios::drop(&arguments)?,
         ProcedureId::DropScenarioChange => scenarios::drop_change(&arguments)?,

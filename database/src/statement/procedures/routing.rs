@@ -7,12 +7,14 @@ use rotabase_queries::error::{Result, SqlError, SqlState, bail};
 use rotabase_queries::exec::Cancel;
 use rotabase_queries::planning::{
     FERRY_COST_DEFAULT, FerryFlight, Fix, REPAIR_DELAY_MAX, Repair, Repaired, Rerouting,
-    RoutingChanges, RoutingWindow, Unreachable, fit, repair, unknown_airplane,
+    Restrictions, RoutingChanges, RoutingWindow, Unreachable, fit, repair, unknown_airplane,
 };
 use rotabase_queries::types::compare::span;
 use rotabase_queries::types::{Datum, PgType};
 
+use super::restrictions::warnings;
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, parse_code, rotation_ids};
+use crate::state::session::notices::TypedNotice;
 use crate::state::session::outcome::{
     AssumedPosition, FitOutcome, FixOutcome, IdleAirplane, Listed, NeededFerryFlight, Outcome,
     RepairOutcome, ShiftedLeg, UnreachableAirport, count, minutes,
@@ -35,7 +37,7 @@ pub(super) fn apply_fix(
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let rerouting = fix.apply(snapshot, &cancel, &mut &new_id)?;
         let [moved, delayed, opened] = fix.counts().map(count);
-        Ok(computation(rerouting, Outcome::Fix(FixOutcome { moved, delayed, opened })))
+        Ok(computation(rerouting, Vec::new(), Outcome::Fix(FixOutcome { moved, delayed, opened })))
     }))
 }
 
@@ -44,6 +46,7 @@ pub(super) fn repair_routing(
     context: &StatementContext,
     procedure: &str,
     arguments: &[Datum],
+    restrictions: Restrictions,
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let wanted = Repair {
@@ -54,8 +57,10 @@ pub(super) fn repair_routing(
     };
     let new_id = rotation_ids(context);
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
-        let (rerouting, repaired) = repair(snapshot, &wanted, &cancel, &mut &new_id)?;
-        Ok(computation(rerouting, Outcome::Repair(repair_outcome(&wanted, repaired))))
+        let (rerouting, repaired) =
+            repair(snapshot, &wanted, &restrictions, &cancel, &mut &new_id)?;
+        let warnings = warnings(snapshot, &restrictions)?;
+        Ok(computation(rerouting, warnings, Outcome::Repair(repair_outcome(&wanted, repaired))))
     }))
 }
 
@@ -64,11 +69,12 @@ pub(super) fn fit_open_legs(
     context: &StatementContext,
     procedure: &str,
     arguments: &[Datum],
+    restrictions: Restrictions,
     cancel: Cancel,
 ) -> Result<ComputedChange> {
     let (window, new_id) = (window(procedure, "fit", arguments)?, rotation_ids(context));
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
-        let (rerouting, changes) = fit(snapshot, &window, &cancel, &mut &new_id)?;
+        let (rerouting, changes) = fit(snapshot, &window, &restrictions, &cancel, &mut &new_id)?;
         let outcome = FitOutcome {
             assigned: count(changes.assigned),
             moved: count(changes.moved),
@@ -76,16 +82,20 @@ pub(super) fn fit_open_legs(
             skipped_airplanes: changes.skipped.iter().map(ToString::to_string).collect(),
             unknown_types: changes.unknown_types.iter().map(ToString::to_string).collect(),
             assumed_positions: assumed_positions(&changes),
+            ban_breaches: count(changes.ban_breaches),
         };
-        Ok(computation(rerouting, Outcome::Fit(outcome)))
+        let warnings = warnings(snapshot, &restrictions)?;
+        Ok(computation(rerouting, warnings, Outcome::Fit(outcome)))
     }))
 }
 
 pub(super) fn computation(
     Rerouting { commands, depends_on }: Rerouting,
+    warnings: Vec<TypedNotice>,
     outcome: Outcome,
 ) -> Computation {
-    Computation { commands, depends_on, notices: vec![outcome.into()] }
+    let notices = warnings.into_iter().chain([outcome.into()]).collect();
+    Computation { commands, depends_on, notices }
 }
 
 fn assumed_positions(changes: &RoutingChanges) -> Vec<AssumedPosition> {
@@ -212,5 +222,6 @@ fn repair_outcome(wanted: &Repair, repaired: Repaired) -> RepairOutcome {
         skipped_airplanes: changes.skipped.iter().map(ToString::to_string).collect(),
         unknown_types: changes.unknown_types.iter().map(ToString::to_string).collect(),
         assumed_positions: assumed_positions(&changes),
+        ban_breaches: count(changes.ban_breaches),
     }
 }

@@ -7,11 +7,12 @@ use rotabase_queries::error::{Result, error};
 use rotabase_queries::planning::season::{
     self, AddedFerry, AirplaneHours, SeasonLegs, SeasonOptions, SeasonReport, Shortage, reason,
 };
-use rotabase_queries::planning::{BrokenLink, LinkObstacle};
+use rotabase_queries::planning::{BrokenLink, LinkObstacle, Restrictions};
 use rotabase_queries::projection::Period;
 use rotabase_queries::types::Datum;
 
 use super::chain::links;
+use super::restrictions::warnings;
 use super::routing::{assumed_position, computation, window};
 use super::{EXPLANATIONS_MAX, PLANNED_LEGS, rotation_ids};
 use crate::state::session::outcome::{
@@ -31,6 +32,7 @@ pub(super) fn plan_season(
     context: &StatementContext,
     procedure: &str,
     arguments: &[Datum],
+    restrictions: Restrictions,
 ) -> Result<ComputedChange> {
     let mut arguments = arguments.to_vec();
     arguments.resize(5, Datum::Null);
@@ -48,10 +50,11 @@ pub(super) fn plan_season(
     let new_leg_id = move || LegId(random.uuid_v7(clock.now_microseconds()));
 
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, limits| {
-        let legs = SeasonLegs::read(snapshot, &window, options, limits)?;
+        let legs = SeasonLegs::read(snapshot, &window, options, &restrictions, limits)?;
         let (rerouting, report) =
             season::plan_season(snapshot, &legs, limits, &new_id, &new_leg_id)?;
-        Ok(computation(rerouting, Outcome::Season(Box::new(outcome(legs.all(), options, &report)))))
+        let outcome = Outcome::Season(Box::new(outcome(legs.all(), options, &report)));
+        Ok(computation(rerouting, warnings(snapshot, &restrictions)?, outcome))
     }))
 }
 
@@ -125,9 +128,12 @@ fn outcome(legs: &[Leg], options: SeasonOptions, report: &SeasonReport) -> Seaso
         parking_checks: checks(&report.parked.checks),
         stranded_airplanes: Listed::first(PREVIEW_ENTRIES_MAX, stranded),
         remaining_violations: count(report.remaining.violations),
+        ban_breaches: count(report.remaining.ban_breaches),
         taken_from_other_types: count(report.taken_from_other_types),
         remedies: Remedies {
-            moves: has_violations || (report.had_assigned_legs && is_left_from(Shortage::AllBusy)),
+            moves: has_violations
+                || report.remaining.ban_breaches > 0
+                || (report.had_assigned_legs && is_left_from(Shortage::AllBusy)),
             ferries: has_violations || is_grounded || is_left_from(Shortage::NoneAtAirport),
         },
     }

@@ -15,6 +15,7 @@ use super::fleet::{Fleet, RoutingWindow};
 use super::line::Line;
 use super::rerouting::{Destination, Placement};
 use crate::check::FlightLegs;
+use crate::closures::Closures;
 use crate::ground::{GroundMinimums, continues};
 
 #[derive(Clone)]
@@ -33,6 +34,7 @@ impl<'a> Model<'a> {
         fleet: &'a mut Fleet,
         window: &RoutingWindow,
         minimums: &GroundMinimums,
+        closures: &Closures,
     ) -> Self {
         let Fleet { lines, open, .. } = fleet;
         let lines = lines.iter().filter(|line| !line.has_conflict);
@@ -62,10 +64,13 @@ impl<'a> Model<'a> {
             problem.flights.push(solver::Flight { legs, owner, is_pinned, continues_at: None });
         }
         let airports = numbers.codes;
-        if window.is_pooled() {
-            for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
-                let ty = line.airplane.and_then(|it| it.aircraft_type);
-                airplane.type_minimums = airports.iter().map(|it| minimums.at(*it, ty)).collect();
+        for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
+            let Some(row) = line.airplane else { continue };
+            airplane.banned = closures.banned(&row, &airports);
+            airplane.curfews = closures.curfews(row.aircraft_type, &airports);
+            if window.is_pooled() {
+                airplane.type_minimums =
+                    airports.iter().map(|it| minimums.at(*it, row.aircraft_type)).collect();
             }
         }
         Self {

@@ -16,6 +16,8 @@ use super::fleet::{Fleets, Purpose, REPAIR_SIZE_MAX, RoutingWindow};
 use super::line::{Line, Window};
 use super::model::Model;
 use super::rerouting::{Destination, Placement, Rerouting, shortened_stops};
+use crate::clocks::Clocks;
+use crate::closures::{Closures, Restrictions};
 use crate::ground::GroundMinimums;
 
 /// The longest delay that a repair can be allowed, in microseconds.
@@ -61,6 +63,8 @@ pub struct RoutingChanges {
     pub assumed_positions: Vec<(Registration, AirportCode)>,
     /// The requested aircraft types that no airplane has.
     pub unknown_types: BTreeSet<AircraftType>,
+    /// The number of the fleets' legs in the window that stay at airports from which their airplane is banned.
+    pub ban_breaches: usize,
 }
 
 /// The result of [`repair`].
@@ -87,6 +91,7 @@ pub struct Repaired {
 pub fn repair(
     snapshot: &Snapshot,
     repair: &Repair,
+    restrictions: &Restrictions,
     cancel: &Cancel,
     new_id: &mut dyn FnMut() -> RotationId,
 ) -> Result<(Rerouting, Repaired)> {
@@ -101,24 +106,26 @@ pub fn repair(
     let (mut ferry_flights, mut unreachable) = (Vec::new(), Vec::new());
     let mut idle_airplanes = Vec::new();
     let mut lower_ferry_cost_keeps_legs = false;
-    let (rerouting, changes) = reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
-        if let Some(scope) = registrations {
-            model.tolerate_others(scope);
-        }
-        if *max_delay > 0 {
-            model.read_continuations(snapshot, cancel)?;
-        }
-        let Some(mut solution) = solve_fleet(model, options, cancel) else { return Ok(None) };
-        if solution.may_need_ferries {
-            let ferries = model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
-            ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
-            unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
-            let idle = ferries.of_idle_airplanes.iter();
-            idle_airplanes.extend(idle.map(|(ferry, flight)| model.idle_airplane(ferry, *flight)));
-            lower_ferry_cost_keeps_legs |= ferries.lower_cost_keeps_legs;
-        }
-        Ok(Some(solution.plan))
-    })?;
+    let (rerouting, changes) =
+        reroute(snapshot, window, restrictions, &mut fleets, cancel, new_id, |model| {
+            if let Some(scope) = registrations {
+                model.tolerate_others(scope);
+            }
+            if *max_delay > 0 {
+                model.read_continuations(snapshot, cancel)?;
+            }
+            let Some(mut solution) = solve_fleet(model, options, cancel) else { return Ok(None) };
+            if solution.may_need_ferries {
+                let ferries = model.plan_ferries(snapshot, options, &mut solution.plan, cancel)?;
+                ferry_flights.extend(ferries.flights.iter().map(|it| model.ferry_flight(it)));
+                unreachable.extend(ferries.unreachable.iter().map(|it| model.unreachable(it)));
+                let idle = ferries.of_idle_airplanes.iter();
+                idle_airplanes
+                    .extend(idle.map(|(ferry, flight)| model.idle_airplane(ferry, *flight)));
+                lower_ferry_cost_keeps_legs |= ferries.lower_cost_keeps_legs;
+            }
+            Ok(Some(solution.plan))
+        })?;
     ferry_flights.sort_shared_by_key(|it| (it.free_from, it.registration));
     unreachable.sort_shared_by_key(|it| (it.due, it.registration));
     idle_airplanes.sort_shared_by_key(|it| (it.leg.block.departure(), it.registration));
@@ -157,11 +164,12 @@ fn solve_fleet(
 pub fn fit(
     snapshot: &Snapshot,
     window: &RoutingWindow,
+    restrictions: &Restrictions,
     cancel: &Cancel,
     new_id: &mut dyn FnMut() -> RotationId,
 ) -> Result<(Rerouting, RoutingChanges)> {
     let mut fleets = window.read(snapshot, Purpose::Fitting, cancel)?;
-    reroute(snapshot, window, &mut fleets, cancel, new_id, |model| {
+    reroute(snapshot, window, restrictions, &mut fleets, cancel, new_id, |model| {
         Ok(solver::fit(&model.problem, REPAIR_SIZE_MAX, &|| cancel.check().is_err()))
     })
 }
@@ -199,19 +207,21 @@ fn check_in_fleet(
 fn reroute(
     snapshot: &Snapshot,
     window: &RoutingWindow,
+    restrictions: &Restrictions,
     fleets: &mut Fleets,
     cancel: &Cancel,
     new_id: &mut dyn FnMut() -> RotationId,
     mut solve: impl FnMut(&mut Model<'_>) -> Result<Option<solver::Plan>>,
 ) -> Result<(Rerouting, RoutingChanges)> {
     let minimums = GroundMinimums::read(snapshot)?;
+    let closures = Closures::of(restrictions, &Clocks::read(snapshot, window.from)?)?;
     let unknown_types = fleets.unknown_types.clone();
     let mut changes = RoutingChanges { unknown_types, ..RoutingChanges::default() };
     let (mut placements, mut depends_on) = (Vec::new(), BTreeSet::new());
     for fleet in &mut fleets.fleets {
         let skipped = fleet.lines.iter().filter(|line| line.has_conflict);
         changes.skipped.extend(skipped.filter_map(Line::registration));
-        let mut model = Model::of(fleet, window, &minimums);
+        let mut model = Model::of(fleet, window, &minimums, &closures);
         let plan = solve(&mut model)?;
         cancel.check()?;
         changes.assumed_positions.extend(plan.iter().flat_map(|it| model.assumed_positions(it)));
@@ -228,11 +238,38 @@ fn reroute(
         changes.delayed.extend((*delay > 0).then_some((row.leg, *delay)));
     }
     changes.left_open = fleets.open_legs - changes.assigned;
+    changes.add_restricted_legs(fleets, &placements, &closures);
 
     for stop in shortened_stops(snapshot, &placements, cancel)? {
         depends_on.insert(stop.aggregate(snapshot)?);
     }
     Ok((Rerouting { depends_on, ..Rerouting::of(snapshot, placements, cancel, new_id)? }, changes))
+}
+
+impl RoutingChanges {
+    /// Counts the breaches of bans. No leg moves to a banned airplane, so only one that stays can be a breach.
+    fn add_restricted_legs(
+        &mut self,
+        fleets: &Fleets,
+        placements: &[Placement],
+        closures: &Closures,
+    ) {
+        let is_taken = |it: &&Placement| {
+            matches!(it.destination, Destination::Open | Destination::Airplane(_))
+        };
+        let taken: BTreeSet<LegId> =
+            placements.iter().filter(is_taken).map(|it| it.row.leg.id).collect();
+
+        for line in fleets.fleets.iter().flat_map(|fleet| &fleet.lines) {
+            let Some(airplane) = line.airplane else { continue };
+            for at in line.inside.clone() {
+                let leg = &line.legs[at];
+                if !taken.contains(&leg.id) {
+                    self.ban_breaches += usize::from(closures.breaches_ban(&airplane, leg));
+                }
+            }
+        }
+    }
 }
 
 impl Repaired {

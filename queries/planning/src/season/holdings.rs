@@ -75,6 +75,17 @@ impl Holdings {
         holdings
     }
 
+    /// Takes the automatic flights that break a curfew from their airplanes, so that the rounds replace them.
+    pub(super) fn drop_ferries_in_curfews(&mut self, selection: &Selection<'_>, routes: &[Route]) {
+        let season = selection.legs;
+        for (ferries, route) in self.ferries.iter_mut().zip(routes) {
+            let is_closed = |at: usize| {
+                season.closures.breaks_curfew(route.airplane.aircraft_type, &season.all()[at])
+            };
+            ferries.retain(|ferry| !ferry.stored.is_some_and(is_closed));
+        }
+    }
+
     /// Returns the legs of each flight that can change, ordered by first departure.
     pub(super) fn flights(&self, selection: &Selection<'_>) -> Vec<Vec<usize>> {
         let (mut flights, mut is_in_flight) = (Vec::new(), vec![false; self.legs.len()]);

@@ -86,6 +86,7 @@ pub fn plan_season(
         moves: &commands.moves,
         window: &legs.window,
         minimums: &minimums,
+        closures: &legs.closures,
         limits,
     };
     let deleted = plan.deleted.iter().map(|at| legs.all()[*at].id).collect();

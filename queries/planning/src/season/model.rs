@@ -1,11 +1,12 @@
 //! Translates legs, periods and airplanes for the solver.
 
-use rotabase_engine::schedule::Leg;
+use rotabase_engine::schedule::{AircraftType, Leg};
 use rotabase_projection::Period;
 use rotabase_solver as solver;
-use rotabase_solver::season::{Airplane, Fleet};
+use rotabase_solver::season::{Airplane, Fleet, NEW_FERRY};
 
 use super::automatic::POSITIONING;
+use super::ferries::Ferry;
 use super::route::Route;
 use super::selection::Selection;
 use crate::ground::{GroundMinimums, continues};
@@ -38,7 +39,7 @@ impl<'m> Model<'m> {
         Self { selection, minimums, airports: AirportNumbers::default(), unused_id }
     }
 
-    /// Returns the airplane of a line, with the legs that it has to keep.
+    /// Returns the airplane of a line, with the legs that it has to keep and without its bans.
     pub(super) fn airplane<'l>(
         &mut self,
         line: &Line,
@@ -52,22 +53,34 @@ impl<'m> Model<'m> {
             minimum: line.minimum(),
             assigned: assigned.collect(),
             periods: line.periods.iter().map(|period| self.period(period)).collect(),
+            banned: Vec::new(),
         }
     }
 
     /// Returns the airplanes of some routes with their planned legs, and the flights to add to them.
     pub(super) fn fleet<'r>(
         &mut self,
-        routes: impl Iterator<Item = &'r Route>,
+        routes: impl Iterator<Item = &'r Route> + Clone,
         flights: &[&[usize]],
     ) -> Fleet {
-        let airplanes =
-            routes.map(|route| self.airplane(&route.line, route.legs.iter().map(|it| &it.leg)));
-        Fleet {
+        let airplanes = routes
+            .clone()
+            .map(|route| self.airplane(&route.line, route.legs.iter().map(|it| &it.leg)));
+        let mut fleet = Fleet {
             airplanes: airplanes.collect(),
             flights: flights.iter().map(|legs| self.new_flight(legs)).collect(),
             season: self.selection.time.clone(),
             steps_max: 0,
+        };
+        self.add_bans(&mut fleet, routes);
+        fleet
+    }
+
+    /// Bans the airplane of each route from airports. Only those that already have a number count.
+    pub(super) fn add_bans<'r>(&self, fleet: &mut Fleet, routes: impl Iterator<Item = &'r Route>) {
+        for (airplane, route) in fleet.airplanes.iter_mut().zip(routes) {
+            airplane.banned =
+                self.selection.legs.closures.banned(&route.airplane, &self.airports.codes);
         }
     }
 
@@ -79,6 +92,22 @@ impl<'m> Model<'m> {
     pub(super) fn new_flight(&mut self, legs: &[usize]) -> solver::Flight {
         let all = self.selection.legs.all();
         solver::Flight::open(legs.iter().map(|at| self.leg(*at, &all[*at])).collect())
+    }
+
+    /// Returns a ferry flight of a fleet.
+    pub(super) fn ferry(&mut self, ferry: &Ferry, fleet: Option<AircraftType>) -> solver::Leg {
+        let aircraft_type =
+            ferry.stored.map_or(fleet, |at| self.selection.legs.all()[at].aircraft_type);
+        solver::Leg {
+            id: ferry.stored.unwrap_or(NEW_FERRY),
+            departure: ferry.block.departure().0,
+            arrival: ferry.block.arrival().0,
+            from: self.airports.number(ferry.from),
+            to: self.airports.number(ferry.to),
+            minimum: self.minimums.at(ferry.to, aircraft_type),
+            onward: None,
+            worth: 0,
+        }
     }
 
     fn assigned_leg(&mut self, leg: &Leg) -> solver::Leg {

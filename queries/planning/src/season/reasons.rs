@@ -16,6 +16,7 @@ use super::model::Model;
 use super::route::Route;
 use super::selection::{LINK_MARGIN, SeasonLegs, Selection};
 use super::task::Fleets;
+use crate::closures::Restrictions;
 use crate::ground::{GroundMinimums, all_rows};
 use crate::routing::RoutingWindow;
 use crate::undo::Limits;
@@ -31,7 +32,7 @@ pub fn reason(shortage: Shortage) -> &'static str {
 }
 
 /// Returns the reason why each of `legs` has no airplane, or `not planned` if its flight fits into the plan as it is.
-/// Each call scans all legs of the snapshot.
+/// Each call scans all legs of the snapshot. Closures are ignored.
 pub fn unassigned_reasons(
     snapshot: &Snapshot,
     legs: &[Leg],
@@ -51,7 +52,13 @@ pub fn unassigned_reasons(
         to: UtcTime(last.saturating_add(1)),
         aircraft_types: Some(types),
     };
-    let season = SeasonLegs::read(snapshot, &window, SeasonOptions::default(), limits)?;
+    let season = SeasonLegs::read(
+        snapshot,
+        &window,
+        SeasonOptions::default(),
+        &Restrictions::default(),
+        limits,
+    )?;
     let minimums = GroundMinimums::read(snapshot)?;
     let selection = Selection::of(snapshot, &season, &minimums, limits)?;
     let time = (UtcTime(selection.time.start), UtcTime(selection.time.end));

@@ -15,6 +15,7 @@ use rotabase_projection::{
 use rotabase_values::error::Result;
 
 use super::rotations::Moves;
+use crate::closures::Closures;
 use crate::ground::GroundMinimums;
 use crate::routing::{Line, RoutingWindow};
 use crate::undo::Limits;
@@ -30,6 +31,8 @@ pub struct Remaining {
     pub violations: usize,
     /// The number of those that other routes could end, unlike shared designators.
     pub of_routes: usize,
+    /// The number of legs at airports from which their airplane is banned. They are no violations.
+    pub ban_breaches: usize,
     /// The checks during which the airplane is at another airport, in the order of time.
     pub missed_checks: Vec<Period>,
     /// The legs before the window that overlap a period within it, in departure order. The plan assumes that they fly.
@@ -42,6 +45,7 @@ pub(super) struct Planned<'p> {
     pub(super) moves: &'p Moves,
     pub(super) window: &'p RoutingWindow,
     pub(super) minimums: &'p GroundMinimums,
+    pub(super) closures: &'p Closures,
     pub(super) limits: &'p Limits,
 }
 
@@ -107,6 +111,9 @@ impl Planned<'_> {
             flown.extend(legs);
         }
 
+        let inside = flown.iter().filter(|leg| self.meets(leg, leg));
+        remaining.ban_breaches +=
+            inside.filter(|leg| self.closures.breaches_ban(airplane, leg)).count();
         remaining.of_routes += self.count_between(airplane, assigned)?;
         self.add_maintenance(registration, &AirplaneLegs::new(flown), remaining)
     }

@@ -18,6 +18,7 @@ use super::ferries::FerrySchedule;
 use crate::block_times::{BlockTimes, Samples};
 use crate::chain::{ScheduledLinks, scheduled_links};
 use crate::clocks::Clocks;
+use crate::closures::{Closures, Restrictions};
 use crate::filed_links::Filings;
 use crate::ground::{GroundMinimums, all_rows, try_scan};
 use crate::open_legs::{is_flown, needs_airplane, needs_planning};
@@ -58,6 +59,7 @@ pub struct SeasonLegs {
     pub(super) ferries: FerrySchedule,
     pub(super) block_times: BlockTimes,
     pub(super) clocks: Clocks,
+    pub(super) closures: Closures,
     _memory: Reservation,
 }
 
@@ -67,6 +69,7 @@ impl SeasonLegs {
         snapshot: &Snapshot,
         window: &RoutingWindow,
         options: SeasonOptions,
+        restrictions: &Restrictions,
         limits: &Limits,
     ) -> Result<Self> {
         let assignments = all_rows(snapshot, table::ASSIGNMENTS, AssignedRotation::decode)?;
@@ -119,13 +122,15 @@ impl SeasonLegs {
         let (legs, rotations): (Vec<Leg>, Vec<_>) = rows.into_iter().unzip();
         let assigned = (0..legs.len()).filter(|at| has_airplane(rotations[*at]));
         let assigned = assigned.map(|at| (legs[at].id, at)).collect();
+        let clocks = Clocks::read(snapshot, window.first_ferry_departure(&schedule))?;
         Ok(Self {
             window: window.clone(),
             options,
             legs,
             rotations,
             assigned,
-            clocks: Clocks::read(snapshot, window.first_ferry_departure(&schedule))?,
+            closures: Closures::of(restrictions, &clocks)?,
+            clocks,
             schedule,
             leased,
             ferries,

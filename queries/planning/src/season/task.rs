@@ -80,29 +80,23 @@ impl FleetTask {
             fleet.airplanes.push(model.airplane(&route.line, fixed.map(|it| &it.leg)));
         }
 
+        let mut ferries = Vec::new();
+        for route in &routes {
+            let own = holdings.ferries[*route].iter();
+            ferries.push(own.map(|ferry| model.ferry(ferry, aircraft_type)).collect());
+        }
+        model.add_bans(&mut fleet, routes.iter().map(|at| &fleets.routes[*at]));
+        let task = Task { fleet, ferries, rules: None, part_duration: PART_DURATION };
+
         // The unused ferry flights come last. A later call lacks them, and must give the airports the same numbers.
-        let mut leg = |ferry: &Ferry| solver::Leg {
-            id: ferry.stored.unwrap_or(NEW_FERRY),
-            departure: ferry.block.departure().0,
-            arrival: ferry.block.arrival().0,
-            from: model.airports.number(ferry.from),
-            to: model.airports.number(ferry.to),
-            minimum: minimums.at(
-                ferry.to,
-                ferry.stored.map_or(aircraft_type, |at| selection.legs.all()[at].aircraft_type),
-            ),
-            onward: None,
-            worth: 0,
-        };
-        let ferries = routes.iter().map(|at| holdings.ferries[*at].iter().map(&mut leg).collect());
-        let task =
-            Task { fleet, ferries: ferries.collect(), rules: None, part_duration: PART_DURATION };
         let (all, holders) = (selection.legs.all(), holdings.routes());
         let stored = holdings.stored_ferries().filter(|at| {
             all[*at].aircraft_type == aircraft_type
                 && holders[*at].is_none_or(|route| routes.binary_search(&route).is_ok())
+                && !selection.legs.closures.breaks_curfew(aircraft_type, &all[*at])
         });
-        let stored = stored.map(|at| leg(&Ferry::of_stored(at, &all[at]))).collect();
+        let stored =
+            stored.map(|at| model.ferry(&Ferry::of_stored(at, &all[at]), aircraft_type)).collect();
 
         let mut fleet =
             Self { task, routes, airports: model.airports.codes, memory: limits.reservation() };
@@ -132,6 +126,7 @@ impl FleetTask {
             minimums: airports.clone().map(|it| fleets.minimums.at(it, aircraft_type)).collect(),
             departures: airports.clone().map(|it| times.departures(aircraft_type, it)).collect(),
             lead_max: DAY,
+            curfews: season.closures.curfews(aircraft_type, &self.airports),
             nights: solver::Curfews(airports.map(night).collect()),
             stored,
         });

@@ -48,6 +48,7 @@ pub(super) fn solve_all(
 
     let mut holdings = stored.clone();
     if season.options.replan {
+        holdings.drop_ferries_in_curfews(selection, &routes);
         upkeep.replan(&mut holdings, upkeep.types.clone())?;
         let divided = holdings.divided_flights(selection, &stored);
         holdings = upkeep.reassign(&holdings, divided)?.unwrap_or(holdings);

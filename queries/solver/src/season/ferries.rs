@@ -28,12 +28,14 @@ pub struct FerryRules {
     pub departures: Vec<usize>,
     /// The longest time by which a flight to an airport with fewer departures leaves earlier than it must.
     pub lead_max: i64,
-    /// The hours that a new flight avoids if it has the time.
+    /// The hours in which no new flight departs or arrives.
+    pub curfews: Curfews,
+    /// The further hours that it avoids if it has the time.
     pub nights: Curfews,
 }
 
 impl FerryRules {
-    /// Returns the first ferry flight at or after a time, if the window has one.
+    /// Returns the first ferry flight at or after a time that avoids the curfews, if the window has one.
     pub(super) fn leg(&self, from: Airport, to: Airport, ready: i64) -> Option<Leg> {
         let departure = self.rounded_up(ready.max(self.window.start))?;
         let block_time = self.block_times[usize::from(from)][usize::from(to)].max(1);
@@ -47,10 +49,11 @@ impl FerryRules {
             onward: None,
             worth: 0,
         };
-        (from != to && departure < self.window.end).then_some(leg)
+        let open = self.curfews.first_open(leg, self.unit)?;
+        (from != to && open.departure < self.window.end).then_some(open)
     }
 
-    /// Returns the first such flight that avoids the periods of a slot.
+    /// Returns the first such flight that avoids the periods of a slot, unless its airplane is banned from the route.
     pub(super) fn free_leg(
         &self,
         slot: &Slot,
@@ -58,7 +61,7 @@ impl FerryRules {
         to: Airport,
         ready: i64,
     ) -> Option<Leg> {
-        let mut leg = self.leg(from, to, ready)?;
+        let mut leg = self.leg(from, to, ready).filter(|leg| slot.airplane.may_serve(leg))?;
         while let Some(period) = slot.periods_during(leg.departure, leg.arrival).next() {
             leg = self.leg(from, to, period.ends)?;
         }

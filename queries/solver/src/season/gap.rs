@@ -47,6 +47,7 @@ impl Gap {
     pub(super) fn is_free(&self, slot: &Slot, flights: &Flights<'_>) -> bool {
         self.to.is_none()
             && slot.airplane.minimum == flights.minimum
+            && slot.airplane.banned.is_empty()
             && slot.periods_during(self.starts, self.ends).next().is_none()
     }
 

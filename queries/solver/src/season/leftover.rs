@@ -79,7 +79,8 @@ fn position(
     let (first, last) = (flight.first(), flight.last());
     let turns = [Turn { next: Some(first), ..around }, Turn { leg: Some(last), ..around }];
 
-    if !turns.into_iter().chain(stops(flight)).all(|turn| slot.is_ready(turn)) {
+    let is_ready = turns.into_iter().chain(stops(flight)).all(|turn| slot.is_ready(turn));
+    if !is_ready || !flight.legs.iter().all(|leg| slot.airplane.may_serve(leg)) {
         Err(Shortage::AllBusy)
     } else if turns.into_iter().all(|turn| slot.allows(turn)) && slot.can_fly(flight) {
         Ok(at)

@@ -11,7 +11,7 @@
 //! 4. `exchange` swaps flights between two airplanes, to restore links and to balance the hours.
 //! 5. `leftover` inserts the flights that still fit, and explains the others.
 //!
-//! The legs and links are optimal if the airplanes have no periods, no assigned legs and equal minimum ground times.
+//! The legs and links are optimal if the airplanes have no periods, bans or assigned legs, and equal minimum ground times.
 //! Otherwise the problem is NP-hard. Steps 2 to 4 then count their work instead of their time, and so stay deterministic.
 //!
 //! `upkeep` builds on these steps to add ferry flights and to move assigned legs.
@@ -44,7 +44,7 @@ pub use self::leftover::explain;
 use self::slot::{Score, Slot};
 use self::timeline::Timeline;
 pub use self::upkeep::{Replanner, Routing, Task};
-use crate::problem::{Flight, Period};
+use crate::problem::{Airport, Flight, Period};
 
 /// The maximum number of times that steps 1 to 3 run. Each repetition omits checks or airplanes that have failed.
 const ATTEMPTS_MAX: usize = 3;
@@ -72,12 +72,14 @@ pub struct Airplane {
     pub assigned: Vec<Flight>,
     /// Its maintenance periods.
     pub periods: Vec<Period>,
+    /// The airports from which it is banned.
+    pub banned: Vec<Airport>,
 }
 
 impl Airplane {
     fn without_legs(&self) -> crate::Airplane {
-        let periods = self.periods.clone();
-        crate::Airplane { minimum: self.minimum, periods, ..crate::Airplane::default() }
+        let (periods, banned) = (self.periods.clone(), self.banned.clone());
+        crate::Airplane { minimum: self.minimum, periods, banned, ..crate::Airplane::default() }
     }
 }
 
@@ -86,7 +88,7 @@ impl Airplane {
 pub enum Shortage {
     /// The fleet has no airplanes.
     NoAirplane,
-    /// Legs, minimum ground times or maintenance occupy all airplanes.
+    /// Legs, minimum ground times or maintenance occupy all airplanes that are not banned from the flight's airports.
     AllBusy,
     /// The free airplanes are at other airports.
     NoneAtAirport,

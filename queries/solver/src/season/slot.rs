@@ -163,6 +163,7 @@ impl Slot {
             before: turn.leg.copied(),
             after: turn.next.copied(),
             periods: periods.collect(),
+            banned: self.airplane.banned.clone(),
             ..Airplane::default()
         };
         Self::new(self.owner, airplane)
@@ -217,10 +218,16 @@ impl Slot {
         self.violations_of(turn).next().is_none()
     }
 
-    /// Returns whether a flight avoids the airplane's periods, and the airplane can make its stops.
+    /// Returns whether a flight avoids the airplane's periods and bans, and the airplane can make its stops.
     pub(super) fn can_fly(&self, flight: &Flight) -> bool {
-        let is_free = |leg: &Leg| self.periods_during(leg.departure, leg.arrival).next().is_none();
-        flight.legs.iter().all(is_free) && stops(flight).all(|stop| self.allows(stop))
+        flight.legs.iter().all(|leg| self.obstacles(leg) == 0)
+            && stops(flight).all(|stop| self.allows(stop))
+    }
+
+    /// Returns the number of periods that overlap a leg, plus one if the leg breaches a ban.
+    pub(super) fn obstacles(&self, leg: &Leg) -> usize {
+        self.periods_during(leg.departure, leg.arrival).count()
+            + usize::from(!self.airplane.may_serve(leg))
     }
 
     /// Returns the violations between the flights of the route.

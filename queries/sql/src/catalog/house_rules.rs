@@ -25,6 +25,9 @@ pub(crate) const BREACHES_OF: &str = "breaches_of";
 /// The columns that the view of a rule must have.
 pub(crate) const BREACH_COLUMNS: &[(&str, PgType)] = &[("leg_id", Uuid), ("message", Text)];
 
+/// The view with the curfews and bans that planning obeys. It has the restrictions of a rule.
+const CLOSURES: &str = "planning_closures";
+
 const HOUSE_RULES: &str = "house_rules";
 const RULE_BREACHES: &str = "rule_breaches";
 
@@ -47,6 +50,14 @@ impl View {
 }
 
 impl Catalog {
+    /// Returns the stored view `planning_closures`, if it exists.
+    pub fn closures(&self) -> Option<&Arc<View>> {
+        self.entries(PUBLIC).find_map(|entry| match entry {
+            Entry::View(view) if view.name == CLOSURES => Some(view),
+            _ => None,
+        })
+    }
+
     /// Returns the name and the view of each house rule, sorted by name.
     pub fn house_rules(&self) -> impl Iterator<Item = (&str, &Arc<View>)> {
         self.entries(PUBLIC).filter_map(|entry| match entry {

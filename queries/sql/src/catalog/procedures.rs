@@ -26,6 +26,13 @@ pub enum ProcedureId {
     PlanSeason,
 }
 
+impl ProcedureId {
+    /// Returns whether the procedure reads the view `planning_closures`.
+    pub fn obeys_closures(self) -> bool {
+        matches!(self, Self::RepairRouting | Self::FitOpenLegs | Self::PlanSeason)
+    }
+}
+
 /// A feature that all nodes of a cluster must have, and the operation that the error names if one lacks it.
 #[derive(Clone, Copy, Debug)]
 pub enum Upgrade {

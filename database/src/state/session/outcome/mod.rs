@@ -218,6 +218,8 @@ pub struct RepairOutcome {
     pub unknown_types: Vec<String>,
     /// The airplanes without a known position that got legs.
     pub assumed_positions: Vec<AssumedPosition>,
+    /// The number of legs in the window that stay at airports from which their airplane is banned.
+    pub ban_breaches: u64,
 }
 
 /// The airport at which a routing assumes an airplane to be, because no leg or maintenance period gives its position.
@@ -289,6 +291,8 @@ pub struct FitOutcome {
     pub unknown_types: Vec<String>,
     /// The airplanes without a known position that got legs.
     pub assumed_positions: Vec<AssumedPosition>,
+    /// The number of legs in the window that stay at airports from which their airplane is banned.
+    pub ban_breaches: u64,
 }
 
 /// The result of `merge_scenario`.

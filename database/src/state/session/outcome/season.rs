@@ -3,7 +3,7 @@
 use rotabase_queries::types::wording::counted_plain;
 use serde::Serialize;
 
-use super::text::{POSITION_HINT, link_line, skipped_line, unknown_type_line};
+use super::text::{POSITION_HINT, breaches_line, link_line, skipped_line, unknown_type_line};
 use super::{AssumedPosition, Links, Listed};
 
 /// The result of `plan_season`.
@@ -62,6 +62,8 @@ pub struct SeasonOutcome {
     pub stranded_airplanes: Listed<StrandedAirplane>,
     /// The number of violations that remain in the window, including the missed checks.
     pub remaining_violations: u64,
+    /// The number of legs in the window that stay at airports from which their airplane is banned.
+    pub ban_breaches: u64,
     /// The number of legs that left another type's airplane for their own type.
     pub taken_from_other_types: u64,
     #[serde(skip)]
@@ -197,6 +199,7 @@ impl SeasonOutcome {
                 counted_plain(self.remaining_violations, "violation remains", "violations remain");
             lines.push(format!("{count} in the window"));
         }
+        lines.extend(breaches_line(self.ban_breaches));
         lines.extend(self.skipped_airplanes.lines(|it| skipped_line(it)));
         lines.extend(in_one_line("no minimum ground time", &self.unregistered_airports));
 

@@ -203,7 +203,10 @@ impl Outcome {
             }
             Self::Fit(it) => {
                 notice.hint = (!it.assumed_positions.is_empty()).then(|| POSITION_HINT.to_owned());
-                fleet_lines(&it.unknown_types, &it.skipped_airplanes, &it.assumed_positions)
+                let mut lines =
+                    fleet_lines(&it.unknown_types, &it.skipped_airplanes, &it.assumed_positions);
+                lines.extend(breaches_line(it.ban_breaches));
+                lines
             }
             Self::Import(it) => {
                 let hint =
@@ -265,6 +268,11 @@ fn fleet_lines(
 
 pub(super) fn unknown_type_line(aircraft_type: &str) -> String {
     format!("no airplane has type {aircraft_type}")
+}
+
+pub(super) fn breaches_line(count: u64) -> Option<String> {
+    let breaches = counted(count, "breach of a ban remains", "breaches of bans remain");
+    (count > 0).then(|| format!("{breaches} in the window"))
 }
 
 pub(super) fn skipped_line(registration: &str) -> String {
@@ -333,6 +341,7 @@ fn repair_lines(it: &RepairOutcome) -> Vec<String> {
         }),
     );
     lines.extend(it.remaining.lines(|violation| format!("remains: {violation}")));
+    lines.extend(breaches_line(it.ban_breaches));
     if it.tolerated > 0 {
         lines.push(format!(
             "tolerated: {} of other airplanes",

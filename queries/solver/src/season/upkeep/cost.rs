@@ -8,7 +8,7 @@ use crate::problem::Flight;
 /// The faults of a route in the order of their importance. Only differences matter, so a field can be negative.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Cost {
-    /// The violations other than missed checks.
+    /// The violations other than missed checks, and the legs that breach a ban.
     pub(super) violations: i64,
     pub(super) missed_checks: i64,
     /// The pinned flights that leave their airplane.

@@ -46,7 +46,7 @@ impl Line {
             if let Some(leg) = turn.leg
                 && at > 0
             {
-                cost.violations += count(slot.periods_during(leg.departure, leg.arrival).count());
+                cost.violations += count(slot.obstacles(leg));
             }
         }
         cost

@@ -241,7 +241,7 @@ impl<'l> Labels<'l> {
         let own = later.iter().take_while(|leg| leg.departure < target.time).find(|leg| {
             (leg.from, leg.to) == (origin, target.airport)
                 && is_in_time(leg)
-                && slot.periods_during(leg.departure, leg.arrival).next().is_none()
+                && slot.obstacles(leg) == 0
         });
         let new = || rules.free_leg(slot, origin, target.airport, label.ready).filter(is_in_time);
         let ferry = own.copied().or_else(new)?;

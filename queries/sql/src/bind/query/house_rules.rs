@@ -1,4 +1,5 @@
-//! Expands `breaches_of('NAME')` and `rule_breaches` into the views of the house rules.
+//! Expands `breaches_of('NAME')` and `rule_breaches` into the views of the house rules, and binds the view
+//! `planning_closures` under the same restrictions.
 //!
 //! A rule is bound like any view, so its reader and its owner need the usual privileges. Unlike other views, it also
 //! runs for readers who never named it, and functions run with the reader's privileges. A rule therefore must not call
@@ -23,12 +24,40 @@ use crate::bind::binder::{Binder, unsupported};
 use crate::bind::privileges::RequiredPrivileges;
 use crate::bind::scope::{Clause, Level, NamedRelation, Namespace};
 use crate::bind::text::StatementText;
-use crate::bound::Bound;
+use crate::bound::{Bound, BoundQuery};
 use crate::catalog::house_rules::{BREACH_COLUMNS, BREACHES_OF, PREFIX};
 use crate::catalog::{Catalog, PG_CATALOG, PUBLIC, View};
 
 const COLUMNS_HINT: &str =
     "A house rule needs the columns leg_id uuid and message text. Use NULL::uuid for no leg.";
+
+const CLOSURE_COLUMNS: &[(&str, PgType)] = &[
+    ("airport", PgType::Text),
+    ("closes", PgType::Time),
+    ("opens", PgType::Time),
+    ("aircraft_type", PgType::Text),
+    ("registration", PgType::Text),
+];
+
+const CLOSURE_COLUMNS_HINT: &str = "The view needs the columns airport text, closes time, opens time, \
+    aircraft_type text and registration text.";
+
+/// Binds a query of the five columns of `view`, which is [`Catalog::closures`].
+pub fn bind_closures(
+    catalog: &Catalog,
+    settings: &Settings,
+    view: &Arc<View>,
+    budget: &PlanningBudget,
+) -> Result<(Bound, RequiredPrivileges)> {
+    let mut binder = Binder::new(catalog, settings, budget, StatementText::default());
+    let plan = binder.bind_restricted(view, None)?;
+    let plan = binder.select_columns(view, plan, CLOSURE_COLUMNS, CLOSURE_COLUMNS_HINT)?;
+
+    let query =
+        Bound::Query(BoundQuery { plan, parameters: Vec::new(), locks: None, locking: None });
+    let privileges = binder.view.privileges.clone().finish(&query);
+    Ok((query, privileges))
+}
 
 /// Returns the privileges that reading a house rule requires, or the reason why the view is unusable as a rule.
 pub fn check_house_rule(
@@ -95,7 +124,7 @@ impl Binder<'_> {
 
         let catalog = self.catalog;
         let plan = if self.view.only_describes {
-            Plan::new(PlanNode::Values(Vec::new()), breach_columns())
+            Plan::new(PlanNode::Values(Vec::new()), output_columns(BREACH_COLUMNS))
         } else if let Some((_, view)) = catalog.house_rules().find(|(it, _)| *it == rule) {
             self.bind_rule(view, None)?
         } else {
@@ -143,6 +172,16 @@ impl Binder<'_> {
 
     /// Returns the plan for the columns `leg_id` and `message` of a rule.
     fn bind_rule(&mut self, view: &Arc<View>, instant: Option<&Arc<Instant>>) -> Result<Plan> {
+        let plan = self.bind_restricted(view, instant)?;
+        self.select_columns(view, plan, BREACH_COLUMNS, COLUMNS_HINT)
+    }
+
+    /// Binds a view under the restrictions of a rule.
+    fn bind_restricted(
+        &mut self,
+        view: &Arc<View>,
+        instant: Option<&Arc<Instant>>,
+    ) -> Result<Plan> {
         if self.view.rules.iter().any(|it| Arc::ptr_eq(it, view)) {
             return Err(reads_itself());
         }
@@ -156,31 +195,45 @@ impl Binder<'_> {
         if let Some(function) = volatile_function(&plan) {
             return Err(not_in_rule(&format!("volatile function {function}")));
         }
-
-        let mut expressions = Vec::new();
-        for (name, ty) in BREACH_COLUMNS {
-            expressions.push(self.rule_column(&view.name, &plan, name, *ty)?);
-        }
-        Ok(Plan::new(PlanNode::Project { input: Box::new(plan), expressions }, breach_columns()))
+        Ok(plan)
     }
 
-    fn rule_column(&mut self, view: &str, plan: &Plan, name: &str, ty: PgType) -> Result<Expr> {
-        let Some(position) = plan.columns.iter().position(|it| it.name == name) else {
-            let error = error!(UNDEFINED_COLUMN, "view {view} has no column \"{name}\"");
-            return Err(error.with_hint(COLUMNS_HINT));
-        };
+    /// Returns some columns of the plan of a view, with these types. An error gets the `hint`.
+    fn select_columns(
+        &mut self,
+        view: &View,
+        plan: Plan,
+        columns: &[(&str, PgType)],
+        hint: &str,
+    ) -> Result<Plan> {
+        let (view, mut expressions) = (&view.name, Vec::new());
+        for &(name, ty) in columns {
+            let Some(position) = plan.columns.iter().position(|it| it.name == name) else {
+                return Err(error!(UNDEFINED_COLUMN, "view {view} has no column \"{name}\"")
+                    .with_hint(hint));
+            };
 
-        let found = plan.columns[position].ty;
-        let column = Expr::Column(position, found);
-        self.try_coerce(column, ty, CoercionContext::Implicit, None)?.ok_or_else(|| {
-            error!(DATATYPE_MISMATCH, "column \"{name}\" of view {view} is {found}, not {ty}")
-                .with_hint(COLUMNS_HINT)
-        })
+            // A column of VALUES is text if all its entries are null or quoted.
+            let found = plan.columns[position].ty;
+            let context = match (found, ty) {
+                (PgType::Text, PgType::Time) => CoercionContext::Explicit,
+                _ => CoercionContext::Implicit,
+            };
+            let column = self.try_coerce(Expr::Column(position, found), ty, context, None)?;
+            expressions.push(column.ok_or_else(|| {
+                error!(DATATYPE_MISMATCH, "column \"{name}\" of view {view} is {found}, not {ty}")
+                    .with_hint(hint)
+            })?);
+        }
+        Ok(Plan::new(
+            PlanNode::Project { input: Box::new(plan), expressions },
+            output_columns(columns),
+        ))
     }
 }
 
-fn breach_columns() -> Vec<OutputColumn> {
-    BREACH_COLUMNS.iter().map(|(name, ty)| OutputColumn::computed(*name, *ty)).collect()
+fn output_columns(columns: &[(&str, PgType)]) -> Vec<OutputColumn> {
+    columns.iter().map(|(name, ty)| OutputColumn::computed(*name, *ty)).collect()
 }
 
 /// Combines plans in a balanced tree, so that many rules do not exceed the limit on a plan's depth.

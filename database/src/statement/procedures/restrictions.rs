@@ -1,0 +1,99 @@
+//! Reads the planners' restrictions for a call, and warns of those that have no effect.
+
+use std::sync::Arc;
+
+use rotabase_queries::catalog::{Catalog, View};
+use rotabase_queries::error::{Result, SqlError, SqlState};
+use rotabase_queries::planning::{Closure, Restrictions};
+use rotabase_queries::projection::Snapshot;
+use rotabase_queries::sql;
+use rotabase_queries::types::Datum;
+
+use crate::state::session::api::{Notice, Severity};
+use crate::state::session::bound::BoundStatement;
+use crate::state::session::notices::TypedNotice;
+use crate::state::session::running;
+use crate::statement::bind::planning_thread::in_background;
+use crate::statement::read::{collect, reading};
+use crate::transaction::StatementContext;
+
+/// The number of warnings of one kind that a call sends separately. The queue of notices must still have space for the
+/// call's result, so one more warning lists all others.
+const WARNINGS_MAX: usize = 20;
+
+/// Reads the view `planning_closures` as the caller, if it exists.
+pub(super) async fn read(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+) -> Result<Restrictions> {
+    let (catalog, generation) = context.names.catalog();
+    let mut restrictions = Restrictions::default();
+    if let Some(view) = catalog.closures().cloned() {
+        let rows = Box::pin(read_view(context, statement, catalog, generation, view)).await;
+        restrictions.closures = Closure::parse_all(&rows.map_err(name_view)?)?;
+    }
+    Ok(restrictions)
+}
+
+async fn read_view(
+    context: &mut StatementContext,
+    statement: &running::StatementGuard,
+    catalog: Arc<Catalog>,
+    generation: u64,
+    view: Arc<View>,
+) -> Result<Vec<Vec<Datum>>> {
+    let settings = context.settings.shared();
+    let bound = in_background(context, statement, move |budget| {
+        let query = sql::bind_closures(&catalog, &settings, &view, budget)?;
+        BoundStatement::new(query, &settings, generation, &[], budget, || 0)
+    });
+    let bound = bound.await?;
+    context.names.check_statement(&bound.privileges)?;
+
+    let planned = bound.rows()?;
+    let exec = reading(context, planned.into(), statement, Vec::new()).await?;
+    Ok(collect(context, planned, exec, statement).await?.0)
+}
+
+/// Adds the view's name to an error. A cancellation keeps its message, which clients recognise.
+fn name_view(mut error: SqlError) -> SqlError {
+    if error.state == SqlState::QUERY_CANCELED {
+        return error;
+    }
+
+    error.message = format!("could not read view planning_closures: {}", error.message);
+    if error.state == SqlState::INSUFFICIENT_PRIVILEGE && error.hint.is_none() {
+        return error.with_hint(
+            "Planning obeys this view. The caller needs SELECT on it, \
+             and its owner on the relations that it reads.",
+        );
+    }
+    error
+}
+
+/// Returns the warnings for the closures that match no airplane.
+pub(super) fn warnings(
+    snapshot: &Snapshot,
+    restrictions: &Restrictions,
+) -> Result<Vec<TypedNotice>> {
+    Ok(warn(
+        restrictions.unmatched_closures(snapshot)?,
+        "further rows of view planning_closures match no airplane",
+        "The row has no effect. Use the codes of the table airplanes.",
+    ))
+}
+
+/// Returns a warning for each of the first `messages`, and one with the message `rest` for the others.
+fn warn(mut messages: Vec<String>, rest: &str, hint: &str) -> Vec<TypedNotice> {
+    let others = messages.split_off(WARNINGS_MAX.min(messages.len()));
+    let mut warnings: Vec<_> =
+        messages.into_iter().map(|it| SqlError::new(SqlState::WARNING, it)).collect();
+    if !others.is_empty() {
+        warnings
+            .push(SqlError::new(SqlState::WARNING, rest.to_owned()).with_detail(others.join("\n")));
+    }
+
+    let notice =
+        |it: SqlError| Notice { severity: Severity::Warning, error: it.with_hint(hint) }.into();
+    warnings.into_iter().map(notice).collect()
+}
