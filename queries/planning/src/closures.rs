@@ -1,8 +1,8 @@
 //! The curfews and bans of the view `planning_closures`, which seasons, repairs and fittings obey.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AircraftType, AirportCode, Leg};
+use rotabase_engine::schedule::{AircraftType, AirportCode, Leg, LegId};
 use rotabase_projection::key::table;
 use rotabase_projection::{AirplaneRow, RotationLeg, Snapshot};
 use rotabase_solver::{Airport, Curfew, Curfews};
@@ -22,6 +22,8 @@ const CLOSURES_MAX: usize = 10_000;
 pub struct Restrictions {
     /// The rows of the view.
     pub closures: Vec<Closure>,
+    /// The legs that should stay on their airplane. An id has no effect unless its leg has one.
+    pub keep: BTreeSet<LegId>,
 }
 
 impl Restrictions {

@@ -57,6 +57,8 @@ pub struct Flight {
     /// Whether the owner also flies a part of the flight outside the window. The flight then leaves its owner only to
     /// avoid a violation.
     pub is_pinned: bool,
+    /// Whether a planner wants the owner to keep the flight. It then counts as pinned in a repair, even during a period.
+    pub is_kept: bool,
     /// The departure of a leg that continues the flight but is not among `legs`. No delay may pass it.
     pub continues_at: Option<i64>,
 }
@@ -133,7 +135,7 @@ impl Leg {
 impl Flight {
     /// Returns a flight that no airplane has.
     pub fn open(legs: Vec<Leg>) -> Self {
-        Self { legs, owner: None, is_pinned: false, continues_at: None }
+        Self { legs, owner: None, is_pinned: false, is_kept: false, continues_at: None }
     }
 
     pub(crate) fn first(&self) -> &Leg {

@@ -16,7 +16,7 @@ pub(crate) struct Objective {
     /// The extra cost of a leg that loses its airplane.
     lost: i64,
     /// The extra cost of taking a pinned flight from its owner.
-    unpinned: i64,
+    pub(crate) unpinned: i64,
     /// The cost of a tolerated ferry flight that follows another leg than before.
     shifted: i64,
     /// Whether open legs from anywhere may lead to an airplane's first leg.
@@ -203,8 +203,9 @@ impl<'p> Rules<'p> {
         };
         // After a breakdown at a stop, the rest of the flight is free to move.
         let is_pinned = |flight: &Flight| {
-            flight.owner == Some(index)
-                && if rules.is_blocked(&flight.legs) { is_tolerant } else { flight.is_pinned }
+            let stays =
+                || if rules.is_blocked(&flight.legs) { is_tolerant } else { flight.is_pinned };
+            flight.owner == Some(index) && (flight.is_kept || stays())
         };
         rules.pinned = problem.flights.iter().map(is_pinned).collect();
         rules

@@ -232,7 +232,8 @@ fn plan_of(problem: &Problem, rules: &[Rules<'_>], routes: &Routes) -> Plan {
     plan
 }
 
-/// Returns the cost of a plan in which only tolerated legs overlap a period. Pinned flights have no extra cost in it.
+/// Returns the cost of a plan in which only tolerated legs overlap a period. Of the pinned flights, only the kept ones
+/// have an extra cost in it.
 fn cost(problem: &Problem, rules: &[Rules<'_>], plan: &Plan) -> i64 {
     let Some(Rules { objective, .. }) = rules.first() else { return 0 };
     let flight_cost = |(flight, assignment): (&Flight, &Option<Assignment>)| match assignment {
@@ -243,6 +244,11 @@ fn cost(problem: &Problem, rules: &[Rules<'_>], plan: &Plan) -> i64 {
         }
     };
     let mut cost = problem.flights.iter().zip(plan).map(flight_cost).sum();
+    for (flight, assignment) in problem.flights.iter().zip(plan) {
+        if flight.is_kept && assignment.as_ref().map(|it| it.airplane) != flight.owner {
+            cost += objective.unpinned;
+        }
+    }
     for (rules, legs) in rules.iter().zip(problem.legs(plan)) {
         let earlier = [rules.airplane.before.as_ref()].into_iter().chain(legs.iter().map(Some));
         let stops = earlier.zip(&legs).map(|(leg, next)| rules.ground_cost(leg, Some(next)));

@@ -72,7 +72,7 @@ fn flight() -> impl Strategy<Value = Flight> {
 }
 
 fn flight_of(legs: Vec<Leg>, owner: Option<usize>) -> Flight {
-    Flight { legs, owner, is_pinned: false, continues_at: None }
+    Flight { owner, ..Flight::open(legs) }
 }
 
 /// Numbers the legs, and opens the flights that overlap an earlier leg of their owner.

@@ -64,15 +64,15 @@ pub(crate) async fn call(
         ProcedureId::AssignOpenRotations => assign::assign_open_rotations(statement.cancel()),
         ProcedureId::ApplyFix => routing::apply_fix(context, &arguments, statement.cancel())?,
         ProcedureId::RepairRouting => {
-            let restrictions = restrictions::read(context, statement).await?;
+            let restrictions = restrictions::read(context, statement, &arguments).await?;
             routing::repair_routing(context, name, &arguments, restrictions, statement.cancel())?
         }
         ProcedureId::FitOpenLegs => {
-            let restrictions = restrictions::read(context, statement).await?;
+            let restrictions = restrictions::read(context, statement, &arguments).await?;
             routing::fit_open_legs(context, name, &arguments, restrictions, statement.cancel())?
         }
         ProcedureId::PlanSeason => {
-            let restrictions = restrictions::read(context, statement).await?;
+            let restrictions = restrictions::read(context, statement, &arguments).await?;
             season::plan_season(context, name, &arguments, restrictions)?
         }
         ProcedureId::CreateScenario => scenarios::create(context, &arguments)?,

@@ -1,7 +1,8 @@
-//! Reads the planners' restrictions for a call, and warns of those that have no effect.
+//! Reads the planners' restrictions for a call, and warns of those that it does not meet.
 
 use std::sync::Arc;
 
+use rotabase_engine::schedule::{Leg, LegId, Registration};
 use rotabase_queries::catalog::{Catalog, View};
 use rotabase_queries::error::{Result, SqlError, SqlState};
 use rotabase_queries::planning::{Closure, Restrictions};
@@ -21,13 +22,22 @@ use crate::transaction::StatementContext;
 /// call's result, so one more warning lists all others.
 const WARNINGS_MAX: usize = 20;
 
-/// Reads the view `planning_closures` as the caller, if it exists.
+/// Reads the view `planning_closures` as the caller, if it exists, and `keep`, which is the last of the `arguments`.
 pub(super) async fn read(
     context: &mut StatementContext,
     statement: &running::StatementGuard,
+    arguments: &[Datum],
 ) -> Result<Restrictions> {
-    let (catalog, generation) = context.names.catalog();
     let mut restrictions = Restrictions::default();
+    if let Some(Datum::Array(keep)) = arguments.last() {
+        for element in keep.elements.iter() {
+            if let Datum::Uuid(id) = element {
+                restrictions.keep.insert(LegId(*id));
+            }
+        }
+    }
+
+    let (catalog, generation) = context.names.catalog();
     if let Some(view) = catalog.closures().cloned() {
         let rows = Box::pin(read_view(context, statement, catalog, generation, view)).await;
         restrictions.closures = Closure::parse_all(&rows.map_err(name_view)?)?;
@@ -71,16 +81,27 @@ fn name_view(mut error: SqlError) -> SqlError {
     error
 }
 
-/// Returns the warnings for the closures that match no airplane.
+/// Returns the warnings for the closures that match no airplane, and for the kept legs that are `taken` from their airplane.
 pub(super) fn warnings(
     snapshot: &Snapshot,
     restrictions: &Restrictions,
+    taken: &[(Leg, Registration)],
 ) -> Result<Vec<TypedNotice>> {
-    Ok(warn(
+    let mut warnings = warn(
         restrictions.unmatched_closures(snapshot)?,
         "further rows of view planning_closures match no airplane",
         "The row has no effect. Use the codes of the table airplanes.",
-    ))
+    );
+
+    let describe = |(leg, airplane): &(Leg, Registration)| {
+        format!("kept leg {} was taken from airplane {airplane}", leg.label())
+    };
+    warnings.extend(warn(
+        taken.iter().map(describe).collect(),
+        "further kept legs were taken from their airplanes",
+        "The leg conflicts with the airplane's other legs, its maintenance or a closure.",
+    ));
+    Ok(warnings)
 }
 
 /// Returns a warning for each of the first `messages`, and one with the message `rest` for the others.

@@ -59,7 +59,7 @@ pub(super) fn repair_routing(
     Ok(ComputedChange::new(PLANNED_LEGS, move |snapshot, _| {
         let (rerouting, repaired) =
             repair(snapshot, &wanted, &restrictions, &cancel, &mut &new_id)?;
-        let warnings = warnings(snapshot, &restrictions)?;
+        let warnings = warnings(snapshot, &restrictions, &repaired.changes.taken_kept_legs)?;
         Ok(computation(rerouting, warnings, Outcome::Repair(repair_outcome(&wanted, repaired))))
     }))
 }
@@ -84,7 +84,7 @@ pub(super) fn fit_open_legs(
             assumed_positions: assumed_positions(&changes),
             ban_breaches: count(changes.ban_breaches),
         };
-        let warnings = warnings(snapshot, &restrictions)?;
+        let warnings = warnings(snapshot, &restrictions, &changes.taken_kept_legs)?;
         Ok(computation(rerouting, warnings, Outcome::Fit(outcome)))
     }))
 }

@@ -1,4 +1,4 @@
-//! `CALL plan_season(from_time, to_time, aircraft_types, replan, ferry_cost)`.
+//! `CALL plan_season(from_time, to_time, aircraft_types, replan, ferry_cost, keep)`.
 
 use std::sync::Arc;
 
@@ -53,8 +53,12 @@ pub(super) fn plan_season(
         let legs = SeasonLegs::read(snapshot, &window, options, &restrictions, limits)?;
         let (rerouting, report) =
             season::plan_season(snapshot, &legs, limits, &new_id, &new_leg_id)?;
+
+        let former =
+            report.former_airplanes.iter().map(|(at, it)| (legs.all()[*at], it.registration));
+        let taken: Vec<_> = former.filter(|(leg, _)| restrictions.keep.contains(&leg.id)).collect();
         let outcome = Outcome::Season(Box::new(outcome(legs.all(), options, &report)));
-        Ok(computation(rerouting, warnings(snapshot, &restrictions)?, outcome))
+        Ok(computation(rerouting, warnings(snapshot, &restrictions, &taken)?, outcome))
     }))
 }
 

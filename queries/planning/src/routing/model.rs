@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rotabase_engine::schedule::{AggregateId, AirportCode, Registration, UtcTime};
+use rotabase_engine::schedule::{AggregateId, AirportCode, LegId, Registration, UtcTime};
 use rotabase_engine::sort::SharedSort as _;
 use rotabase_projection::{LegRow, Snapshot};
 use rotabase_solver::{self as solver, Plan, Problem};
@@ -61,7 +61,7 @@ impl<'a> Model<'a> {
         }
         for (rows, owner, is_pinned) in flights.iter().copied() {
             let legs = rows.iter().map(&mut leg).collect();
-            problem.flights.push(solver::Flight { legs, owner, is_pinned, continues_at: None });
+            problem.flights.push(solver::Flight { owner, is_pinned, ..solver::Flight::open(legs) });
         }
         let airports = numbers.codes;
         for (airplane, (_, line)) in problem.airplanes.iter_mut().zip(&lines) {
@@ -78,6 +78,14 @@ impl<'a> Model<'a> {
             lines,
             rows: flights.into_iter().map(|(rows, ..)| rows).collect(),
             airports,
+        }
+    }
+
+    /// Marks the assigned flights that have one of the legs `keep`.
+    pub(super) fn keep(&mut self, keep: &BTreeSet<LegId>) {
+        for (flight, rows) in self.problem.flights.iter_mut().zip(&self.rows) {
+            flight.is_kept =
+                flight.owner.is_some() && rows.iter().any(|it| keep.contains(&it.leg.id));
         }
     }
 

@@ -65,6 +65,8 @@ pub struct RoutingChanges {
     pub unknown_types: BTreeSet<AircraftType>,
     /// The number of the fleets' legs in the window that stay at airports from which their airplane is banned.
     pub ban_breaches: usize,
+    /// The kept legs that leave their airplane, each with that airplane.
+    pub taken_kept_legs: Vec<(Leg, Registration)>,
 }
 
 /// The result of [`repair`].
@@ -222,6 +224,7 @@ fn reroute(
         let skipped = fleet.lines.iter().filter(|line| line.has_conflict);
         changes.skipped.extend(skipped.filter_map(Line::registration));
         let mut model = Model::of(fleet, window, &minimums, &closures);
+        model.keep(&restrictions.keep);
         let plan = solve(&mut model)?;
         cancel.check()?;
         changes.assumed_positions.extend(plan.iter().flat_map(|it| model.assumed_positions(it)));
@@ -238,7 +241,7 @@ fn reroute(
         changes.delayed.extend((*delay > 0).then_some((row.leg, *delay)));
     }
     changes.left_open = fleets.open_legs - changes.assigned;
-    changes.add_restricted_legs(fleets, &placements, &closures);
+    changes.add_restricted_legs(fleets, &placements, &closures, &restrictions.keep);
 
     for stop in shortened_stops(snapshot, &placements, cancel)? {
         depends_on.insert(stop.aggregate(snapshot)?);
@@ -247,12 +250,14 @@ fn reroute(
 }
 
 impl RoutingChanges {
-    /// Counts the breaches of bans. No leg moves to a banned airplane, so only one that stays can be a breach.
+    /// Adds the taken legs of `keep`, and the breaches of bans. No leg moves to a banned airplane, so only one that
+    /// stays can be a breach.
     fn add_restricted_legs(
         &mut self,
         fleets: &Fleets,
         placements: &[Placement],
         closures: &Closures,
+        keep: &BTreeSet<LegId>,
     ) {
         let is_taken = |it: &&Placement| {
             matches!(it.destination, Destination::Open | Destination::Airplane(_))
@@ -266,6 +271,8 @@ impl RoutingChanges {
                 let leg = &line.legs[at];
                 if !taken.contains(&leg.id) {
                     self.ban_breaches += usize::from(closures.breaches_ban(&airplane, leg));
+                } else if keep.contains(&leg.id) {
+                    self.taken_kept_legs.push((line.rows[at].leg, airplane.registration));
                 }
             }
         }

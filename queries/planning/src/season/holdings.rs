@@ -36,14 +36,16 @@ pub(super) struct Holdings {
     pub(super) legs: Vec<Holder>,
     /// The ferry flights of each route, in departure order.
     pub(super) ferries: Vec<Vec<Ferry>>,
+    /// The legs that leave their airplane only to end a violation.
+    kept: BTreeSet<usize>,
 }
 
 impl Holdings {
     /// Returns the stored plan.
     pub(super) fn of(selection: &Selection<'_>, routes: &[Route]) -> Self {
         let (season, all) = (selection.legs, selection.legs.all());
-        let mut holdings =
-            Self { legs: vec![Holder::Fixed; all.len()], ferries: vec![Vec::new(); routes.len()] };
+        let (legs, ferries) = (vec![Holder::Fixed; all.len()], vec![Vec::new(); routes.len()]);
+        let mut holdings = Self { legs, ferries, kept: BTreeSet::new() };
         for leg in selection.flights.iter().flatten() {
             holdings.legs[*leg] = Holder::Open;
         }
@@ -73,6 +75,42 @@ impl Holdings {
             }
         }
         holdings
+    }
+
+    /// Keeps the legs that the caller has named and that now have an airplane. An automatic flight among them becomes
+    /// an ordinary one. Returns whether any leg was not kept before.
+    pub(super) fn keep_named_legs(&mut self, selection: &Selection<'_>) -> bool {
+        let (routes, before) = (self.routes(), self.kept.len());
+        for at in selection.legs.keep.iter().copied() {
+            let Some(route) = routes[at] else { continue };
+            self.ferries[route].retain(|ferry| ferry.stored != Some(at));
+            self.legs[at] = Holder::Route(route);
+            self.kept.insert(at);
+        }
+        self.kept.len() > before
+    }
+
+    /// Makes the kept automatic flights that have lost their airplane deletable again.
+    pub(super) fn release_open_ferries(&mut self, selection: &Selection<'_>) {
+        let season = selection.legs;
+        if season.options.ferry_cost.is_some() {
+            let is_released =
+                |at: &usize| self.legs[*at] == Holder::Open && is_automatic(&season.all()[*at]);
+            let released: Vec<usize> = self.kept.iter().copied().filter(is_released).collect();
+            for at in released {
+                self.kept.remove(&at);
+                self.legs[at] = Holder::Ferry;
+            }
+        }
+    }
+
+    pub(super) fn is_kept(&self, flight: &[usize]) -> bool {
+        flight.iter().any(|leg| self.kept.contains(leg))
+    }
+
+    /// Returns whether each kept leg has the same holder in another plan.
+    pub(super) fn keeps_legs_in(&self, other: &Self) -> bool {
+        self.kept.iter().all(|leg| self.legs[*leg] == other.legs[*leg])
     }
 
     /// Takes the automatic flights that break a curfew from their airplanes, so that the rounds replace them.

@@ -60,6 +60,8 @@ pub struct SeasonLegs {
     pub(super) block_times: BlockTimes,
     pub(super) clocks: Clocks,
     pub(super) closures: Closures,
+    /// The indexes of the legs that the caller wants to keep on their airplane, in ascending order.
+    pub(super) keep: Vec<usize>,
     _memory: Reservation,
 }
 
@@ -126,6 +128,7 @@ impl SeasonLegs {
         Ok(Self {
             window: window.clone(),
             options,
+            keep: (0..legs.len()).filter(|at| restrictions.keep.contains(&legs[*at].id)).collect(),
             legs,
             rotations,
             assigned,

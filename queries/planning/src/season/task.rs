@@ -66,7 +66,8 @@ impl FleetTask {
             let has_type = aircraft_type.is_some()
                 && selection.legs.all()[legs[0]].aircraft_type == aircraft_type;
             if owner.is_some() || (holder == Holder::Open && has_type) {
-                let is_pinned = !has_type || continuing.contains(&legs[0]);
+                let is_pinned =
+                    !has_type || continuing.contains(&legs[0]) || holdings.is_kept(&legs);
                 fleet.flights.push(solver::Flight { owner, is_pinned, ..model.new_flight(&legs) });
             }
         }

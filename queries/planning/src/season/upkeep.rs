@@ -25,7 +25,8 @@ use crate::undo::Limits;
 /// The maximum number of rounds for one fleet. Each lowers the cost, and about five are usual.
 const ROUNDS_MAX: usize = 200;
 
-/// The maximum number of attempts to reassign flights. Each omits those that failed before.
+/// The maximum number of attempts to reassign flights, each without those that failed before, and of plans with
+/// further kept legs.
 const ATTEMPTS_MAX: usize = 8;
 
 type Types = BTreeSet<Option<AircraftType>>;
@@ -49,11 +50,14 @@ pub(super) fn solve_all(
     let mut holdings = stored.clone();
     if season.options.replan {
         holdings.drop_ferries_in_curfews(selection, &routes);
-        upkeep.replan(&mut holdings, upkeep.types.clone())?;
-        let divided = holdings.divided_flights(selection, &stored);
-        holdings = upkeep.reassign(&holdings, divided)?.unwrap_or(holdings);
-        while let Some(returned) = upkeep.return_to_own_types(&holdings)? {
-            holdings = returned;
+        holdings.keep_named_legs(selection);
+        for _ in 0..ATTEMPTS_MAX {
+            holdings = upkeep.replan_all(holdings, &stored)?;
+
+            // A later call also keeps the named legs that have only just got an airplane.
+            if !holdings.keep_named_legs(selection) {
+                break;
+            }
         }
     } else {
         for aircraft_type in upkeep.types {
@@ -84,6 +88,17 @@ struct Upkeep<'u> {
 }
 
 impl Upkeep<'_> {
+    /// Improves all fleets, joins divided flights, and returns flights to their own types.
+    fn replan_all(&mut self, mut holdings: Holdings, stored: &Holdings) -> Result<Holdings> {
+        self.replan(&mut holdings, self.types.clone())?;
+        let divided = holdings.divided_flights(self.fleets.selection, stored);
+        holdings = self.reassign(&holdings, divided)?.unwrap_or(holdings);
+        while let Some(returned) = self.return_to_own_types(&holdings)? {
+            holdings = returned;
+        }
+        Ok(holdings)
+    }
+
     /// Improves the `pending` fleets until none gains, and the fleets whose legs they open.
     fn replan(&mut self, holdings: &mut Holdings, mut pending: Types) -> Result<()> {
         while let Some(aircraft_type) = pending.pop_first() {
@@ -98,6 +113,7 @@ impl Upkeep<'_> {
                     break;
                 }
                 fleet.apply(&routing, holdings);
+                holdings.release_open_ferries(self.fleets.selection);
             }
 
             let opened = borrowed.iter().filter(|flight| holdings.legs[flight[0]] == Holder::Open);
@@ -114,13 +130,14 @@ impl Upkeep<'_> {
         self.reassign(holdings, flights)
     }
 
-    /// Returns a plan in which some of the `flights` were opened and assigned again, if that neither adds a violation
-    /// nor costs legs. All are opened at once, because two fleets may have to trade.
+    /// Returns a plan in which some of the `flights` were opened and assigned again, if that adds no violation, costs
+    /// no legs and moves no kept one. All are opened at once, because two fleets may have to trade.
     fn reassign(
         &mut self,
         holdings: &Holdings,
         mut flights: Vec<Vec<usize>>,
     ) -> Result<Option<Holdings>> {
+        flights.retain(|flight| !holdings.is_kept(flight));
         for _ in 0..ATTEMPTS_MAX {
             if flights.is_empty() {
                 break;
@@ -138,7 +155,7 @@ impl Upkeep<'_> {
             if flights.len() < released {
                 continue;
             }
-            if self.harm(&trial)? <= self.harm(holdings)? {
+            if holdings.keeps_legs_in(&trial) && self.harm(&trial)? <= self.harm(holdings)? {
                 return Ok(Some(trial));
             }
 
