@@ -169,3 +169,96 @@ fn median(times: &mut [i64]) -> i64 {
     times.sort_unstable();
     i64::midpoint(times[(times.len() - 1) / 2], times[times.len() / 2])
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Approximate block times in minutes, of a short-haul and a long-haul type.
+    const NETWORK: &str = "320 FRA MUC 55, 320 FRA HAM 65, 320 FRA VIE 85, 320 FRA LHR 100, 320 FRA FCO 110, \
+        320 FRA ARN 130, 320 FRA MAD 160, 320 FRA LIS 190, 320 FRA ATH 170, 320 FRA CAI 250, 320 MUC CDG 100, \
+        359 FRA JFK 520, 359 FRA SIN 740, 359 FRA DEL 470, 359 FRA GRU 720, 359 FRA DXB 385";
+
+    fn code(text: &str) -> AirportCode {
+        text.parse().unwrap()
+    }
+
+    fn network() -> BTreeMap<Route, Vec<i64>> {
+        let route = |text: &str| {
+            let words: Vec<&str> = text.split(' ').collect();
+            let minutes: i64 = words[3].parse().unwrap();
+            ((words[0].parse().ok(), code(words[1]), code(words[2])), vec![minutes * MINUTE])
+        };
+        NETWORK.split(", ").map(route).collect()
+    }
+
+    /// Returns the median error in percent, when each route in turn is hidden in both directions.
+    fn hidden_route_error(routes: &BTreeMap<Route, Vec<i64>>) -> i64 {
+        let mut errors = Vec::new();
+        for (&(aircraft_type, from, to), times) in routes {
+            let mut all = routes.clone();
+            all.retain(|it, _| ![(from, to), (to, from)].contains(&(it.1, it.2)));
+            let others = BlockTimes::of(Samples { all, ..Samples::default() });
+
+            let actual = median(&mut times.clone());
+            errors.push(
+                100 * (others.ferry_times(aircraft_type, from, &[to])[0] - actual).abs() / actual,
+            );
+        }
+        median(&mut errors)
+    }
+
+    #[test]
+    fn hidden_routes_are_estimated_within_15_percent() {
+        let error = hidden_route_error(&network());
+        assert!(error < 15, "{error}%");
+    }
+
+    #[test]
+    #[ignore = "needs $SAMPLE_FILES/data/seasons"]
+    fn hidden_routes_of_real_seasons_are_estimated_within_15_percent() {
+        let samples = std::env::var("SAMPLE_FILES").expect("SAMPLE_FILES must name a directory");
+        let manifest = std::env::var("CARGO_MANIFEST_DIR").unwrap();
+        let root = std::path::Path::new(&manifest).join("../..");
+        for name in ["bq_2026_regional.ssim", "gna_2005_season_utc.ssim"] {
+            let file = std::fs::read_to_string(root.join(&samples).join("data/seasons").join(name));
+            let (mut routes, mut is_local) = (BTreeMap::<Route, Vec<i64>>::new(), false);
+            for record in file.unwrap().lines() {
+                is_local |= record.starts_with("2L");
+                if !record.starts_with('3') {
+                    continue;
+                }
+
+                let number = |at: usize| record[at..at + 2].parse::<i64>().unwrap();
+                let minutes = |at: usize| 60 * number(at) + number(at + 2);
+                let offset = |at: usize| {
+                    if &record[at..=at] == "-" { -minutes(at + 1) } else { minutes(at + 1) }
+                };
+                let shift = if is_local { offset(65) - offset(47) } else { 0 };
+                let time = (minutes(57) - minutes(43) - shift).rem_euclid(24 * 60) * MINUTE;
+                let route =
+                    (record[72..75].parse().ok(), code(&record[36..39]), code(&record[54..57]));
+                routes.entry(route).or_default().push(time);
+            }
+
+            let error = hidden_route_error(&routes);
+            println!("{name}: {error}%");
+            assert!(error < 15, "{name}: {error}%");
+        }
+    }
+
+    #[test]
+    fn estimate_falls_back_to_all_types_and_then_to_connections() {
+        let mut all = network();
+        all.insert(("320".parse().ok(), code("MUC"), code("XXA")), vec![70 * MINUTE]);
+        let times = BlockTimes::of(Samples { all, ..Samples::default() });
+        let minutes = |aircraft_type: &str, to| {
+            times.ferry_times(aircraft_type.parse().ok(), code("FRA"), &[code(to)])[0] / MINUTE
+        };
+
+        assert_eq!(minutes("320", "CGN"), 45);
+        assert_eq!([minutes("320", "TLV"), minutes("E90", "TLV")], [280, 255]);
+        assert_eq!(minutes("320", "XXA"), 55 + 70);
+        assert_eq!(minutes("320", "XXB"), 740);
+    }
+}

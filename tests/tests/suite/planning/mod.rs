@@ -16,7 +16,7 @@ mod verdicts;
 mod whole_job;
 
 super::transcripts! {
-    fixes_and_repairs, house_rules, maintenance, planning_procedures, planning_views,
+    closures, ferry_times, fixes_and_repairs, house_rules, kept_legs, maintenance, planning_procedures, planning_views,
     scenario_merges, scenarios, season, season_options, unassigned_legs, undo, undo_combinations,
     violations,
 }

@@ -8,6 +8,7 @@ mod inputs;
 mod leg;
 mod loader;
 mod receivers;
+mod restrictions;
 mod weeks;
 
 use std::collections::BTreeMap;

@@ -1,4 +1,5 @@
-//! A season that one call a week keeps flyable, through new files, late checks and breakdowns.
+//! A season that one call a week keeps flyable, through new files, late checks and breakdowns, and under changing
+//! curfews, bans and kept legs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,17 +8,19 @@ use rotabase_tests::client::TestClient;
 use rotabase_tests::files::{in_repository, read};
 use rotabase_tests::random::SplitMix;
 use rotabase_tests::server::Server;
+use tokio_postgres::error::DbError;
 
 use super::connections::{self, GROUND_TIME};
 use super::inputs::{self, Input};
 use super::leg::{DAY, Leg, StoredLegs, assert_same, stored_legs};
 use super::receivers::Receivers;
+use super::restrictions::Restrictions;
 use super::{ADD_FLEET, REGISTER_AIRPORTS, load, seeds, sql_times};
 
 const CYCLES: i64 = 6;
 
 /// A hangar that no scheduled flight serves.
-const REMOTE_BASE: &str = "ERF";
+pub(super) const REMOTE_BASE: &str = "ERF";
 
 #[tokio::test]
 async fn one_call_a_week_keeps_a_season_flyable() {
@@ -46,7 +49,7 @@ async fn run(name: &str, mut file: String, random: SplitMix) {
     let base =
         format!("INSERT INTO airports (code, time_zone) VALUES ('{REMOTE_BASE}', 'Europe/Berlin')");
     let minimums = format!("UPDATE airports SET minimum_ground_time = '{GROUND_TIME} minutes'");
-    planner.run_all(&[&base, REGISTER_AIRPORTS, &minimums, ADD_FLEET, &call(start)]).await;
+    planner.run_all(&[&base, REGISTER_AIRPORTS, &minimums, ADD_FLEET, &call(start, "NULL")]).await;
     let mut receivers = Receivers::start(&planner, &random).await;
     receivers.partner.run(&base).await;
 
@@ -62,23 +65,34 @@ async fn run(name: &str, mut file: String, random: SplitMix) {
         planner.run(&period.insert()).await;
         periods.push(period);
 
+        let restrictions = Restrictions::random(&random, &before, now);
+        planner.run(&restrictions.view()).await;
+
+        let call = call(now, &restrictions.keep());
         planner.notices();
-        planner.run(&call(now)).await;
-        let notice = planner.notices().pop().unwrap();
+        planner.run(&call).await;
+        let mut warnings = planner.notices();
+        let notice = warnings.pop().unwrap();
         let step = format!("{step} ({notice})");
 
         let plan = Plan::read(&planner).await;
         assert_same(before.past(now), plan.past(now), &format!("{step}: the past"));
         assert_only_ferries_are_added(&planner, &plan, &filed, &step).await;
         plan.assert_flyable(&periods, now, &step);
-        assert_left_legs_are_reported(&planner, &plan, now, notice.message()).await;
+        assert_left_legs_are_reported(&planner, &plan, &restrictions, now, notice.message()).await;
+        restrictions.assert_obeyed(&planner, &plan, now, &step).await;
+        let warnings: Vec<&str> = warnings.iter().map(DbError::message).collect();
+        restrictions.assert_kept([&before, &plan], &warnings, &step);
 
-        // Each check leaves days for a ferry flight, so none may be missed.
+        // Each check leaves days for a ferry flight, so only a ban can put it out of reach.
         for period in periods.iter().filter(|it| it.times[0] >= now) {
-            assert!(plan.meets(period), "{step}: {period:?} is missed");
+            let [registration, airport] = &restrictions.ban;
+            let is_banned =
+                period.registration == *registration && period.airport.as_ref() == Some(airport);
+            assert!(is_banned || plan.meets(period), "{step}: {period:?} is missed");
         }
 
-        planner.run(&call(now)).await;
+        planner.run(&call).await;
         assert!(Plan::read(&planner).await == plan, "{step}: a second call has changed the plan");
 
         let mode = *random.pick(&["utc", "local"]);
@@ -87,8 +101,11 @@ async fn run(name: &str, mut file: String, random: SplitMix) {
     assert!(receivers.messages > 0, "{name}");
 }
 
-fn call(from: i64) -> String {
-    format!("CALL plan_season(to_timestamp({}), replan => true, ferry_cost => 40)", from * 60)
+fn call(from: i64, keep: &str) -> String {
+    format!(
+        "CALL plan_season(to_timestamp({}), replan => true, ferry_cost => 40, keep => {keep})",
+        from * 60
+    )
 }
 
 async fn assert_only_ferries_are_added(
@@ -104,16 +121,23 @@ async fn assert_only_ferries_are_added(
 }
 
 /// Asserts that the view lists the future legs without an airplane, that the notice counts them, and that they are few.
-async fn assert_left_legs_are_reported(planner: &TestClient, plan: &Plan, now: i64, notice: &str) {
+async fn assert_left_legs_are_reported(
+    planner: &TestClient,
+    plan: &Plan,
+    restrictions: &Restrictions,
+    now: i64,
+    notice: &str,
+) {
     let flown: BTreeSet<&String> = plan.routes.values().flatten().collect();
     let future = || plan.legs.iter().filter(|(_, leg)| leg.times[0] >= now).map(|(id, _)| id);
     let left: Vec<&String> = future().filter(|id| !flown.contains(id)).collect();
     assert!(notice.contains(&format!(", {} left", left.len())), "{notice}: {left:?}");
 
     let query = format!(
-        "SELECT id FROM unassigned_legs
-        WHERE departure_time >= to_timestamp({}) AND reason <> 'not planned'",
-        now * 60
+        "SELECT id FROM unassigned_legs WHERE departure_time >= to_timestamp({})
+        AND (reason <> 'not planned' OR '{}' IN (departure_airport, arrival_airport))",
+        now * 60,
+        restrictions.ban[1]
     );
     assert_same(left.iter().copied(), &planner.rows(&query).await, "unassigned_legs");
     assert!(left.len() <= future().count() / 3, "{notice}: too few legs are planned");
@@ -140,9 +164,9 @@ impl Period {
 }
 
 #[derive(PartialEq)]
-struct Plan {
-    legs: StoredLegs,
-    routes: BTreeMap<String, Vec<String>>,
+pub(super) struct Plan {
+    pub(super) legs: StoredLegs,
+    pub(super) routes: BTreeMap<String, Vec<String>>,
 }
 
 impl Plan {
@@ -151,17 +175,21 @@ impl Plan {
         Self { routes: connections::routes(planner, &legs).await, legs }
     }
 
-    fn route(&self, registration: &str) -> Vec<&Leg> {
+    pub(super) fn airplane(&self, leg: &String) -> Option<&String> {
+        self.routes
+            .iter()
+            .find(|(_, route)| route.contains(leg))
+            .map(|(registration, _)| registration)
+    }
+
+    pub(super) fn route(&self, registration: &str) -> Vec<&Leg> {
         self.routes.get(registration).into_iter().flatten().map(|id| &self.legs[id]).collect()
     }
 
     /// Returns the legs that have departed, with their ids and airplanes.
     fn past(&self, now: i64) -> impl Iterator<Item = (&String, &Leg, Option<&String>)> {
         let departed = self.legs.iter().filter(move |(_, leg)| leg.times[0] < now);
-        departed.map(|(id, leg)| {
-            let airplane = self.routes.iter().find(|(_, route)| route.contains(id));
-            (id, leg, airplane.map(|(registration, _)| registration))
-        })
+        departed.map(|(id, leg)| (id, leg, self.airplane(id)))
     }
 
     /// Returns a period in the coming week: in turn a remote check, a breakdown, and a check within the network.
