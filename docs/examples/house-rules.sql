@@ -1,4 +1,4 @@
--- Five house rules and their reference data, for psql or for `rotabase check --rules`.
+-- Six house rules and their reference data, for psql or for `rotabase check --rules`.
 
 CREATE OR REPLACE VIEW curfews (airport, zone, opens, closes) AS
   VALUES ('FRA', 'Europe/Berlin', time '05:00', time '23:00'),
@@ -43,3 +43,21 @@ CREATE OR REPLACE VIEW house_rule_daily_block_hours AS
   FROM block_hours
   WHERE block_time > interval '18 hours';
 COMMENT ON VIEW house_rule_daily_block_hours IS 'The legs of an airplane that depart on one UTC day take at most 18 hours.';
+
+CREATE OR REPLACE VIEW maintenance_bases (aircraft_type, base) AS
+  VALUES ('320', 'FRA'), ('320', 'MUC'), ('359', 'MUC');
+
+-- An absence begins with a departure from a base, or with the airplane's first leg. Only its first late leg is reported.
+CREATE OR REPLACE VIEW house_rule_away_from_base AS
+  SELECT DISTINCT ON (registration, away_since)
+         id AS leg_id, registration || ' is away from its maintenance bases for more than 3 days' AS message
+  FROM (SELECT l.id, registration, arrival_time,
+               coalesce(max(CASE WHEN base IS NOT NULL THEN departure_time END) OVER so_far,
+                        min(departure_time) OVER so_far) AS away_since
+        FROM legs l JOIN airplane_rotations USING (rotation_id) JOIN airplanes a USING (registration)
+        LEFT JOIN maintenance_bases b ON b.aircraft_type = a.aircraft_type AND base = departure_airport
+        WHERE a.aircraft_type IN (SELECT aircraft_type FROM maintenance_bases)
+        WINDOW so_far AS (PARTITION BY registration ORDER BY departure_time)) flown
+  WHERE arrival_time - away_since > interval '3 days'
+  ORDER BY registration, away_since, arrival_time;
+COMMENT ON VIEW house_rule_away_from_base IS 'An airplane returns to a maintenance base of its type within 3 days.';

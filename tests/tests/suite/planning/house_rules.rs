@@ -9,7 +9,7 @@ use rotabase_tests::tool::{postgres_program, run};
 /// Has a leg at the limit of each rule, and one beyond it.
 const SCHEDULE: &str = "SET TimeZone = 'UTC';
     INSERT INTO airports (code, minimum_ground_time) VALUES ('MUC', '30 minutes');
-    INSERT INTO airplanes (registration) VALUES ('D-A'), ('D-B');
+    INSERT INTO airplanes (registration, aircraft_type) VALUES ('D-A', '359'), ('D-B', '359');
     INSERT INTO rotations (name) VALUES ('A'), ('B');
     INSERT INTO airplane_rotations (registration, rotation) VALUES ('D-A', 'A'), ('D-B', 'B');
     INSERT INTO legs (rotation_id, carrier, flight_number, day_of_origin, departure_airport,
@@ -27,6 +27,9 @@ const SCHEDULE: &str = "SET TimeZone = 'UTC';
         (NULL, 14, 'LHR', 'HAM', '2026-11-02 09:10', '5:01', '320'),
         ('A', 20, 'DEL', 'MUC', '2026-11-02 10:00', '9:00', '359'),
         ('A', 21, 'MUC', 'DEL', '2026-11-02 19:35', '9:00', '359'),
+        ('A', 24, 'DEL', 'MUC', '2026-11-05 10:35', '9:00', '359'),
+        ('B', 25, 'DEL', 'BOM', '2026-11-05 17:35', '2:00', '359'),
+        ('B', 26, 'BOM', 'MUC', '2026-11-06 10:00', '9:00', '359'),
         ('B', 22, 'DEL', 'MUC', '2026-11-02 10:00', '9:00', '359'),
         ('B', 23, 'MUC', 'DEL', '2026-11-02 19:34', '9:01', '359'))
         AS leg (line, flight, origin, destination, departs, block, type);";
@@ -43,6 +46,7 @@ fn examples_find_the_same_breaches_in_every_time_zone() {
     const BREACHES: &str = "SELECT rule, array_agg(flight_number ORDER BY flight_number), message
         FROM rule_breaches LEFT JOIN legs ON id = leg_id GROUP BY 1, 3 ORDER BY 1;";
     let expected = [
+        "away_from_base|{25}|D-B is away from its maintenance bases for more than 3 days",
         "curfew|{2,3}|lands during the curfew of FRA",
         "daily_block_hours|{NULL}|D-B has more than 18 block hours on 2026-11-02",
         "departures_per_hour|{10,11,12}|more than 2 departures from LHR in this hour",
