@@ -31,6 +31,7 @@ static PATTERNS: LazyLock<BTreeMap<&str, Vec<String>>> = LazyLock::new(|| {
     let headings = TABLES
         .iter()
         .flat_map(|table| table.columns)
+        .filter(|it| it.is_recognised())
         .flat_map(|it| it.headings.iter().chain([&it.name]));
     headings.map(|heading| (*heading, Meaning::of(heading).words)).collect()
 });
@@ -218,7 +219,7 @@ impl Matcher<'_> {
             .filter(|(_, it)| it.choices.column.is_none())
         {
             let own = folded(field.heading);
-            for column in table.columns {
+            for column in table.columns.iter().filter(|it| it.is_recognised()) {
                 let is_named = match weekdays.get(at).filter(|_| column.kind == Kind::Mark) {
                     Some(day) => day.is_some_and(|day| WEEKDAY_COLUMNS[day] == column.id),
                     None => {

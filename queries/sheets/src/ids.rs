@@ -79,6 +79,7 @@ named_ids! {
         OperatingCarrier = "operating_carrier",
         PeriodFrom = "period_from",
         PeriodTo = "period_to",
+        Position = "position",
         Registration = "registration",
         Revision = "revision",
         Rotation = "rotation",

@@ -13,7 +13,7 @@ use crate::report::Answer;
 use crate::sheet::Sheet;
 use crate::suggestions::{SKIPPING_KEEPS, VALUES_MAX};
 use crate::suspect_codes::is_undecided;
-use crate::tables::{Column, ColumnId, Kind, Usage};
+use crate::tables::{Column, ColumnId, Kind, TableId, Usage};
 use crate::used_types::UsedTypes;
 use crate::values::aircraft_types::is_common_type;
 use crate::values::{codes, whole_number};
@@ -48,6 +48,11 @@ impl Content {
     fn of(column: &Column) -> Option<Self> {
         let new = |noun, loss, is_in: fn(&Field<'_>) -> bool| Some(Self { noun, loss, is_in });
         match (column.kind, column.id) {
+            (_, ColumnId::Position) => new(
+                "airplane positions",
+                "planning assumes where an airplane without legs starts",
+                has_airports,
+            ),
             (Kind::Airport, _) => new("airports", "the airplane can be anywhere", has_airports),
             (Kind::AircraftType, _) => {
                 new("aircraft types", "legs and airplanes cannot be matched by type", has_types)
@@ -74,13 +79,15 @@ impl Sheet<'_> {
             return;
         }
 
-        for column in self.table.columns.iter().filter(|it| it.usage == Usage::Optional) {
+        let is_optional = |it: &&Column| it.usage == Usage::Optional || !it.is_recognised();
+        for column in self.table.columns.iter().filter(is_optional) {
             if let Some(content) = Content::of(column)
                 && self.is_lost(field, column, &content)
             {
                 return self.suggest_column(field, column, &content, example);
             }
         }
+        self.warn_of_listed_airplanes(field, example);
         self.warn_of_code_shares(field);
         self.warn_if_unfit(field, example);
     }
@@ -93,6 +100,11 @@ impl Sheet<'_> {
         }
 
         match self.field(column.id).filter(|it| !it.is_empty()) {
+            // A fleet list can have both a home base and a current station.
+            None if column.id == ColumnId::Position && self.fields.iter().any(has_positions) => {
+                has_positions(field)
+            }
+            Some(_) if column.id == ColumnId::Position => false,
             None if column.kind == Kind::Airport => {
                 let is_better = |other: &Field<'_>| {
                     matches!(other.role, Role::Unused(_) | Role::Unfit(_))
@@ -157,6 +169,26 @@ impl Sheet<'_> {
                     "{name} is ignored, because values such as {example} are not of the kind {kind}"
                 )
             });
+        }
+    }
+
+    /// Warns if a list of airports has registrations. A fleet list with only its positions matches both tables.
+    fn warn_of_listed_airplanes(&self, field: &Field<'_>, example: &str) {
+        if self.table.id == TableId::Airports
+            && self.layout.table.is_none()
+            && field.meaning.has_any(&["registration", "aircraft"])
+            && field.has_shape_of(ColumnId::Registration)
+            && let Some(airports) = self.field(ColumnId::Code)
+        {
+            let name = field.name();
+            let warning =
+                error!(WARNING, "{name} is ignored, but may have registrations, such as {example}");
+            let text = format!("Read {} as airplane positions", airports.name());
+            let choices = ColumnLayout::named(ColumnId::Position.name());
+            self.suggest(
+                warning.with_detail("Without it, the rows register airports."),
+                self.choice_for(text, &[airports], &choices),
+            );
         }
     }
 
@@ -242,6 +274,11 @@ fn has_airports(field: &Field<'_>) -> bool {
     };
     let is_explained = field.meaning.has_any(&OTHER_CODES) && !field.meaning.has("airport");
     !is_explained && is_typical(field, is_airport)
+}
+
+fn has_positions(field: &Field<'_>) -> bool {
+    let heading = folded(field.heading);
+    ["current", "position", "location"].iter().any(|it| heading.contains(it)) && has_airports(field)
 }
 
 fn has_common_types(field: &Field<'_>) -> bool {

@@ -292,6 +292,9 @@ const DAYS: Column = define(
     Optional,
 );
 
+/// The description of the maintenance period that stores the [`ColumnId::Position`] of an airplane.
+pub const POSITION_DESCRIPTION: &str = "Position";
+
 /// The columns of a timetable that has one for each day of operation.
 pub(crate) const WEEKDAY_COLUMNS: [ColumnId; 7] = [
     ColumnId::Monday,
@@ -340,6 +343,7 @@ pub static TABLES: [Table; 9] = [
             REVISION,
             define(ColumnId::RotationId, &[], Id, ImportOnly),
             VERSION,
+            define(ColumnId::Position, &["Current station"], Airport, Interpreted),
         ],
     ),
     importable(
@@ -534,6 +538,12 @@ impl Column {
     /// Returns the heading in an exported workbook.
     pub fn title(&self) -> &'static str {
         self.headings.first().unwrap_or(&self.name)
+    }
+
+    /// Returns whether a heading can select the column. A position needs a layout, because an airport in a fleet list
+    /// can also be a home base, and because earlier releases load such a list without it.
+    pub(crate) fn is_recognised(&self) -> bool {
+        self.id != ColumnId::Position
     }
 
     /// Returns whether an import uses the values.

@@ -6,7 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rotabase_database::session::Session;
-use rotabase_engine::schedule::{ChildRow, RotationId, RowKey, RowState, ScenarioEntry};
+use rotabase_engine::schedule::{
+    BlockTime, ChildRow, RotationId, RowKey, RowState, ScenarioEntry, UtcTime,
+};
+use rotabase_sheets::tables::POSITION_DESCRIPTION;
 use uuid::Uuid;
 
 use crate::error::SqlResult;
@@ -33,6 +36,7 @@ impl RowDigests {
         let is_new = before.is_none();
         let [mut before, mut after] = [before, after].map(|row| row.map(without_id_and_revision));
         let [old, new] = [&mut before, &mut after].map(take_rotations);
+        reset_time_of_position(&mut after);
         let row = checksum(&(stable_key(key, is_new), before, after));
 
         if let RowKey::Rotation(id) = key {
@@ -78,6 +82,16 @@ fn without_id_and_revision(mut row: RowState) -> RowState {
         _ => {}
     }
     row.with_revision(0)
+}
+
+/// Gives a position a fixed time. Its own is that of the import, which is later than that of the preview.
+fn reset_time_of_position(row: &mut Option<RowState>) {
+    if let Some(RowState::Child(ChildRow::Period(period))) = row
+        && period.description.as_deref() == Some(POSITION_DESCRIPTION)
+        && let Some(time) = BlockTime::new(UtcTime(0), UtcTime(1))
+    {
+        period.time = time;
+    }
 }
 
 /// Removes and returns the rotations to which a row refers.

@@ -294,7 +294,30 @@ async fn read_sheets(
     if let Some((flights, discarded)) = flights {
         parts.insert(flights_at, flights_part(context, (copy, load), flights, discarded, &memory)?);
     }
+    parts.extend(position_parts(context, copy, &parts)?);
     Ok((parts, messages))
+}
+
+/// Returns a part for each fleet list that has positions. These follow all other parts, whose legs and checks can
+/// contradict a position.
+fn position_parts(
+    context: &StatementContext,
+    copy: &CopyFrom,
+    parts: &[CopyPart],
+) -> Result<Vec<CopyPart>> {
+    let mut positions = Vec::new();
+    for part in parts {
+        if let PartInput::Sheet(sheet) = &part.input
+            && sheet.has_positions()
+        {
+            let table = context.database.shared().relation(TableId::MaintenancePeriods.name())?;
+            let target = CopyTarget::Table { table, columns: Vec::new() };
+            let options = CopyOptions { on_conflict: CopyConflict::Update, ..copy.options.clone() };
+            let copy = CopyFrom { target, options, ..copy.clone() };
+            positions.push(CopyPart { copy, input: PartInput::Positions(Arc::clone(sheet)) });
+        }
+    }
+    Ok(positions)
 }
 
 /// Returns the part that merges the flights of a complete schedule, as an SSIM file is merged.

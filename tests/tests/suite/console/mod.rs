@@ -26,6 +26,7 @@ mod pages;
 mod parameters;
 mod picture;
 mod planner_tasks;
+mod positions;
 mod previews;
 mod proxy;
 mod readability;

@@ -47,7 +47,7 @@ pub(crate) struct CopyConverter {
     pub(crate) copy: CopyFrom,
     pub(crate) output: CommandSink,
     pub(super) settings: Arc<Settings>,
-    now: i64,
+    pub(super) now: i64,
     pub(crate) snapshot: Snapshot,
     clock: Arc<dyn Clock>,
     random: Arc<dyn Random>,

@@ -168,6 +168,12 @@ impl RowIds {
         Ok(())
     }
 
+    /// Returns the id of an airplane's new position. It does not depend on the time of the import, so the positions of
+    /// two imports conflict instead of both being stored.
+    pub(super) fn position_id(&mut self, airplane: Registration) -> Result<PeriodId> {
+        self.period_id(airplane, 0, 0).map(PeriodId)
+    }
+
     fn period_id(&mut self, airplane: Registration, start: i64, end: i64) -> Result<Uuid> {
         let children = self.snapshot.children(AggregateId::Airplane(airplane))?;
         let periods = children

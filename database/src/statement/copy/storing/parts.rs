@@ -32,6 +32,8 @@ pub(crate) struct CopyPart {
 pub(crate) enum PartInput {
     Spooled(Spooled),
     Sheet(Arc<SheetInput>),
+    /// The positions in a fleet list, which become maintenance periods.
+    Positions(Arc<SheetInput>),
     /// The flights of a complete schedule, whose target is that of an SSIM file.
     Flights(Arc<CompleteFlights>),
 }

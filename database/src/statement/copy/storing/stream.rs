@@ -76,7 +76,9 @@ impl CommandStream {
             && matches!(input, PartInput::Sheet(_));
         converter.output.skipped = skips.then(Default::default);
         let line_noun = match input {
-            PartInput::Sheet(sheet) => Some(if sheet.name.is_some() { "row" } else { "line" }),
+            PartInput::Sheet(sheet) | PartInput::Positions(sheet) => {
+                Some(if sheet.name.is_some() { "row" } else { "line" })
+            }
             PartInput::Flights(_) => Some("line"),
             PartInput::Spooled(_) => None,
         };
@@ -94,6 +96,10 @@ impl CommandStream {
             PartInput::Sheet(sheet) => {
                 let sheet = Arc::clone(sheet);
                 Box::new(move || sheet.convert(converter, &entry))
+            }
+            PartInput::Positions(sheet) => {
+                let sheet = Arc::clone(sheet);
+                Box::new(move || sheet.convert_positions(converter))
             }
             PartInput::Flights(flights) => {
                 let flights = Arc::clone(flights);

@@ -124,12 +124,19 @@ fn stated_time_zones_must_agree_with_the_used_ones() {
 }
 
 #[test]
+fn a_list_of_registrations_and_stations_can_become_positions() {
+    let text = "Registration,Current station\nOE-XAA,VIE";
+    let counts = "SELECT count(*), (SELECT max(airport) FROM maintenance_periods) FROM airports;";
+    assert_corrects(&Server::start(), text, counts, ["1|", "0|VIE"]);
+}
+
+#[test]
 fn further_columns_do_not_turn_a_fleet_into_legs() {
     let server = Server::start();
     assert_loads(&server, &list("06-fleet-with-airline"), "", TYPES, "320");
     assert_loads(&server, &list("07-numbered-fleet"), "", TYPES, "320 320");
     let wide = "No,Reg,Type,Operator,Base,Owned,Seats,Flights\n1,OE-XAA,320,XAB,VIE,Yes,180,1234";
-    assert_loads(&server, wide, "", TYPES, "320");
+    assert_corrects(&server, wide, TYPES, ["320", "320"]);
 
     for incomplete in [
         "Flight,Date,From,To,STD (UTC),Reg,Type\nX1 10,2027-06-07,VIE,ZRH,08:00,OE-XAA,320",

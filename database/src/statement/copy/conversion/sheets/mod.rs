@@ -5,6 +5,7 @@ mod cancelled_legs;
 pub(crate) mod complete;
 mod later_legs;
 pub(crate) mod next_version;
+mod positions;
 mod row;
 pub(crate) mod sheet;
 mod stored_days;

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use rotabase_engine::schedule::RotationId;
 use rotabase_queries::error::{Result, SqlError, bail};
 use rotabase_queries::memory_pool::PoolShare;
@@ -15,6 +16,7 @@ use rotabase_sheets::{Counts, Report, Rows, Value};
 
 use super::assignments::LegAssignments;
 use super::cancelled_legs;
+use super::positions::{self, Position};
 use super::row::each_row;
 use super::stored_days::StoredDays;
 use super::timetable::Timetable;
@@ -34,6 +36,8 @@ pub(crate) struct SheetInput {
     ignores_revisions: bool,
     /// The names of this database in export stamps.
     sources: Vec<String>,
+    /// The positions in the rows that the latest conversion has stored.
+    positions: Mutex<Vec<Position>>,
     /// The charge for the rows of all sheets.
     _memory: Arc<PoolShare>,
 }
@@ -49,7 +53,27 @@ impl SheetInput {
         let own = report.sheets.iter().find(|it| it.index == rows.sheet);
         let (name, skipped) =
             own.map(|it| (it.name.clone(), it.counts.skipped)).unwrap_or_default();
-        Self { rows, name, skipped, ignores_revisions, sources, _memory: Arc::clone(memory) }
+        Self {
+            rows,
+            name,
+            skipped,
+            ignores_revisions,
+            sources,
+            positions: Mutex::default(),
+            _memory: Arc::clone(memory),
+        }
+    }
+
+    /// Returns whether the sheet is a fleet list with a column of positions.
+    pub(crate) fn has_positions(&self) -> bool {
+        self.rows.position(ColumnId::Position).is_some()
+    }
+
+    /// Converts the positions of the rows that [`Self::convert`] has stored. They do not count as rows.
+    pub(crate) fn convert_positions(&self, mut converter: CopyConverter) -> Result<ReadRows> {
+        let listed = self.positions.lock().clone();
+        positions::store(&listed, &mut converter)?;
+        converter.finish(Counts::default())
     }
 
     pub(crate) fn note_counts(&self, counts: Counts, report: &mut Report) {
@@ -135,6 +159,7 @@ impl SheetInput {
         let day_column = position(ColumnId::DayOfOrigin).unwrap_or_default();
         let action = converter.copy.options.on_conflict;
         let mut days = StoredDays::new(&self.rows, &converter.snapshot, action)?;
+        let mut positions = Vec::new();
         let taken = each_row(&self.rows, converter, |converter, row| {
             if refused_lines.contains(&row.line) {
                 return Ok(false);
@@ -175,12 +200,16 @@ impl SheetInput {
             }
             done += 1;
             entry.rows(done);
-            rows.put(
-                converter,
-                row.line,
-                InputRow { values, defaulted: &defaulted, derived: &derived },
-            )
+
+            let skipped_before = converter.output.skipped.as_ref().map(|it| it.count);
+            let input = InputRow { values, defaulted: &defaulted, derived: &derived };
+            let is_taken = rows.put(converter, row.line, input)?;
+            if is_taken && converter.output.skipped.as_ref().map(|it| it.count) == skipped_before {
+                positions.extend(Position::of(&self.rows, &row));
+            }
+            Ok(is_taken)
         })?;
+        *self.positions.lock() = positions;
         for warning in days.into_iter().flat_map(StoredDays::warnings) {
             converter.output.notice(Severity::Warning, warning);
         }
