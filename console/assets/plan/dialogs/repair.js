@@ -88,7 +88,7 @@ export function openOutOfService(board, changes, leg, context) {
         String(DEFAULT_DELAY),
     );
     const limits = fieldRow(
-        field('Longest delay', delay, 'Delays ignore curfews, slots and crews.'),
+        field('Longest delay', delay, 'Delays obey closures, but ignore slots and crews.'),
         field('Repair until', days, 'By then, all aircraft are back on their own legs.'),
     );
     /** @type {FerryFlight|null} */

@@ -33,7 +33,7 @@ function optionFields({ me }) {
     ferries.input.disabled = !mayFerry;
 
     const hint = mayFerry
-        ? 'No times change. Ferry flights ignore range, curfews and slots.'
+        ? 'No times change. The plan obeys the closures under Data. Ferry flights ignore range and slots.'
         : `No times change. Ferry flights need the right to add and cancel legs, which ${me.user} lacks.`;
     const read = () => [
         ...(replan.input.checked ? ['replan => true'] : []),

@@ -1,6 +1,7 @@
 //! The Data page: imports, exports and the editable tables.
 
 mod assign;
+mod closures;
 mod delete;
 mod downloads;
 mod export_breaches;
@@ -34,6 +35,7 @@ pub(super) fn router() -> Router<Arc<ConsoleState>> {
             "/data/airplane_rotations/preview",
             get(tail_assignment::page).post(tail_assignment::page),
         )
+        .route("/data/closures", get(closures::show).post(closures::submit))
         .route("/data/export/{file}", get(downloads::answer))
         .route("/data/load", post(import::answer).layer(DefaultBodyLimit::disable()))
         .route("/data/{table}", get(rows::page).post(save::answer))

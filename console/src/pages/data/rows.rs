@@ -133,6 +133,7 @@ pub(super) fn tabs(request: &AuthenticatedRequest, current: &str) -> Markup {
             @for table in &TABLES {
                 a href=(request.link(&format!("/data/{}", table.name))) aria-current=[(current == table.name).then_some("true")] { (table.title) }
             }
+            a href=(request.link("/data/closures")) aria-current=[(current == "closures").then_some("true")] { "Closures" }
         }
     }
 }

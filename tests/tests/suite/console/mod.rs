@@ -2,6 +2,7 @@
 
 mod authentication;
 mod board;
+mod closures;
 mod cluster;
 mod complete_sheets;
 mod concurrent_users;

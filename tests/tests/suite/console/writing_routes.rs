@@ -15,7 +15,7 @@ const READING: &str = "/api/breaches /api/change/cancel /api/days /api/legs /api
     /api/series /data/airports/zones /login /logout /times /unsaved/{id}";
 
 const STATE: &str = "SELECT count(*) FROM events; TABLE pg_authid; TABLE pg_auth_members;
-    SELECT name, version FROM scenarios";
+    SELECT name, version FROM scenarios; SELECT md5(definition) FROM pg_views ORDER BY 1";
 
 const SHORTEN: &str = "UPDATE legs SET arrival_time = arrival_time - interval '1 minute'";
 const EDIT_SCENARIO: &str = "SET rotabase.scenario = 'x';
@@ -142,6 +142,9 @@ impl Tester {
             Some("DELETE FROM airports"),
             ["/data/airports", "Register all", ""],
         );
+
+        let ban = ["/data/closures", "Add", "airport=LCY"];
+        self.check_form("/data/closures", None, ban);
 
         let id = asked(&self.server, "SELECT id FROM rotations WHERE name = 'Shuttle'");
         let cancel =

@@ -1,0 +1,121 @@
+//! Tests of the tab "Closures".
+
+use super::forms::{Page, shuttle};
+use super::{Client, asked};
+
+const PATH: &str = "/data/closures";
+
+const ROWS: &str = "TABLE planning_closures";
+
+const BREACHES: &str =
+    "SELECT message, count(*) FROM breaches_of('closures') GROUP BY 1 ORDER BY 1";
+
+/// Submits the form of `page` that has `button`.
+fn submit(client: &Client, page: &Page, button: &str, typed: &str) -> Page {
+    client.submit_form(PATH, &page.submission(button, typed).1)
+}
+
+fn add(client: &Client, typed: &str) -> Page {
+    submit(client, &client.open(PATH), "Add", typed)
+}
+
+/// Opens the form of the first row.
+fn edit(client: &Client) -> Page {
+    client.open(&client.open(PATH).link("edit="))
+}
+
+#[test]
+fn an_administrator_edits_closures_and_all_users_see_them_with_their_breaches() {
+    let (server, admin) = shuttle();
+    asked(&server, "CREATE ROLE anna LOGIN; GRANT ALL ON legs, airplanes TO anna");
+    let anna = Client::with_key(&server, "anna");
+    anna.open(PATH).shows(&["No closures yet", "no undo", "all scenarios"]).lacks("Add");
+
+    // RB100 is at FRA at 07:00 and at MUC at 08:00 local time. RB101 is at MUC at 09:00 and at FRA at 10:00.
+    add(&admin, "airport=fra&closes=2300&opens=7:00").shows(&["Saved", "Curfew for all aircraft"]);
+    add(&admin, "airport=MUC&closes=08:00&opens=09:01&aircraft_type=320");
+    add(&admin, "airport=MUC&closes=07:00&opens=24:00&aircraft_type=359");
+    add(&admin, "airport=MUC&registration=d-bbbb").shows(&["Ban of D-BBBB"]).lacks("matches no");
+    assert_eq!(asked(&server, BREACHES), "departs during the curfew of MUC|14");
+
+    submit(&admin, &edit(&admin), "Save", "opens=07:01");
+    add(&admin, "airport=MUC&aircraft_type=320");
+    assert_eq!(
+        asked(&server, &format!("SET ROLE anna; {BREACHES}")).trim_start_matches("SET\n"),
+        "D-AAAA is banned from MUC|28\ndeparts during the curfew of FRA|14\n\
+         departs during the curfew of MUC|14"
+    );
+    anna.open(PATH).shows(&["FRA 23:00 07:01", "Ban of type 320"]).lacks("Edit");
+    add(&admin, "airport=LCY&aircraft_type=A320").shows(&["type A320 matches no aircraft"]);
+
+    for _ in 0..6 {
+        submit(&admin, &edit(&admin), "Delete", "").shows(&["Saved"]);
+    }
+    assert_eq!(asked(&server, ROWS), "");
+
+    // A scenario has no closures of its own.
+    asked(&server, "CALL create_scenario('x')");
+    let path = "/scenario:x/data/closures";
+    admin.submit_form(path, &admin.open(path).submission("Add", "airport=LCY").1).shows(&["Saved"]);
+    assert_eq!(asked(&server, ROWS), "LCY||||");
+}
+
+#[test]
+fn a_row_that_planning_would_reject_is_not_stored() {
+    let (server, admin) = shuttle();
+    asked(&server, "INSERT INTO airports (code) VALUES ('XXA')");
+    add(&admin, "airport=LCY");
+    for (typed, error) in [
+        ("airport=", "needs an airport"),
+        ("airport=F'A", "is not an airport code"),
+        ("airport=XXB", "XXB is unknown"),
+        ("airport=lcy", "already exists"),
+        ("airport=FRA&closes=23:00", "needs both times"),
+        ("airport=FRA&closes=0:00&opens=24:00", "two different times"),
+        ("airport=FRA&closes=23:60&opens=05:00", "is not a time of day"),
+        ("airport=FRA&closes=230&opens=05:00", "is not a time of day"),
+        ("airport=FRA&closes=23:00&opens=05:00&registration=D-AAAA", "a single aircraft"),
+        ("airport=XXA&closes=23:00&opens=05:00", "has no time zone"),
+        ("airport=FRA&registration=D-AAAA, D-BBBB", "is not one registration"),
+    ] {
+        let page = add(&admin, typed).shows(&[error]);
+        let kept = page.submission("Add", "").1;
+        assert!(typed.split('&').all(|it| kept.contains(it)), "{kept}");
+    }
+    assert_eq!(asked(&server, ROWS), "LCY||||");
+}
+
+#[test]
+fn a_changed_or_foreign_view_is_not_overwritten() {
+    let (server, admin) = shuttle();
+    let own_rule =
+        "CREATE VIEW house_rule_closures AS SELECT NULL::uuid AS leg_id, 'own' AS message";
+    asked(&server, own_rule);
+    let stale = admin.open(PATH);
+    add(&admin, "airport=LCY");
+    let refused = submit(&admin, &stale, "Add", "airport=FRA").shows(&["has changed", "LCY"]);
+    assert_eq!(asked(&server, ROWS), "LCY||||");
+    submit(&admin, &refused, "Add", "");
+    assert_eq!(asked(&server, ROWS), "FRA||||\nLCY||||");
+    assert_eq!(asked(&server, BREACHES), "own|1");
+
+    // A restored dump stays editable, but not with a condition that all rows happen to meet.
+    let definition = asked(&server, "SELECT pg_get_viewdef('planning_closures')");
+    let replace = |more: &str| {
+        let query = definition.trim_end_matches(';');
+        asked(&server, &format!("CREATE OR REPLACE VIEW planning_closures AS {query} {more}"));
+    };
+    replace("WHERE current_date > '2000-01-01'");
+    admin.open(PATH).shows(&["written in SQL"]);
+    replace("");
+    let stale = admin.open(PATH);
+    let foreign = "CREATE OR REPLACE VIEW planning_closures (airport, closes, opens, aircraft_type, registration)
+        AS SELECT code, time '23:00', time '05:00', NULL::text, NULL::text FROM airports";
+    asked(&server, foreign);
+    submit(&admin, &stale, "Add", "airport=HAM").shows(&["has changed"]);
+    admin.open(PATH).shows(&["written in SQL", "MUC 23:00 05:00"]).lacks("Add").lacks("Edit");
+    assert_eq!(asked(&server, "SELECT count(closes) FROM planning_closures"), "2");
+
+    asked(&server, "DROP VIEW planning_closures; CREATE VIEW planning_closures AS SELECT 1");
+    admin.open(PATH).shows(&["cannot be read", "airport"]).lacks("Add");
+}
