@@ -145,8 +145,8 @@ export class Changes {
      * @returns {Promise<Answer|null>}
      */
     async #send(change, key) {
-        const { title, statements, previewed } = change;
-        const body = { key, title, statements, previewed, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}),
+        const { title, statements, previewed, isByHand } = change;
+        const body = { key, title, statements, previewed, by_hand: isByHand, effects: true, ...(this.reason && !change.reverts ? { note: this.reason } : {}),
             ...(SCENARIO && change.reverts ? { reverts: change.reverts.id } : {}) };
         for (let hasConflict = false; ; hasConflict = true) {
             const answer = await this.#post(title, body).catch(error => error.sqlstate === SQLSTATE.conflict ? null : Promise.reject(error));
@@ -260,8 +260,8 @@ export class Changes {
             const leg = this.board.leg(move.leg.id);
             return leg ? [{ ...move, leg }] : [];
         });
-        const { title, prelude = [], actions = [] } = change;
-        return this.make({ title, prelude, actions, moves, statements: [...prelude, ...place(moves)] });
+        const { title, prelude = [], actions = [], isByHand = false } = change;
+        return this.make({ title, prelude, actions, moves, isByHand, statements: [...prelude, ...place(moves)] });
     }
 }
 

@@ -22,13 +22,14 @@ import { newId, newRotation, place } from './statements.js';
  * `onRefused` returns true if it has handled an error.
  * `reverts` is the journal entry that the change undoes or redoes. `actions` are offered after saving.
  * `subject` names the change in a dialog's progress, as in `the plan`.
+ * `isByHand` means that the planner has chosen the aircraft of the moved legs, which later planning then keeps.
  * `facts` replaces the server's description of the change.
  * `warning` must be visible before a dialog saves the change. `period` is a maintenance period for its preview to draw.
  * @typedef {{ title: string, statements: Statement[], moves: Placed[], prelude?: Statement[], expected?: string[],
  *    previewed?: import('./effects.js').Counts, onOutdated?: () => void, onCommitted?: (answer: Answer) => void, onSaved?: (answer: Answer) => void,
  *    onRefused?: (error: import('../board/fetch.js').ApiError) => boolean, reverts?: import('./journal.js').Entry, warning?: string,
  *    facts?: (effects: import('./effects.js').Effects, answer: Answer) => import('./effects.js').Effects['facts'],
- *    subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
+ *    isByHand?: boolean, subject?: string, period?: import('../board/periods.js').Period|null, actions?: { name: string, run: (answer: Answer) => void }[] }} Change
  */
 /**
  * How well the moved legs fit on a line.
@@ -219,7 +220,8 @@ export class Hand {
             const name = first ? `${flightOf(first)} ${first.from} ${isoDay(first.day)}` : '';
             return newRotation(id, name, line?.registration ?? null);
         });
-        return { title: this.title, statements: [...prelude, ...place(moves)], prelude, moves };
+        const isByHand = moves.some(it => it.rotation !== null && it.rotation !== it.leg.rotation);
+        return { title: this.title, statements: [...prelude, ...place(moves)], prelude, moves, isByHand };
     }
 }
 

@@ -1,6 +1,7 @@
 //! The routes that scripts call: those under `/api/`, and the assets.
 
 mod breaches;
+mod by_hand;
 mod cancellation;
 mod change;
 mod legs;
@@ -38,6 +39,7 @@ pub(crate) fn router(log_in: MethodRouter<Arc<ConsoleState>>) -> Router<Arc<Cons
         .route("/api/legs", post(legs::answer))
         .route("/api/days", post(legs::handle_days))
         .route("/api/breaches", post(breaches::answer))
+        .route("/api/by-hand", get(by_hand::answer))
         .route("/api/series", post(series::answer))
         .route("/api/cancellation", get(cancellation::answer))
         .route("/api/live", get(live::answer))

@@ -3,6 +3,7 @@
 mod action;
 mod aircraft;
 mod breaches;
+mod by_hand;
 mod difference;
 mod disconnect;
 mod effects;
@@ -16,6 +17,7 @@ pub(crate) mod search;
 
 pub(crate) use action::{Action, Confirmation, Outcome, Precondition, Preview, stale, stale_row};
 pub(crate) use breaches::{BreachChanges, BreachList, BreachSeries};
+pub(crate) use by_hand::AssignedByHand;
 pub(crate) use difference::{
     Difference, assigned_rotations, flight, given_name, leg_verbs, other_name, other_verbs,
     phrases, text,
@@ -28,4 +30,4 @@ pub(crate) use effects::{Detail, Effects};
 pub(crate) use fixes::{DayFix, FIXES, SeriesFix};
 pub(crate) use history::{CHANGES, ChangeRow, Extent, IMPORT_NOTE, LEGS_MAX};
 pub(crate) use overruled::{Authors, Overruled, overruled_by_transaction};
-pub(crate) use save::{Applied, Ending, Transaction, preview_or_save};
+pub(crate) use save::{Applied, Ending, Transaction, mark_by_hand, preview_or_save};

@@ -11,6 +11,7 @@ use rotabase_queries::error::error;
 use rotabase_queries::planning::scenario::replay::Replay;
 
 use super::breaches::BreachChanges;
+use super::by_hand::{self, Moves};
 use super::disconnect::{record_failure, while_connected};
 use crate::error::{Result, SqlResult};
 use crate::sessions::{
@@ -66,6 +67,11 @@ pub(crate) enum Ending {
     Saved(Option<String>),
 }
 
+/// Marks the settings of a [`Transaction`] as those of a move, a swap or an assignment by hand.
+pub(crate) fn mark_by_hand(settings: &mut Settings) {
+    settings.insert(CORRELATION.to_owned(), by_hand::PREFIX.to_owned());
+}
+
 /// Calls `apply` in the transaction, and then commits it or rolls it back.
 pub(crate) async fn preview_or_save<T: Send + 'static>(
     request: &AuthenticatedRequest,
@@ -75,7 +81,8 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
     let begin = begin.or((is_preview || seen.is_some()).then_some(BEGIN_SNAPSHOT));
     // A resent change finds its step under the key.
     let key = request.key().filter(|_| request.scenario.is_some());
-    let correlation = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
+    let id = key.map_or_else(|| token(request.console.random.as_ref()), str::to_owned);
+    let correlation = settings.remove(CORRELATION).unwrap_or_default() + &id;
     settings.insert(CORRELATION.to_owned(), correlation.clone());
     // A preview must not block other writers, and a form relies on the validation of its reads.
     settings.insert("rotabase.concurrency".to_owned(), "optimistic".to_owned());
@@ -127,7 +134,7 @@ pub(crate) async fn preview_or_save<T: Send + 'static>(
 async fn commit(
     request: &AuthenticatedRequest,
     session: &mut Session,
-    id: String,
+    correlation: String,
 ) -> SqlResult<Option<String>> {
     let rows = if request.scenario.is_some() {
         session.changed_rows(steps::ROWS_MAX).await?
@@ -137,6 +144,11 @@ async fn commit(
     let mut replaced = session.replaced_entries();
     replaced.extend(session.replaced_deletions(rows.as_deref().unwrap_or_default())?);
 
+    let (id, by_hand) = match (correlation.strip_prefix(by_hand::PREFIX), &rows) {
+        (Some(id), Some(rows)) => (id, Moves::of_rows(rows).assignments(session, None).await?),
+        _ => (correlation.as_str(), Vec::new()),
+    };
+
     let mut has_events = false;
     if session.transaction_status() != b'I' {
         has_events = session.changed_rows(0).await?.is_none();
@@ -145,16 +157,17 @@ async fn commit(
     request.mark_saved();
 
     let Some(scenario) = request.scenario.clone() else {
+        let change = change_of(session, &correlation, has_events).await;
         // An error would suggest that the change was not saved.
-        return Ok(change_of(session, &id, has_events).await.unwrap_or(Some(String::new())));
+        return Ok(change.unwrap_or(Some(String::new())));
     };
     let Some(rows) = rows else { return Ok(Some(String::new())) };
     if rows.is_empty() {
         return Ok(None);
     }
     let role = request.login.role.clone();
-    request.console.steps.add(Step { id: id.clone(), role, scenario, rows, replaced });
-    Ok(Some(id))
+    request.console.steps.add(Step { id: id.to_owned(), role, scenario, rows, replaced, by_hand });
+    Ok(Some(id.to_owned()))
 }
 
 /// Returns the id of the latest change with this correlation id. A change that only records its idempotency key does

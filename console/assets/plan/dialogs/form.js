@@ -9,6 +9,7 @@ import { isChange } from '../effects.js';
 import { asText, newId } from '../statements.js';
 import { worded } from '../words.js';
 import { showBeside } from './dialog.js';
+import { KeptLegs } from './kept.js';
 import { breachesOf, changesOf, factsOf, warningsOf } from './preview.js';
 
 /** @typedef {import('../../board/board.js').Board} Board */
@@ -71,6 +72,7 @@ export class Form {
     #preview = make('section', { class: 'preview', 'aria-label': 'Preview' }, this.#summary, this.#details);
     #saving = make('p', { class: 'saving', hidden: '' });
     #sql = make('pre', { tabindex: '0' });
+    #kept;
 
     /**
      * @param {Board} board
@@ -86,6 +88,7 @@ export class Form {
         this.title = title;
         this.read = read;
         this.options = options;
+        this.#kept = new KeptLegs(board);
         this.save = make(
             'button',
             { type: 'submit', class: options.isDestructive ? 'main danger' : 'main' },
@@ -102,7 +105,7 @@ export class Form {
         this.form = make(
             'form',
             { novalidate: '' },
-            make('div', { class: 'body' }, this.#notice, ...fields, this.#preview, statements),
+            make('div', { class: 'body' }, this.#notice, ...fields, this.#kept.element, this.#preview, statements),
             this.#saving,
             buttons,
         );
@@ -195,12 +198,14 @@ export class Form {
                 this.#details.replaceChildren(make('progress', { 'aria-label': 'Computing' }));
         }, TICKS_EVERY);
         try {
-            const change = await this.read();
+            const entered = await this.read();
+            const change = typeof entered === 'string' ? entered : await this.#kept.applyTo(entered, signal);
             if (signal.aborted) return;
             this.#sql.textContent = typeof change === 'string' ? '' : asText(change.statements);
             if (typeof change === 'string') return this.#show('prompt', change);
             subject = change.subject ?? subject;
-            const answer = await this.changes.preview(change, signal, true);
+            const statements = this.#kept.withCheck(change);
+            const answer = await this.changes.preview({ ...change, statements }, signal, true);
             if (signal.aborted) return;
             const { effects } = answer;
             if (!effects) return this.#previewAgain(attempt);
@@ -215,11 +220,12 @@ export class Form {
             const limit = this.changes.layer.limitOf(effects);
             if (limit) details.push(make('p', { class: 'quiet' }, limit));
             const findings = this.options.hasOwnWarnings ? [] : [...warningsOf(effects), ...breachesOf(answer)];
-            const facts = change.facts?.(effects, answer) ?? effects.facts;
-            this.#show('', factsOf({ facts }), [...warnings, ...findings, ...details], drawn);
+            const reversed = this.#kept.reversedBy(answer);
+            const facts = [...reversed.facts, ...(change.facts?.(effects, answer) ?? effects.facts)];
+            this.#show('', factsOf({ facts }), [...reversed.details, ...warnings, ...findings, ...details], drawn);
             // The user must see cancellations, new breaches and unchecked rules before confirming them.
             const mayBreach = answer.breaches?.added.count || answer.breaches?.unchecked.length;
-            const needsReview = change.warning || counts.legs.cancelled || mayBreach;
+            const needsReview = change.warning || counts.legs.cancelled || mayBreach || reversed.facts.length;
             if (this.#isWanted && !needsReview) this.#submit();
         } catch (error) {
             if (signal.aborted) return;

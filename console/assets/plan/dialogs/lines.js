@@ -87,7 +87,7 @@ async function seriesOn(scope, overlaps, line) {
     if (typeof placed === 'string') return placed;
     const statements = [...creation(placed.moves), ...place(placed.moves), ...placed.after];
     const title = `${selectionName(selection.selected)} assigned to ${nameOf(line)}${selection.days}`;
-    return statements.length ? { title, statements, moves: [] } : 'No leg would change its aircraft.';
+    return statements.length ? { title, statements, moves: [], isByHand: true } : 'No leg would change its aircraft.';
 }
 
 /**
@@ -170,7 +170,7 @@ function fromHere(board, leg, line) {
     const from = board.lineOf(leg)?.registration ?? null;
     const title = `${flightOf(leg)} on ${dayName(shownDay(leg))} and following legs assigned to ${nameOf(line)}`;
     const statements = moveFrom({ leg, registration: from, later }, target.id, line.registration);
-    return { title, statements, moves: [] };
+    return { title, statements, moves: [], isByHand: true };
 }
 
 /**
@@ -216,7 +216,8 @@ export function openSwap(board, changes, legs) {
         ),
     ];
     return new Form(board, changes, 'Swap aircraft', fields, async () => {
-        if (!until.value && !until.validity.badInput) return { title, statements: swap(one, two), moves: [] };
+        if (!until.value && !until.validity.badInput)
+            return { title, statements: swap(one, two), moves: [], isByHand: true };
         const last = readDay(until.value);
         if (last === null) return 'Complete the last day, or clear it.';
         if (last < Math.max(shownDay(one.leg), shownDay(two.leg))) return 'The swap ends before it starts.';
@@ -242,6 +243,6 @@ export function openSwap(board, changes, legs) {
                     .map(leg => ({ ...leg, leg, rotation: rotationAt(leg.departure) })),
             );
         }
-        return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [] };
+        return { title: `${title} to ${dayName(last)}`, statements: place(moves), moves: [], isByHand: true };
     }).open();
 }

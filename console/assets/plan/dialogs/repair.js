@@ -38,6 +38,12 @@ const nextMinute = () => Math.ceil(Date.now() / 60e3) * MINUTE;
 const windowStart = (from, isPast) => (isPast ? instant(from) : `greatest(${instant(from)}, now())`);
 
 /**
+ * Returns the part of a window whose legs can change, by the same rule.
+ * @param {number} from @param {number} to @param {boolean} isPast
+ */
+const plannedPart = (from, to, isPast) => ({ from: isPast ? from : Math.max(from, Date.now() * 1000), to });
+
+/**
  * Returns the statements that fit unassigned legs onto aircraft. They change only the days around these legs.
  * @param {readonly { departure: number, arrival: number, leg: { type: string } }[]} moves
  */
@@ -57,6 +63,7 @@ export function fitting(moves) {
         LONGER_TIMEOUT,
         ...periods.map(({ from, to, isPast }) => ({
             sql: `CALL fit_open_legs(${windowStart(from, isPast)}, ${instant(to)}${types})`,
+            plans: plannedPart(from, to, isPast),
         })),
     ];
 }
@@ -111,9 +118,13 @@ export function openOutOfService(board, changes, leg, context) {
             const isPast = start < openedAt;
             // An aircraft needs time to reach the airport of a future check.
             const from = airport && !isPast ? start - DAY : start;
-            const window = `${windowStart(from, isPast)}, ${instant(end + Number(days.value) * DAY)}`;
+            const to = end + Number(days.value) * DAY;
+            const window = `${windowStart(from, isPast)}, ${instant(to)}`;
             const scope = `registrations => ARRAY[${quoted(registration)}], ferry_cost => ${FERRY_COST}`;
-            const call = { sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})` };
+            const call = {
+                sql: `CALL repair_routing(${window}, max_delay => '${delay.value} minutes', ${scope})`,
+                plans: plannedPart(from, to, isPast),
+            };
             const statements = [LONGER_TIMEOUT, ...periodChange(null, entered).statements, call];
             const onSaved = () => void (ferry && openFerry(board, changes, ferry));
             return {

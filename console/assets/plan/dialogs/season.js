@@ -111,7 +111,7 @@ function openForm(board, changes, period) {
             LONGER_TIMEOUT,
             ...(placeholders.input.checked ? [{ sql: PLACEHOLDER_FLEET }] : []),
             ...(whole.input.checked ? [{ sql: 'CALL assign_open_rotations()' }] : []),
-            { sql: `CALL plan_season(${callArguments.join(', ')})` },
+            { sql: `CALL plan_season(${callArguments.join(', ')})`, plans: { from: span.from, to: span.to } },
         ];
         return { title: 'Season planned', subject: 'the plan', statements, moves: [], facts: seasonFacts };
     };

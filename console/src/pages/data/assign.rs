@@ -66,6 +66,7 @@ fn assignment(asked: &PageParams, is_assigned: bool) -> Action {
         statements,
         counts: COUNTS.map(with_keys).into(),
         assignments: Some(with_keys(RELEASED)),
+        is_by_hand: true,
         ..Action::default()
     }
 }

@@ -58,7 +58,7 @@ fn assignment(table: &Table, fields: &Fields) -> Result<Action> {
     };
     let [assignments, counts @ ..] =
         QUERIES.map(|sql| (format!("{sql} WHERE {condition}"), parameters.clone()));
-    Ok(Action { counts: counts.into(), assignments: Some(assignments), ..action })
+    Ok(Action { counts: counts.into(), assignments: Some(assignments), is_by_hand: true, ..action })
 }
 
 async fn run(

@@ -2,6 +2,7 @@
 
 mod authentication;
 mod board;
+mod by_hand;
 mod closures;
 mod cluster;
 mod complete_sheets;
