@@ -97,7 +97,7 @@ impl Closure {
             }
             (Datum::Time(_), Datum::Time(_)) if registration.is_some() => {
                 return Err(invalid(&format!("The curfew of {airport} has a registration."))
-                    .with_hint("Narrow a curfew with aircraft_type. To ban the airplane, set both times to null."));
+                    .with_hint("Narrow a curfew by aircraft_type, or omit the times for a ban."));
             }
             (Datum::Time(closes), Datum::Time(opens)) => Some([*closes, *opens]),
             _ => {
