@@ -1,5 +1,7 @@
 //! Tests of the tab "Closures".
 
+use rotabase_tests::files::in_repository;
+
 use super::forms::{Page, shuttle};
 use super::{Client, asked};
 
@@ -118,4 +120,11 @@ fn a_changed_or_foreign_view_is_not_overwritten() {
 
     asked(&server, "DROP VIEW planning_closures; CREATE VIEW planning_closures AS SELECT 1");
     admin.open(PATH).shows(&["cannot be read", "airport"]).lacks("Add");
+}
+
+#[test]
+fn the_manual_has_the_house_rule_that_the_tab_creates() {
+    let read = |path| std::fs::read_to_string(in_repository(path)).unwrap();
+    let rule = read("console/src/pages/data/closures/house_rule.sql");
+    assert!(read("docs/reference/restrictions.md").contains(&rule));
 }
