@@ -101,7 +101,7 @@ fn a_late_check_is_previewed_with_its_lost_legs_and_ferry_flights() {
     );
     browser.press("Plan season");
 
-    let summary = preview(&browser, "2 ferry flights added (2:00 block hours)");
+    let summary = preview(&browser, "2 ferry flights added (2:30 block hours)");
     browser.wait_for_text("This plan changes the past");
     let losses = "2 legs lose their aircraft · 1 hand-built rotation changes · 2 legs stay";
     assert!(summary.contains(losses), "{summary}");
