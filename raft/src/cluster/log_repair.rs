@@ -176,7 +176,7 @@ impl RepairSource {
             let why = match self.runtime.block_on(asked) {
                 Ok(Ok(AdminResponse::Rows(rows))) => return Ok(rows),
                 Ok(Ok(_)) => "unexpected response from the other node".to_owned(),
-                Ok(Err(refusal)) => refusal,
+                Ok(Err(refusal)) => format!("node {node_id} has responded: {refusal}"),
                 Err(error) => error.to_string(),
             };
             tracing::warn!(%node_id, address, shard = shard.0, why, "waiting for log entries from other nodes");

@@ -224,7 +224,9 @@ fn crashes_of_diverged_members_lose_the_last_write_of_neither_side() {
 
     // The third node has the highest term, so it would win the election.
     (1..=3).for_each(|node| cluster.kill(node));
-    [3, 1, 2].into_iter().for_each(|node| cluster.restart(node));
+    for node in [3, 1, 2] {
+        cluster.restart(node);
+    }
     wait_for_readiness(cluster.node(3), KEEP);
     cluster.node(1).wait_for_output(CODES, "BBB");
 
